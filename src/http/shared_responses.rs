@@ -21,6 +21,9 @@ const MAX_AGE: Duration = Duration::from_secs(1);
 pub struct SharedResponses {
     /// The latest response of each key, until its data changes.
     responses: Arc<Mutex<HashMap<String, SharedResponse>>>,
+    /// Held from the request for a snapshot to the end of its build, so that few snapshots are in memory.
+    snapshots: Arc<Semaphore>,
+    /// Held only during a build: a service that is slow to give a snapshot must not delay builds that need none.
     builds: Arc<Semaphore>,
 }
 
@@ -43,12 +46,16 @@ struct BuiltResponse {
 impl Default for SharedResponses {
     fn default() -> Self {
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
-        let builds = Arc::new(Semaphore::new((processors / 2).max(1)));
-        Self { responses: Arc::default(), builds }
+        Self::with_max_builds((processors / 2).max(1))
     }
 }
 
 impl SharedResponses {
+    fn with_max_builds(max: usize) -> Self {
+        let semaphore = || Arc::new(Semaphore::new(max));
+        Self { responses: Arc::default(), snapshots: semaphore(), builds: semaphore() }
+    }
+
     /// Returns the response that `build` makes from `snapshot`, or the one of an earlier request
     /// with the same `key` if that contains all changes so far. `key` must contain everything in
     /// the request that the response depends on, and `source` reports the changes of all other data.
@@ -104,13 +111,14 @@ impl SharedResponses {
         let shared = self.clone();
         tokio::spawn(async move {
             // Fails only for a closed semaphore; this one is never closed.
-            let Ok(permit) = shared.builds.acquire().await else { return };
+            let Ok(snapshot_permit) = shared.snapshots.acquire().await else { return };
             if !shared.begin(&key, source, &sender) {
                 return;
             }
             let snapshot = snapshot.await;
+            let build_permit = shared.builds.acquire().await;
             let built = spawn_blocking(move || BuiltResponse::of(build(snapshot))).await;
-            drop(permit);
+            drop((snapshot_permit, build_permit));
             let Ok(built) = built else { return };
             sender.send_replace(Some(built));
             // The sender would keep the response in memory.
@@ -199,7 +207,7 @@ mod tests {
     use tokio::sync::Notify;
 
     fn responses_built_one_at_a_time() -> SharedResponses {
-        SharedResponses { builds: Arc::new(Semaphore::new(1)), ..SharedResponses::default() }
+        SharedResponses::with_max_builds(1)
     }
 
     async fn body(response: Response) -> Bytes {
@@ -287,6 +295,21 @@ mod tests {
         let busy = get(|()| StatusCode::SERVICE_UNAVAILABLE.into_response()).await;
         assert_eq!(busy.status(), StatusCode::SERVICE_UNAVAILABLE);
         assert_eq!(get(|()| "x".into_response()).await.status(), StatusCode::OK);
+    }
+
+    #[tokio::test]
+    async fn single_responses_do_not_wait_for_a_snapshot() {
+        let responses = responses_built_one_at_a_time();
+        let (requested, is_requested) = tokio::sync::oneshot::channel();
+        let snapshot = async move {
+            requested.send(()).unwrap();
+            std::future::pending::<()>().await;
+        };
+        let _waiting = responses.join("state".to_owned(), (), snapshot, |()| "x".into_response());
+        is_requested.await.unwrap();
+        let built =
+            tokio::time::timeout(Duration::from_secs(60), responses.build(|| "y".into_response()));
+        assert_eq!(body(built.await.unwrap()).await, "y");
     }
 
     #[tokio::test]

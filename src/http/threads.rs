@@ -15,11 +15,16 @@ const EVENT_INTERVAL: u32 = 8;
 #[derive(Debug)]
 pub(crate) struct ApiThreads(Option<Runtime>);
 
+/// The number of threads of an API.
+pub(crate) fn thread_count() -> usize {
+    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+    processors.clamp(MIN_THREADS, MAX_THREADS)
+}
+
 impl ApiThreads {
     pub(crate) fn start() -> io::Result<Self> {
-        let processors = std::thread::available_parallelism().map_or(1, usize::from);
         let runtime = Builder::new_multi_thread()
-            .worker_threads(processors.clamp(MIN_THREADS, MAX_THREADS))
+            .worker_threads(thread_count())
             .event_interval(EVENT_INTERVAL)
             .thread_name("api")
             .enable_all()

@@ -1,7 +1,9 @@
 use super::Backlog;
+use super::pacing::Pacer;
 use crate::Limits;
 use crate::guard::{AccessPolicy, MiddlewareState, access_middleware};
 use crate::request_body::BodyBudget;
+use crate::threads::thread_count;
 use crate::wire_protocol::WireProtocol;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
@@ -18,6 +20,7 @@ pub(crate) struct ServerContext {
     pub(crate) router: Router,
     pub(crate) limits: Arc<Limits>,
     pub(crate) backlog: Arc<Backlog>,
+    pub(crate) pacer: Pacer,
     pub(crate) shutdown: CancellationToken,
 }
 
@@ -32,12 +35,13 @@ impl ServerContext {
         let (policy, limits) = (Arc::new(policy), Arc::new(limits));
         let body_budget = BodyBudget::new(limits.bodies);
         let backlog = Backlog::new(limits.responses);
+        let pacer = Pacer::new(thread_count());
         let state = MiddlewareState { policy: policy.clone(), limits: limits.clone(), body_budget };
         let router = router
             // [`RequestBody`](crate::request_body::RequestBody) limits all bodies, also those that
             // no extractor reads.
             .layer(DefaultBodyLimit::disable())
             .layer(from_fn_with_state(state, access_middleware));
-        Self { protocol, policy, router, limits, backlog, shutdown }
+        Self { protocol, policy, router, limits, backlog, pacer, shutdown }
     }
 }

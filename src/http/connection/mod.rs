@@ -3,6 +3,7 @@
 mod backlog;
 mod context;
 mod overloaded;
+mod pacing;
 mod response_body;
 #[cfg(test)]
 mod tests;
@@ -23,6 +24,7 @@ use hyper::body::Incoming;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use overloaded::send_overloaded;
+use pacing::Pacer;
 use response_body::ResponseBody;
 use std::convert::Infallible;
 use std::io;
@@ -129,12 +131,12 @@ impl Connection {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Self { context, remote, slot, encrypted } = self;
-        let ServerContext { limits, shutdown, router, backlog, .. } = context;
+        let ServerContext { limits, shutdown, router, backlog, pacer, .. } = context;
         let monitor = ConnectionMonitor::new(&limits, slot, authenticated);
         let io = TokioIo::new(MonitoredStream::new(stream, monitor.clone()));
         let builder = http_builder();
         let client = ClientInfo { remote, certificate, encrypted };
-        let service = http_service(router, client, monitor.clone(), backlog);
+        let service = http_service(router, client, monitor.clone(), backlog, pacer);
         let mut served = pin!(builder.serve_connection(io, service));
         tokio::select! {
             ended = served.as_mut() => return log_end(remote, ended),
@@ -180,6 +182,7 @@ fn http_service(
     client: ClientInfo,
     monitor: Arc<ConnectionMonitor>,
     backlog: Arc<Backlog>,
+    pacer: Pacer,
 ) -> impl hyper::service::Service<
     Request<Incoming>,
     Response = Response<ResponseBody>,
@@ -199,8 +202,11 @@ fn http_service(
             request.extensions_mut().insert(Encrypted);
         }
         request.extensions_mut().insert(connection);
-        let (response, backlog) = (router.clone().call(request), backlog.clone());
-        async move { Ok(response.await?.map(|body| ResponseBody::new(body, open_request, backlog))) }
+        let response = router.clone().call(request);
+        let (backlog, pacer) = (backlog.clone(), pacer.clone());
+        async move {
+            Ok(response.await?.map(|body| ResponseBody::new(body, open_request, backlog, &pacer)))
+        }
     })
 }
 

@@ -1,4 +1,5 @@
 use super::backlog::{Backlog, BufferedBody};
+use super::pacing::{Pace, Pacer};
 use crate::monitor::OpenRequest;
 use axum::body::{Body, Bytes};
 use hyper::body::{Body as _, Frame, SizeHint};
@@ -9,16 +10,13 @@ use std::task::{Context, Poll, Waker, ready};
 /// Size of the chunks of a response that hyper gets, in bytes. It limits the memory for slow
 /// clients, and shows whether the client still reads.
 const CHUNK: usize = 16 << 10;
-/// Number of chunks after which the task yields, so that a fast client does not delay other
-/// connections.
-const CHUNKS_PER_POLL: usize = 4;
 
 /// A response body that hyper reads in chunks.
 #[derive(Debug)]
 pub(super) struct ResponseBody {
     body: Body,
     buffered: Option<BufferedBody>,
-    chunks_since_yield: usize,
+    pace: Pace,
     request: OpenRequest,
     backlog: Arc<Backlog>,
 }
@@ -31,8 +29,14 @@ struct Aborted;
 type NextFrame = Option<Result<Frame<Bytes>, axum::Error>>;
 
 impl ResponseBody {
-    pub(super) fn new(body: Body, request: OpenRequest, backlog: Arc<Backlog>) -> Self {
-        let mut response = Self { body, buffered: None, chunks_since_yield: 0, request, backlog };
+    pub(super) fn new(
+        body: Body,
+        request: OpenRequest,
+        backlog: Arc<Backlog>,
+        pacer: &Pacer,
+    ) -> Self {
+        let pace = pacer.pace(body.size_hint().lower());
+        let mut response = Self { body, buffered: None, pace, request, backlog };
         // A body of known length is already in memory: count it in the backlog now, not only when
         // the client first reads.
         if response.body.size_hint().exact().is_some_and(|bytes| bytes > CHUNK as u64)
@@ -85,16 +89,12 @@ impl hyper::body::Body for ResponseBody {
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         // hyper polls again only after it has sent the previous chunk.
         self.request.chunk_taken();
-        if self.chunks_since_yield == CHUNKS_PER_POLL {
-            self.chunks_since_yield = 0;
-            context.waker().wake_by_ref();
-            return Poll::Pending;
-        }
+        ready!(self.pace.poll_ready(context));
         let next = ready!(self.poll_next(context));
         if let Some(Ok(frame)) = &next
-            && frame.is_data()
+            && let Some(chunk) = frame.data_ref()
         {
-            self.chunks_since_yield += 1;
+            self.pace.count_sent(chunk.len());
             self.request.chunk_offered();
         }
         Poll::Ready(next)
