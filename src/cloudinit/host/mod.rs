@@ -16,6 +16,12 @@ use std::path::{Path, PathBuf};
 /// Folder for the state of this crate.
 pub const STATE_DIR: &str = "/var/lib/mesoform/cloud-config";
 
+/// Whether the kernel provides this file, so that it can be written but not replaced. `/dev/shm` has ordinary files.
+fn is_kernel_file(path: &Path) -> bool {
+    ["/proc", "/sys", "/dev"].iter().any(|folder| path.starts_with(folder))
+        && !path.starts_with("/dev/shm")
+}
+
 /// State of a path. Links are not followed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileStatus {
@@ -69,5 +75,29 @@ pub trait HostReader {
     /// Whether the path exists. Follows links.
     fn exists(&self, path: &Path) -> bool {
         self.canonicalize(path).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Only files that are replaced get their mode and owner, which secrets in `/dev/shm` need.
+    #[test]
+    fn shared_memory_has_ordinary_files() {
+        for (path, expected) in [
+            ("/dev/null", true),
+            ("/proc/sys/vm/swappiness", true),
+            ("/dev/shm/key", false),
+            ("/system", false),
+        ] {
+            assert_eq!(is_kernel_file(Path::new(path)), expected, "{path}");
+        }
+    }
+
+    #[test]
+    fn write_only_files_of_the_kernel_have_no_content() {
+        assert_eq!(LocalReader.bytes(Path::new("/proc/self/clear_refs")).unwrap(), None);
+        assert!(LocalReader.bytes(Path::new("/proc/self/status")).unwrap().is_some());
     }
 }

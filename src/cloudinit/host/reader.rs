@@ -1,4 +1,4 @@
-use super::{FileStatus, HostReader, PathKind};
+use super::{FileStatus, HostReader, PathKind, is_kernel_file};
 use crate::{CloudInitError, Result};
 use mesoform_apply::{CommandLine, CommandRunner as _, SystemCommands};
 use std::fs::{self, Metadata};
@@ -27,8 +27,11 @@ impl HostReader for LocalReader {
     }
 
     fn bytes(&self, path: &Path) -> Result<Option<Vec<u8>>> {
-        // Reading a device or pipe may never end.
-        if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file()) {
+        // Reading a device or pipe may never end. Not even root can read the kernel's write-only files.
+        let is_write_only =
+            |metadata: &Metadata| is_kernel_file(path) && metadata.mode() & 0o444 == 0;
+        if !fs::metadata(path).is_ok_and(|metadata| metadata.is_file() && !is_write_only(&metadata))
+        {
             return Ok(None);
         }
         let mut bytes = Vec::new();

@@ -1,5 +1,5 @@
 use super::exec::CommandExecutor;
-use super::{HostReader, STATE_DIR, parents};
+use super::{HostReader, STATE_DIR, is_kernel_file, parents};
 use crate::accounts::Accounts;
 use crate::action::FileAction;
 use crate::{Action, CloudInitError, Owner, Result};
@@ -7,7 +7,7 @@ use mesoform_apply::{OwnerIds, RootFs};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Makes changes.
+/// Applies actions to a host.
 pub trait HostWriter {
     /// # Errors
     /// The change failed.
@@ -19,9 +19,6 @@ pub trait HostWriter {
     /// A file cannot be flushed.
     fn flush(&mut self) -> Result<()>;
 }
-
-/// File systems of the kernel, where files can be written but not replaced.
-const KERNEL_FILE_SYSTEMS: [&str; 3] = ["/proc", "/sys", "/dev"];
 
 /// Changes this machine.
 pub struct LocalWriter {
@@ -37,7 +34,7 @@ impl LocalWriter {
     /// `/` cannot be opened, or the folder for the log cannot be created.
     pub fn new() -> Result<Self> {
         let tree = RootFs::real()?;
-        // STATE_DIR is a parent of any path in it.
+        // With a dummy file name, `create_parents` creates STATE_DIR itself.
         parents::create_parents(&tree, &Path::new(STATE_DIR).join("_"))?;
         let root = OwnerIds { uid: Some(0), gid: Some(0) };
         tree.set_mode_and_owner(Path::new(STATE_DIR), 0o700, root)?;
@@ -48,7 +45,7 @@ impl LocalWriter {
     fn write_file(&mut self, reader: &dyn HostReader, file: &FileAction) -> Result<()> {
         let path = parents::resolve_links(reader, &file.path)?;
         let bytes = file.new_content(reader.bytes(&path)?)?;
-        if KERNEL_FILE_SYSTEMS.iter().any(|folder| path.starts_with(folder)) {
+        if is_kernel_file(&path) {
             return std::fs::write(&path, bytes).map_err(CloudInitError::io("writing", path));
         }
         parents::create_parents(&self.tree, &path)?;
@@ -107,7 +104,7 @@ impl HostWriter for LocalWriter {
     }
 }
 
-/// For a new file, missing names mean root. For an existing file, they keep the owner.
+/// An unspecified user or group is root for a new file, and the current one for an existing file.
 fn owner_ids(reader: &dyn HostReader, path: &Path, owner: &Owner) -> Result<OwnerIds> {
     let accounts = Accounts::of(reader)?;
     let existing = reader.status(path)?;
