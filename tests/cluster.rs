@@ -170,7 +170,7 @@ impl<'a> Cluster<'a> {
     /// Waits until `status` reports that all is well, and returns this result. On a busy machine, an election or a late
     /// answer may be a problem for a moment, also after a successful `up`.
     #[track_caller]
-    pub fn expect_well(&self) -> Run {
+    pub fn expect_healthy(&self) -> Run {
         let (start, mut last) = (Instant::now(), String::new());
         loop {
             let began = Instant::now();

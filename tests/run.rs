@@ -78,7 +78,7 @@ impl Running {
     }
 
     /// Sends SIGKILL to this process only, like the kernel's OOM killer.
-    pub fn kill_alone(&mut self) {
+    pub fn kill_without_children(&mut self) {
         let _ = self.child.kill();
     }
 

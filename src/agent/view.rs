@@ -1,6 +1,6 @@
 use crate::core::{Core, Task, TaskKey};
 use crate::paths::AgentPaths;
-use mesoform_mesos::agent_protocol::Fence;
+use mesoform_mesos::agent_protocol::FencingToken;
 use mesoform_mesos::{AgentId, FrameworkInfo, TaskInfo, TaskState, TaskStatus};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,7 +9,7 @@ use std::path::PathBuf;
 #[derive(Debug, Clone)]
 pub struct View {
     pub agent_id: Option<AgentId>,
-    pub newest_leader: Option<Fence>,
+    pub newest_leader: Option<FencingToken>,
     pub registered: bool,
     pub tasks: Vec<TaskView>,
     /// The number of tasks that have ended since the start of the agent, by final state.

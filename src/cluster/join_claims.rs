@@ -36,7 +36,7 @@ pub fn join_claims_for_new_hosts(
 /// plan, until `until` (seconds since 1970).
 ///
 /// # Errors
-/// The plan has no certificates, or the system has no random numbers.
+/// The plan has no certificates, or the system's random number generator fails.
 pub fn join_claims(
     plan: &Plan,
     server: JoinServer,

@@ -3,7 +3,7 @@ use crate::consensus::{Candidate, Consensus, ConsensusError, Leadership};
 use crate::core::{AgentRecord, Core, Limits, Term};
 use crate::engine::{self, EngineHandle};
 use crate::former_leader;
-use mesoform_mesos::agent_protocol::Fence;
+use mesoform_mesos::agent_protocol::FencingToken;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -131,7 +131,7 @@ impl<C: Consensus> LeaderLoop<C> {
         tracing::warn!("the leadership has ended");
     }
 
-    fn term(&self, fence: Fence, address: String, started: f64) -> Term {
+    fn term(&self, fence: FencingToken, address: String, started: f64) -> Term {
         Term {
             fence,
             master_id: uuid::Uuid::new_v4().to_string(),

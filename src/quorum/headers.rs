@@ -1,12 +1,12 @@
 use crate::leadership::Leadership;
-use crate::peer::Directory;
+use crate::peer::MemberDirectory;
 use mesoform_etcd::pb::ResponseHeader;
 
 /// Creates the headers of etcd's responses.
 #[derive(Clone)]
 pub struct Headers {
     pub member_id: u64,
-    pub directory: Directory,
+    pub directory: MemberDirectory,
     pub leadership: Leadership,
 }
 

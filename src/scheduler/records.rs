@@ -7,7 +7,7 @@
 
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Moment,
+    InstanceId, Timestamp,
 };
 use mesoform_mesos::parse_stored;
 use serde::de::DeserializeOwned;
@@ -51,7 +51,7 @@ pub fn versions_prefix(app: &AppId) -> String {
     format!("{VERSIONS}{}{SEPARATOR}", app.as_str().trim_start_matches('/'))
 }
 
-pub fn version_key(app: &AppId, version: Moment) -> String {
+pub fn version_key(app: &AppId, version: Timestamp) -> String {
     format!("{}{version}", versions_prefix(app))
 }
 
@@ -59,7 +59,7 @@ pub fn group_key(id: &GroupId) -> String {
     format!("{GROUPS}{}", id.as_str().trim_start_matches('/'))
 }
 
-pub fn group_version_key(version: Moment) -> String {
+pub fn group_version_key(version: Timestamp) -> String {
     format!("{GROUP_VERSIONS}{version}")
 }
 

@@ -28,7 +28,7 @@ fn agents_join_through_masters() {
     agent.boot();
     eventually("the agent has joined", LIMIT, || has_joined(&agent));
     rig.log("the agent has joined");
-    cluster.expect_well();
+    cluster.expect_healthy();
     cluster.create_web("/web", 1).expect_answers(1);
     let changes = cluster.run(&["up", "--output", "json"]).expect_success().changes();
     assert!(!changes.contains_key("a1"), "{changes:#?}");

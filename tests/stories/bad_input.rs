@@ -168,7 +168,7 @@ fn unsuitable_host_is_refused() {
     let down = rig.mesoform(&["down", "--yes", "-i", "cluster.ini"]).expect_refused();
     down.expect_output("if the inventory was renamed, set mesoform_cluster_name=theirs");
     expect_unchanged(&before, hosts);
-    theirs.expect_well();
+    theirs.expect_healthy();
 
     // A second operator, who does not have the first one's folder for the cluster, gets credentials
     // with `mesoform adopt`.
@@ -183,14 +183,14 @@ fn unsuitable_host_is_refused() {
     expect_unchanged(&before, hosts);
     run(&["adopt"]).expect_success().expect_output("credentials for the cluster \"theirs\"");
     assert!(!operator_dir.join("ca.key").exists() && !operator_dir.join("issuer.key").exists());
-    theirs.expect_well();
+    theirs.expect_healthy();
     run(&["up"]).expect_success().expect_output("0 changes");
     run(&["restart", "agent"]).expect_success();
     // The second operator can create certificates without the CA's key. The first one's `up` then
     // changes nothing.
     h1.run("rm /etc/mesoform/pki/agent.crt").expect_success();
     run(&["up"]).expect_success().expect_output("create certificate /etc/mesoform/pki/agent.crt");
-    theirs.expect_well();
+    theirs.expect_healthy();
     fs::rename(&operator_dir, rig.dir().join("second")).unwrap();
     fs::rename(&first_folder, &operator_dir).unwrap();
     run(&["up"]).expect_success().expect_output("0 changes");
@@ -203,7 +203,7 @@ fn unsuitable_host_is_refused() {
     run(&["down", "--yes"]).expect_success();
     fs::rename(&operator_dir, rig.dir().join("second")).unwrap();
     run(&["restore", &file, "--yes"]).expect_success();
-    theirs.expect_well();
+    theirs.expect_healthy();
     assert!(operator_dir.join("ca.key").exists());
 }
 
@@ -233,7 +233,7 @@ fn up_continues_after_a_full_disk() {
     // After space was freed, `up` completes the changes.
     h1.run("mount -o remount,nr_inodes=1000 /etc/mesoform").expect_success();
     cluster.up().expect_success().expect_output("\"cluster\" is running");
-    cluster.expect_well();
+    cluster.expect_healthy();
     cluster.up().expect_success().expect_output("0 changes");
     agent_disk_fills_up(&h1, &cluster);
     voter_disk_fills_up(&h1, &cluster);
@@ -257,7 +257,7 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     eventually("the status names the folder", LIMIT, || cluster.status().has_output(&message));
     host.run(&format!("rm {folder}/ballast")).expect_success();
     web.expect_answers(1);
-    cluster.expect_well();
+    cluster.expect_healthy();
     // The log has the start and the end of each outage, not each attempt to write.
     let count = |text: &str| {
         let lines = format!("journalctl --no-pager -u mesoform-agent | grep -c '{text}'");
@@ -298,7 +298,7 @@ fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
             .expect_output(", taken.service); stop that");
     }
     h1.run("systemctl stop taken").expect_success();
-    cluster.expect_well();
+    cluster.expect_healthy();
 
     // `status` compares the time of the settings with the start of the service.
     let scheduler = "/etc/mesoform/scheduler.yml";
@@ -312,7 +312,7 @@ fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
     )
     .expect_no_output("nobody leads");
     cluster.run(&moved).expect_success();
-    cluster.expect_well().expect_output("scheduler: h1 leads");
+    cluster.expect_healthy().expect_output("scheduler: h1 leads");
 }
 
 /// Runs a command as a unit, and waits until it listens on the port.

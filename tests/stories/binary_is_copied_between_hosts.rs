@@ -77,7 +77,7 @@ fn binary_reaches_hosts_with_download_problems() {
     );
     assert!(has_event(&up.stdout, corrupting, "the hash of the received file"), "{up}");
     expect_no_server(hosts);
-    cluster.expect_well();
+    cluster.expect_healthy();
 }
 
 #[test]

@@ -46,7 +46,7 @@ fn certificates_renew_themselves() {
         expect_certificates_in_use(host);
         assert!(SERVICES.iter().all(|role| !is_long_lived(host, role)), "{}", host.name());
     }
-    cluster.expect_well().expect_output("end on");
+    cluster.expect_healthy().expect_output("end on");
     rig.log("ten days are left");
 
     // `status` reports masters that cannot sign.

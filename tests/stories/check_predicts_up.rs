@@ -56,7 +56,7 @@ fn check_predicts_up() {
     let lines = diff_of(&check, "h1", "/etc/mesoform/scheduler.yml");
     assert!(lines.iter().any(|line| line.starts_with('-') && line.contains(":8080")));
     assert!(lines.iter().any(|line| line.starts_with('+') && line.contains(":8081")), "{lines:#?}");
-    cluster.expect_well().expect_output("agents: 3 of 3");
+    cluster.expect_healthy().expect_output("agents: 3 of 3");
 
     // Manual changes on a host.
     h1.run("echo '# mine' >>/etc/mesoform/master.yml; echo x >>/etc/mesoform/master.credentials")
@@ -81,7 +81,7 @@ fn check_predicts_up() {
         predicted["h1"].contains("update credential /etc/mesoform/master.credentials (content)")
     );
     assert!(predicted["h2"].contains("start unit mesoform-agent.service"), "{predicted:#?}");
-    cluster.expect_well();
+    cluster.expect_healthy();
 }
 
 /// Runs `up --check` and `up`, and returns the changes of both and the output of the check. The

@@ -20,13 +20,13 @@ pub fn floods_do_not_block_cluster_services(rig: &Rig, cluster: &Cluster<'_>, ho
     }
     floods.iter().for_each(ConnectionFlood::expect_all_connected);
     rig.log("all ports have many connections");
-    cluster.expect_well();
+    cluster.expect_healthy();
     // Restarts make all connections between the cluster's services new.
     for service in ["agent", "master", "scheduler"] {
         cluster.restart(service).expect_success();
         rig.log(service);
     }
-    cluster.expect_well();
+    cluster.expect_healthy();
     // Users with other addresses can still connect.
     let password = cluster.credentials();
     for (port, path) in [(8080, "/v2/apps"), (5050, "/version"), (5051, "/state")] {

@@ -25,7 +25,7 @@ fn docker_is_installed() {
 
     // Containers survive a restart of an engine that mesoform has set up.
     output_survives_engine_restart(&rig, &cluster, &host, "systemctl restart docker");
-    cluster.expect_well();
+    cluster.expect_healthy();
     assert_eq!(web.expect_answers(2), tasks);
 
     cluster.down().expect_success();

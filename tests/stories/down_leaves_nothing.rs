@@ -74,7 +74,7 @@ fn one_host_is_removed(
     assert!(elsewhere.iter().all(|task| task.host != name), "{elsewhere:?}");
     let up = cluster.up().expect_success();
     println!("up of a host that was taken out took {:.1} s", up.took.as_secs_f32());
-    cluster.expect_well().expect_output("agents: 3 of 3");
+    cluster.expect_healthy().expect_output("agents: 3 of 3");
 }
 
 fn keep_data_removes_everything_else(cluster: &Cluster<'_>, web: &App<'_>, hosts: &[Host; 3]) {
@@ -89,7 +89,7 @@ fn keep_data_removes_everything_else(cluster: &Cluster<'_>, web: &App<'_>, hosts
     let up = cluster.up().expect_success().expect_no_output("/etc/mesoform/pki");
     up.expect_output("create directory /opt/mesoform");
     web.expect_answers(3);
-    cluster.expect_well();
+    cluster.expect_healthy();
 }
 
 /// Waits until a host has booted completely, and lists its files.

@@ -29,7 +29,7 @@ fn external_etcd() {
     println!("{up}");
     let web = cluster.create_web("/web", 3);
     let prober = web.probe(&web.expect_answers(3));
-    let status = cluster.expect_well();
+    let status = cluster.expect_healthy();
     println!("{status}");
     etcd.hosts
         .iter()
@@ -75,7 +75,7 @@ fn external_etcd() {
     etcd.restart(first);
     etcd.restart(second);
     expect_changes_accepted(&web, 6);
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log(&format!("etcd is back; {} answers, all good", prober.expect_all_answered()));
 
     let problem = "the cluster's client certificate for etcd ended on";

@@ -39,13 +39,13 @@ fn faults() {
             fault.inject(&rig);
             // The next failure may occur before or after the cluster has recovered.
             if rng.random_bool(0.5) {
-                cluster.expect_well();
+                cluster.expect_healthy();
                 rig.log("all is well");
             }
         }
     });
     rig.log(&format!("the changes have ended; {} apps were acknowledged", acknowledged.len()));
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log("all is well");
     // All instances run again.
     web.expect_answers(3);

@@ -21,7 +21,7 @@ fn first_cluster() {
     println!("up on three bare hosts took {:.1} s", up.took.as_secs_f32());
     let web = cluster.create_web("/web", 3);
     web.expect_answers(3);
-    let status = cluster.expect_well();
+    let status = cluster.expect_healthy();
     let status = status.expect_output("agents: 3 of 3").expect_no_output("nobody leads");
     for host in &hosts {
         host.run("systemctl stop watch").expect_success();
@@ -55,7 +55,7 @@ fn first_cluster_of_masters_and_separate_agents() {
     let tasks = cluster.create_web("/web", 3).expect_answers(3);
     let is_on_agent = |task: &mesoform_tests::Task| task.host.starts_with("slave");
     assert!(tasks.iter().all(is_on_agent), "a master that is no agent runs tasks: {tasks:?}");
-    cluster.expect_well().expect_output("agents: 2 of 2");
+    cluster.expect_healthy().expect_output("agents: 2 of 2");
 
     let services = "systemctl list-units --plain --no-legend 'mesoform-*.service' | \
                     grep -o '^mesoform-[qmsa][a-z]*\\.service' | sort | xargs";

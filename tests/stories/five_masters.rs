@@ -19,5 +19,5 @@ pub fn five_voters_survive_the_loss_of_two(cluster: &Cluster<'_>, lost: [&Host; 
         host.boot();
     }
     cluster.up().expect_success();
-    cluster.expect_well();
+    cluster.expect_healthy();
 }

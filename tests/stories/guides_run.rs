@@ -96,7 +96,7 @@ fn agents_are_replaced(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     for host in hosts {
         host.service("agent").kill();
     }
-    cluster.expect_well();
+    cluster.expect_healthy();
     assert_eq!(web.expect_answers(3), tasks);
     rig.log("the killed agents are back");
     cluster.upgrade().expect_success().expect_output("restart unit mesoform-agent.service");
@@ -141,7 +141,7 @@ fn a_host_dies(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     });
     rig.log("a host died; its instances run elsewhere");
     failed.boot();
-    cluster.expect_well();
+    cluster.expect_healthy();
     // Containers from before the power failure are removed.
     web.expect("its old containers are gone", |_| {
         (containers_of(failed, "/web") == 0).then_some(())

@@ -49,7 +49,7 @@ fn host_dies() {
     failed.boot();
     // Its services start by themselves, and may not run yet.
     cluster.status().expect_no_output("`mesoform up` starts");
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log("all is well");
     // Instances from before the power failure do not start again.
     assert_eq!(web.expect_answers(3), after);
@@ -74,7 +74,7 @@ fn host_dies() {
         .expect_output(&format!("{host_name}: no instance runs on this host"))
         .expect_output(&format!("no instances run on {host_name}"));
     let undrain = format!("`mesoform undrain {host_name}` lets instances run there again");
-    cluster.expect_well().expect_output(&undrain);
+    cluster.expect_healthy().expect_output(&undrain);
     let moved = web.expect_answers(9);
     assert!(!has_task_on(&moved, &host_name), "{moved:?}");
     prober.expect_all_answered();

@@ -38,7 +38,7 @@ fn hosts_are_created() {
     let inventory = cluster.inventory().display().to_string();
     let mut killed = rig.start_mesoform(&["up", "-i", &inventory]);
     eventually("the machines are ordered", LIMIT, || metal.hostnames().len() == 3);
-    killed.kill_alone();
+    killed.kill_without_children();
     rig.log("the first run was killed");
     cluster.up().expect_success().expect_no_output(Metal::TOKEN);
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
@@ -47,7 +47,7 @@ fn hosts_are_created() {
     let web = cluster.create_web("/web", 3);
     let tasks = web.expect_answers(3);
     cluster.up().expect_success().expect_output("0 changes");
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log("a second run has changed nothing");
     quorum_restarts(&cluster, &hosts, &web, &tasks);
     rig.log("the quorum has restarted");
@@ -104,7 +104,7 @@ fn host_is_reinstalled(cluster: &Cluster<'_>, host: &Host) {
     for service in ["quorum", "master", "scheduler", "agent"] {
         assert_eq!(host.service(service).state(), "active", "{service} on {name}");
     }
-    cluster.expect_well().expect_output("agents: 3 of 3");
+    cluster.expect_healthy().expect_output("agents: 3 of 3");
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn hosts_are_created_at_hetzner() {
         ),
     );
     cluster.up().expect_success().expect_no_output(Hetzner::TOKEN);
-    cluster.expect_well().expect_output("agents: 3 of 3");
+    cluster.expect_healthy().expect_output("agents: 3 of 3");
     cluster.create_web("/web", 3).expect_answers(3);
     cluster.up().expect_success().expect_output("0 changes");
     let shown = cluster.run(&["down", "--destroy"]).expect_refused();

@@ -50,7 +50,7 @@ fn hosts_boot_from_unit_files() {
     // A second boot needs no server.
     hosts[0].kill();
     hosts[0].boot();
-    cluster.expect_well();
+    cluster.expect_healthy();
 }
 
 /// Copies a tree to a disk, owned by root.

@@ -24,7 +24,7 @@ pub fn hosts_move(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     cluster.up().expect_success();
     rig.log("moved");
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
-    cluster.expect_well().expect_output("agents: 3 of 3");
+    cluster.expect_healthy().expect_output("agents: 3 of 3");
     let kept = cluster.etcdctl(&voters, &["get", "story"]).expect_success();
     assert!(kept.text().ends_with("kept"), "{kept}");
     cluster.app("/web").expect_answers(3);

@@ -37,5 +37,5 @@ fn hosts_set_themselves_up() {
 
     cluster.create_web("/web", 3).expect_answers(3);
     cluster.up().expect_success().expect_output("0 changes");
-    cluster.expect_well();
+    cluster.expect_healthy();
 }

@@ -74,7 +74,7 @@ fn leaders_die() {
         unaffected.iter().all(|task| tasks.contains(task)).then_some(())
     });
     dead.boot();
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log("all is well");
     web.scale(7).expect_status(200);
     web.expect_answers(7);
@@ -96,7 +96,7 @@ fn a_disk_fills_up(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'
     let leader = leading_host(cluster, hosts, "quorum_leader").name().to_owned();
     let full = hosts.iter().find(|host| host.name() != leader).unwrap();
     full.move_voter_to_small_disk(200);
-    cluster.expect_well();
+    cluster.expect_healthy();
     let before = web.expect_answers(3);
     let failures = while_requesting_schedulers(cluster, hosts, || {
         rig.log(&format!("the disk of {}'s voter fills up", full.name()));
@@ -113,11 +113,11 @@ fn a_disk_fills_up(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'
         });
         rig.log(&format!("three instances answer again: {after:?}"));
         full.empty_small_disk();
-        cluster.expect_well();
+        cluster.expect_healthy();
     });
     assert!(failures.is_empty(), "{failures:#?}");
     full.move_voter_to_own_disk();
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log("all is well");
 }
 

@@ -52,7 +52,7 @@ fn local_cluster() {
     });
     rig.log("the apps are back");
 
-    up.process.kill_alone();
+    up.process.kill_without_children();
     user.expect_no_processes();
     rig.log("after a SIGKILL no processes are left");
     let mut up = user.start_local_cluster("--data-dir data");

@@ -26,7 +26,7 @@ fn lost_connection() {
     ] {
         let mut up = rig.start_mesoform(&["up", "-i", "cluster.ini"]);
         eventually(reached, LIMIT, || !up.is_running() || host.run(reached).success());
-        up.kill_alone();
+        up.kill_without_children();
         let killed = up.wait(LIMIT);
         println!(
             "{reached}: killed after {:.1} s, exit {}",
@@ -34,13 +34,13 @@ fn lost_connection() {
             killed.code
         );
         // Work that has started on the hosts is completed, and then they are unlocked.
-        eventually("the hosts are free", LIMIT, || {
+        eventually("the hosts are unlocked", LIMIT, || {
             hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())
         });
     }
-    let rest = cluster.up().expect_success().expect_output("\"cluster\" is running");
-    println!("the rest took {:.1} s", rest.took.as_secs_f32());
-    cluster.expect_well();
+    let last_run = cluster.up().expect_success().expect_output("\"cluster\" is running");
+    println!("the last run took {:.1} s", last_run.took.as_secs_f32());
+    cluster.expect_healthy();
     cluster.create_web("/web", 3).expect_answers(3);
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     for host in hosts {
@@ -69,17 +69,23 @@ fn disconnected_operator_unlocks_hosts() {
     let operator = Pid::from_raw(up.pid());
     kill(operator, Signal::SIGSTOP).unwrap();
     assert!(is_locked(), "the run has ended too early");
-    // Another run is told when the hosts will be free.
+    // Another run is told when the hosts will be unlocked.
     let second = cluster.up().expect_refused().expect_output("last contact ");
     second.expect_output("if it was aborted, the host is unlocked ");
     rig.isolate(&h1);
-    let cut = std::time::Instant::now();
+    let partitioned_at = std::time::Instant::now();
     kill(operator, Signal::SIGCONT).unwrap();
     up.wait(2 * LIMIT).expect_unreachable().expect_output("the connection was lost");
-    rig.log(&format!("the operator gave up {:.0} s after the cut", cut.elapsed().as_secs_f32()));
-    eventually("the host is free", 2 * LIMIT, || !is_locked());
-    rig.log(&format!("the host was free {:.0} s after the cut", cut.elapsed().as_secs_f32()));
+    rig.log(&format!(
+        "`up` exited {:.0} s after the partition",
+        partitioned_at.elapsed().as_secs_f32()
+    ));
+    eventually("the host is unlocked", 2 * LIMIT, || !is_locked());
+    rig.log(&format!(
+        "the host was unlocked {:.0} s after the partition",
+        partitioned_at.elapsed().as_secs_f32()
+    ));
     rig.reconnect(&h1);
     cluster.up().expect_success().expect_output("\"cluster\" is running");
-    cluster.expect_well();
+    cluster.expect_healthy();
 }

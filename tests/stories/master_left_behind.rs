@@ -30,7 +30,7 @@ fn master_left_behind() {
     removed[0].run(stop).expect_success();
     removed[0].run("systemctl disable --now mesoform-scheduler mesoform-quorum").expect_success();
     others.run(&["up", "--prune"]).expect_success();
-    others.expect_well();
+    others.expect_healthy();
     // The output also names a removed host that had no agent.
     let down = others.run(&["down", "-l", left[0], "--yes"]).expect_success();
     down.expect_output(&format!("{} was removed from the cluster", left[0]));

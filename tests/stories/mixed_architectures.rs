@@ -15,7 +15,7 @@ fn mixed_architectures() {
     let cluster = rig.cluster("[masters]\nh[1:2]\narm\n\n[agents]\nh[1:2]\narm\n");
     let up = cluster.up().expect_success();
     rig.log(&format!("up took {:.1} s", up.took.as_secs_f32()));
-    cluster.expect_well().expect_output("agents: 3 of 3").expect_output("aarch64");
+    cluster.expect_healthy().expect_output("agents: 3 of 3").expect_output("aarch64");
     let voters = cluster.etcdctl(&[&arm], &["member", "list"]).expect_success();
     assert_eq!(voters.stdout.matches("started").count(), 3, "{voters}");
 
@@ -27,5 +27,5 @@ fn mixed_architectures() {
     assert_eq!(tasks[0].host, "arm");
     rig.log("an instance runs on the aarch64 host");
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
-    cluster.expect_well();
+    cluster.expect_healthy();
 }

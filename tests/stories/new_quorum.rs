@@ -147,7 +147,7 @@ fn majority_lost_for_good() {
     let [force] = &commands[..] else { panic!("{commands:?}") };
     println!("{}", run_mesoform(&cluster, force).expect_success());
     rig.log("h3 has started a new quorum");
-    cluster.expect_well();
+    cluster.expect_healthy();
     for host in &hosts {
         let kept = cluster.etcdctl(&[host], &["get", "kept", "--print-value-only"]);
         assert_eq!(kept.expect_success().text(), "yes", "{}", host.name());
@@ -164,7 +164,7 @@ fn majority_lost_for_good() {
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
 
     start_voters(&hosts[2..]);
-    cluster.expect_well();
+    cluster.expect_healthy();
     for host in &hosts {
         host.run("rm -rf /var/lib/mesoform/quorum/.replaced-*").expect_success();
     }
@@ -215,7 +215,7 @@ fn interrupted_restore_is_completed(rig: &Rig, cluster: &Cluster<'_>, hosts: &[H
     );
     assert_eq!(saved(cluster, &hosts[0]), "too late");
     // After an outage of the quorum, the agents need a moment to find the leading master again.
-    cluster.expect_well();
+    cluster.expect_healthy();
     preparation_lock.stop();
     rig.log("nothing was changed");
 

@@ -32,7 +32,7 @@ fn old_clients_with_a_password() {
     }
     serves_an_app(&cluster, &hosts[0], |request| send(request).status);
     cluster
-        .expect_well()
+        .expect_healthy()
         .expect_output("mesoform_http=plain")
         .expect_no_output("mesoform_auth=none");
     cluster.up().expect_success().expect_output("0 changes");
@@ -55,7 +55,7 @@ fn old_clients_without_a_password() {
         get(path, port).expect_status(200);
     }
     cluster
-        .expect_well()
+        .expect_healthy()
         .expect_output("mesoform_auth=none")
         .expect_no_output("mesoform_http=plain");
 }

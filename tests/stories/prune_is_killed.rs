@@ -1,5 +1,5 @@
 //! A voter is replaced. Then `up --prune` is killed repeatedly: the quorum keeps working, and the last run completes
-//! the changes. `MESOFORM_SEED` repeats the times of the kills, which are counted in lines of output.
+//! the changes. `MESOFORM_SEED` reproduces the times of the kills, which are counted in lines of output.
 
 use std::time::Duration;
 
@@ -12,31 +12,31 @@ use crate::quorum_grows_and_shrinks::{expect_voters, voter_replaced};
 const LIMIT: Duration = Duration::from_secs(240);
 /// Maximum number of kills.
 const ROUNDS: usize = 6;
-/// Fewer lines than a whole run prints after the first change.
-const LINES: usize = 14;
+/// Each round widens the range of the kills by this many lines of output: fewer than a run prints after its first change.
+const KILL_WINDOW_LINES: usize = 14;
 /// The voter h4 is removed, and h2 keeps only its agent.
-const AFTER: &str = "[quorum]\nh1\n\n[masters]\nh1\n\n[agents]\nh1\nh2\n";
+const PRUNED_INVENTORY: &str = "[quorum]\nh1\n\n[masters]\nh1\n\n[agents]\nh1\nh2\n";
 
 #[test]
 fn prune_is_killed() {
     let Some(rig) = Rig::with_binary("prune_is_killed") else { return };
     let seed = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed: u64 = seed.unwrap_or_else(rand::random);
-    println!("MESOFORM_SEED={seed} repeats this");
+    println!("MESOFORM_SEED={seed} reproduces this run");
     let mut rng = StdRng::seed_from_u64(seed);
     let hosts = rig.hosts(["h1", "h2", "h3", "h4"]);
     voter_replaced(&rig, &hosts);
     let [h1, h2, _, h4] = hosts;
     let hosts = [h1, h2, h4];
 
-    let cluster = rig.cluster(AFTER);
+    let cluster = rig.cluster(PRUNED_INVENTORY);
     let web = cluster.app("/web");
     let before = web.expect_answers(2);
     for round in 0..ROUNDS {
         // Later rounds are killed later.
-        let point = rng.random_range(0..LINES * (round + 1));
+        let point = rng.random_range(0..KILL_WINDOW_LINES * (round + 1));
         let Some(last) = kill_after(&rig, point) else {
-            rig.log(&format!("round {round}: it ended before line {point}"));
+            rig.log(&format!("round {round}: `up` exited before line {point}"));
             break;
         };
         rig.log(&format!("round {round}: killed at line {point}: {last}"));
@@ -45,7 +45,7 @@ fn prune_is_killed() {
     cluster.run(&["up", "--prune"]).expect_success();
     rig.log("the next run has finished the change");
     cluster.run(&["up", "--prune"]).expect_success().expect_output("0 changes");
-    cluster.expect_well();
+    cluster.expect_healthy();
     expect_voters(&cluster, &hosts[0], "h1");
     assert_eq!(web.expect_answers(2), before, "the tasks were not affected");
     for service in ["quorum", "master", "scheduler"] {
@@ -66,7 +66,7 @@ fn kill_after(rig: &Rig, point: usize) -> Option<String> {
         last = begun.skip(1).nth(point).map(str::to_owned);
         last.is_some() || !up.is_running()
     });
-    up.kill_alone();
+    up.kill_without_children();
     let ended = up.wait(LIMIT);
     (ended.code == 137).then(|| last.unwrap_or_default())
 }
@@ -74,7 +74,7 @@ fn kill_after(rig: &Rig, point: usize) -> Option<String> {
 /// Work that has started is completed, the hosts are unlocked, and the remaining voters have
 /// consensus.
 fn expect_recovery(cluster: &Cluster<'_>, hosts: &[Host], round: usize) {
-    eventually("the hosts are free", LIMIT, || {
+    eventually("the hosts are unlocked", LIMIT, || {
         hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())
     });
     let put = ["put", "round", &round.to_string()];

@@ -72,7 +72,7 @@ fn quorum_grows_and_shrinks() {
     assert_eq!(left.text(), LAST_COPY.rsplit('/').next().unwrap(), "{left}");
     let three = cluster_with("h1\nh4\nh5");
     three.run(&["up", "--prune"]).expect_success().expect_output("0 changes");
-    three.expect_well();
+    three.expect_healthy();
     assert_kept(&three, &hosts[3..], &written);
     rig.log(&format!("{} writes were acknowledged, and all are there", written.len()));
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
@@ -101,7 +101,7 @@ fn remove_master(rig: &Rig, [h1, h2, ..]: &[Host; 5]) {
             .expect_code(2);
     }
     fewer.run(&["up", "--prune"]).expect_success().expect_output("0 changes");
-    fewer.expect_well();
+    fewer.expect_healthy();
     fewer.app("/web").expect_answers(2);
     rig.log("h2 is an agent only");
 }

@@ -54,7 +54,7 @@ fn quorum_lost_and_recovered() {
 
     cluster.restart("zookeeper-equivalent").expect_success();
     rig.log("the quorum is back");
-    cluster.expect_well();
+    cluster.expect_healthy();
     rig.log("all is well");
     // Refused changes were not made. A change with an unknown result was made completely or not at
     // all.
@@ -118,7 +118,7 @@ fn quorum_restart_keeps_writes() {
     assert_kept(&cluster, &hosts, &written);
     rig.log(&format!("{} writes were acknowledged, and all are there", written.len()));
     assert_one_after_the_other(&hosts);
-    cluster.expect_well();
+    cluster.expect_healthy();
 }
 
 /// Checks that the writes with these numbers exist.

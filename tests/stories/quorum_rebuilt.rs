@@ -62,7 +62,7 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     assert_eq!(cluster.health()["agents_registered"], 0);
     let accepted = cluster.run(&["restart", "agent", "--accept-quorum", "--yes"]);
     println!("{}", accepted.expect_success().expect_output("3 agents accepted the quorum"));
-    let status = cluster.expect_well();
+    let status = cluster.expect_healthy();
     rig.log(&format!("accepted\n{status}"));
     let again = cluster.run(&["restart", "agent", "--accept-quorum", "--yes"]);
     again.expect_success().expect_output("0 agents accepted");

@@ -29,7 +29,7 @@ fn two_operators_at_once() {
         run.clone().expect_refused().expect_output("is changing this host (run ");
     }
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
-    cluster.expect_well();
+    cluster.expect_healthy();
     let web = cluster.create_web("/web", 3);
     let tasks = web.expect_answers(3);
     any_master_gives_credentials(&rig, &cluster, h1);
@@ -56,7 +56,7 @@ fn two_operators_at_once() {
     kill(holder, Signal::SIGCONT).unwrap();
     first.wait(LIMIT).expect_success();
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
-    cluster.expect_well();
+    cluster.expect_healthy();
     assert_eq!(web.expect_answers(3), tasks);
     for host in hosts {
         host.run("grep -q blue /etc/mesoform/agent.yml").expect_success();

@@ -50,5 +50,5 @@ fn unknown_agents_join() {
     );
     let changes = cluster.run(&["up", "--output", "json"]).expect_success().changes();
     assert!(changes.is_empty(), "{changes:#?}");
-    cluster.expect_well();
+    cluster.expect_healthy();
 }

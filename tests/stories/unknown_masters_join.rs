@@ -58,7 +58,7 @@ fn unknown_masters_join() {
 
     let changes = cluster.run(&["up", "--output", "json"]).expect_success().changes();
     assert!(changes.is_empty(), "{changes:#?}");
-    cluster.expect_well();
+    cluster.expect_healthy();
 }
 
 fn is_waiting(host: &Host, text: &str) -> bool {

@@ -1,6 +1,6 @@
 use super::{Launch, Progress, Task, TaskKey};
 use mesoform_mesos::AgentId;
-use mesoform_mesos::agent_protocol::{Fence, Pong, Report};
+use mesoform_mesos::agent_protocol::{FencingToken, Pong, Report};
 use std::time::Duration;
 
 /// An action of the agent's main loop. State must be written to the disk before the next action starts, except as
@@ -8,7 +8,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
     /// Store the fencing token of a new leading master.
-    StoreNewestLeader(Fence),
+    StoreNewestLeader(FencingToken),
     StoreAgentId(AgentId),
     /// Create the folder of a new task.
     StoreLaunch {
@@ -41,8 +41,8 @@ pub enum Effect {
     Pong(Pong),
     /// Close the connection to `leader`, a master that does not lead any more or that another quorum has elected.
     RejectMessage {
-        leader: Fence,
-        newest_leader: Fence,
+        leader: FencingToken,
+        newest_leader: FencingToken,
     },
     /// A message of an unknown type, which is ignored.
     IgnoreMessage,

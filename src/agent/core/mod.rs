@@ -22,7 +22,7 @@ pub use key::TaskKey;
 pub use progress::{Launch, Progress};
 pub use task::Task;
 
-use mesoform_mesos::agent_protocol::{Fence, Report, StatusUpdate, TaskReport};
+use mesoform_mesos::agent_protocol::{FencingToken, Report, StatusUpdate, TaskReport};
 use mesoform_mesos::{AgentId, Binary, TaskState};
 use status::StatusBuilder;
 use std::collections::BTreeMap;
@@ -46,7 +46,7 @@ pub struct Core {
     boot_id: String,
     agent_id: Option<AgentId>,
     /// See [`Core::newest_leader`].
-    newest_leader: Option<Fence>,
+    newest_leader: Option<FencingToken>,
     /// The election revision of the leader with which the agent is registered.
     registered_leader: Option<i64>,
     tasks: BTreeMap<TaskKey, Task>,
@@ -61,7 +61,7 @@ impl Core {
     pub fn new(
         host: Host,
         agent_id: Option<AgentId>,
-        newest_leader: Option<Fence>,
+        newest_leader: Option<FencingToken>,
         stored: Vec<(Launch, Progress)>,
         new_uuid: fn() -> Binary,
     ) -> Self {
@@ -89,7 +89,7 @@ impl Core {
     /// The fencing token of the newest leading master whose messages the agent has accepted: the revision of the
     /// election, and the quorum (the key-value store of the masters) that elected this master. The agent rejects
     /// messages of earlier leaders and of leaders from other quorums. `None`: it accepts any leader.
-    pub fn newest_leader(&self) -> Option<Fence> {
+    pub fn newest_leader(&self) -> Option<FencingToken> {
         self.newest_leader
     }
 

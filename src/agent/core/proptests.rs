@@ -56,7 +56,7 @@ const QUORUM: QuorumId = QuorumId(7);
 
 fn core(stored: Vec<(Launch, Progress)>, newest_leader: i64) -> Core {
     let host = Host { address: "::1".into(), boot_id: "b".into() };
-    let token = (newest_leader > 0).then(|| Fence::new(QUORUM, newest_leader));
+    let token = (newest_leader > 0).then(|| FencingToken::new(QUORUM, newest_leader));
     Core::new(host, Some(AgentId::new("a")), token, stored, Binary::new_uuid)
 }
 
@@ -123,7 +123,7 @@ impl Simulation {
     }
 
     fn receive_message(&mut self, revision: i64, kind: MasterMessageKind) {
-        self.input(Input::Message(MasterMessage::new(Fence::new(QUORUM, revision), kind)));
+        self.input(Input::Message(MasterMessage::new(FencingToken::new(QUORUM, revision), kind)));
     }
 
     fn perform(&mut self, step: Step) {

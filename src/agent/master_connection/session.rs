@@ -100,7 +100,7 @@ impl<'a> Session<'a> {
 mod tests {
     use super::*;
     use crate::master_connection::tests::unused_tls;
-    use mesoform_mesos::agent_protocol::{Fence, QuorumId};
+    use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
     use mesoform_mesos::recordio;
 
     /// The highest value of `mesoform_agent_ping_ms`.
@@ -117,7 +117,7 @@ mod tests {
             [MasterMessageKind::Registered { agent_id: "a".into() }, MasterMessageKind::Ping];
         let messages = futures::stream::iter(messages).then(|kind| async {
             tokio::time::sleep(LONGEST_PING_INTERVAL).await;
-            let message = MasterMessage::new(Fence::new(QuorumId(7), 5), kind);
+            let message = MasterMessage::new(FencingToken::new(QuorumId(7), 5), kind);
             Ok::<_, reqwest::Error>(recordio::encode(&serde_json::to_vec(&message).unwrap()))
         });
         let ended = session.receive(messages).await;

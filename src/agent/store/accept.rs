@@ -1,7 +1,7 @@
 use super::{AgentState, Store};
 use crate::AgentError;
 use crate::disk::DiskError;
-use mesoform_mesos::agent_protocol::{Fence, QuorumId};
+use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
 use mesoform_settings::{AcceptedQuorum, load};
 use std::fs;
 
@@ -20,7 +20,7 @@ impl Store {
         let before = state.newest_leader().map(tracing::field::display);
         tracing::warn!(before, %quorum, "the operator has accepted another quorum");
         // Each leader that this quorum elects is newer than revision 0.
-        state.set_newest_leader(Fence::new(quorum, 0));
+        state.set_newest_leader(FencingToken::new(quorum, 0));
         self.save(&state)?;
         fs::remove_file(&path).map_err(DiskError::io("removed", &path))?;
         Ok(state)
@@ -41,13 +41,13 @@ mod tests {
     fn an_accepted_quorum_is_applied_once() {
         let (_dir, store) = store();
         let mut state = AgentState::default();
-        state.set_newest_leader(Fence::new(QuorumId(7), 100));
+        state.set_newest_leader(FencingToken::new(QuorumId(7), 100));
         assert_eq!(store.apply_accepted_quorum(state.clone()).unwrap(), state);
         let acceptance = AcceptedQuorum { format: 1, quorum: "12e4".into() };
         let yaml = mesoform_settings::to_yaml(&acceptance).unwrap();
         fs::write(store.paths.accepted_quorum(), yaml).unwrap();
         let accepted = store.apply_accepted_quorum(state).unwrap();
-        assert_eq!(accepted.newest_leader(), Some(Fence::new(QuorumId(0x12e4), 0)));
+        assert_eq!(accepted.newest_leader(), Some(FencingToken::new(QuorumId(0x12e4), 0)));
         assert_eq!(store.agent_state().unwrap(), accepted);
         assert_eq!(store.apply_accepted_quorum(accepted.clone()).unwrap(), accepted);
         assert!(!store.paths.accepted_quorum().exists());
@@ -68,7 +68,7 @@ mod tests {
         fs::write(store.paths.agent_state(), old).unwrap();
         let mut state = store.agent_state().unwrap();
         assert_eq!(state.newest_leader(), None);
-        state.set_newest_leader(Fence::new(QuorumId(8), 9));
+        state.set_newest_leader(FencingToken::new(QuorumId(8), 9));
         store.save(&state).unwrap();
         let new = fs::read_to_string(store.paths.agent_state()).unwrap();
         assert!(new.contains(r#""format":2"#) && new.contains(r#""seen_quorum":"8""#), "{new}");

@@ -1,6 +1,6 @@
 use crate::disk::Stored;
 use mesoform_mesos::AgentId;
-use mesoform_mesos::agent_protocol::{Fence, QuorumId};
+use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
 use serde::{Deserialize, Serialize};
 
 /// `agent.json`: the agent's own state, which survives restarts and reboots.
@@ -35,13 +35,13 @@ impl AgentState {
     }
 
     /// The fencing token of the newest leading master whose messages the agent has accepted, if any.
-    pub fn newest_leader(&self) -> Option<Fence> {
-        self.seen_quorum.map(|quorum| Fence::new(quorum, self.seen_revision))
+    pub fn newest_leader(&self) -> Option<FencingToken> {
+        self.seen_quorum.map(|quorum| FencingToken::new(quorum, self.seen_revision))
     }
 
     /// Changes the newest leader. The format becomes 2, so that earlier versions of mesoform refuse the file: they
     /// would accept messages from any quorum.
-    pub fn set_newest_leader(&mut self, leader: Fence) {
+    pub fn set_newest_leader(&mut self, leader: FencingToken) {
         self.format = Self::FORMAT;
         (self.seen_quorum, self.seen_revision) = (Some(leader.quorum), leader.revision);
     }

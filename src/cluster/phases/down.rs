@@ -72,8 +72,8 @@ fn report_remaining_engines(run: &Run) {
     if !hosts.is_empty() {
         let hosts = hosts.join(", ");
         let message = format!(
-            "the container engine, its packages and its settings remain on {hosts}; if nobody \
-             else uses them, remove them with the package manager"
+            "the container engine, its packages and its settings remain on {hosts}; if no \
+             other program uses them, remove them with the package manager"
         );
         run.observer.on_event(RunEvent::Notice { message });
     }

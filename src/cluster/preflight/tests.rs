@@ -120,7 +120,10 @@ fn each_problem_is_reported() {
         let problems = problems(change);
         assert_eq!(problems.len(), 1, "{wanted}: {problems:?}");
         assert!(problems[0].starts_with(wanted), "{wanted}: {problems:?}");
-        assert!(problems[0].contains(';'), "{wanted} has no cure: {problems:?}");
+        assert!(
+            problems[0].contains(';'),
+            "the message with {wanted:?} names no remedy: {problems:?}"
+        );
     }
 }
 

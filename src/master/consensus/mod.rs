@@ -6,7 +6,7 @@ mod quorum;
 pub use quorum::Quorum;
 
 use crate::core::{AgentRecord, RegistryWrite};
-use mesoform_mesos::agent_protocol::Fence;
+use mesoform_mesos::agent_protocol::FencingToken;
 use serde::{Deserialize, Serialize};
 use std::future::Future;
 use std::time::Duration;
@@ -81,7 +81,7 @@ pub trait Consensus: Clone + Send + Sync + 'static {
 /// A leadership after a won election. Dropping it resigns.
 pub trait Leadership: Send + Sync + 'static {
     /// The fencing token.
-    fn fence(&self) -> Fence;
+    fn fence(&self) -> FencingToken;
 
     /// Whether the leadership has not expired, by the local clock.
     fn is_current(&self) -> bool;

@@ -1,7 +1,7 @@
 use super::{Candidate, Consensus, ConsensusError, Leader, Leadership, RegistryError};
 use crate::core::{AgentRecord, RegistryWrite};
 use mesoform_coordination::{Coordination, CoordinationError, Op, WriteError};
-use mesoform_mesos::agent_protocol::{Fence, QuorumId};
+use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -103,8 +103,8 @@ impl Consensus for Quorum {
 
 // Calls the inherent methods of the same names.
 impl Leadership for mesoform_coordination::Leadership {
-    fn fence(&self) -> Fence {
-        Fence::new(QuorumId(self.quorum_id()), self.revision())
+    fn fence(&self) -> FencingToken {
+        FencingToken::new(QuorumId(self.quorum_id()), self.revision())
     }
 
     fn is_current(&self) -> bool {

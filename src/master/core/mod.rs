@@ -42,7 +42,7 @@ use agent::Agent;
 use agents::{Admission, AgentTotals, Fenced, Unreachable};
 use amounts::Amounts;
 use framework::Framework;
-use mesoform_mesos::agent_protocol::{Fence, MasterMessage, MasterMessageKind};
+use mesoform_mesos::agent_protocol::{FencingToken, MasterMessage, MasterMessageKind};
 use mesoform_mesos::scheduler::Event;
 use mesoform_mesos::{AgentId, FrameworkId, OfferId, TaskId, TaskState};
 use offer::OpenOffer;
@@ -144,7 +144,7 @@ impl Core {
     }
 
     /// The fencing token, which is part of every message.
-    pub fn fence(&self) -> Fence {
+    pub fn fence(&self) -> FencingToken {
         self.term.fence
     }
 

@@ -1,4 +1,4 @@
-use mesoform_mesos::agent_protocol::Fence;
+use mesoform_mesos::agent_protocol::FencingToken;
 use mesoform_mesos::{AgentId, FrameworkId, ResourceError};
 use thiserror::Error;
 
@@ -42,13 +42,13 @@ pub enum Refusal {
     OtherHost { certificate_host: String, agent_host: String },
     /// The agent has accepted messages from another quorum or a later leader, and would refuse this master's.
     #[error("{}", fenced_message(*.accepted, *.master))]
-    Fenced { accepted: Fence, master: Fence },
+    Fenced { accepted: FencingToken, master: FencingToken },
     #[error("the agent has unsupported resources: {0}")]
     Resources(#[from] ResourceError),
 }
 
 /// The message for the operator of a fenced agent, with the remedy.
-fn fenced_message(accepted: Fence, master: Fence) -> String {
+fn fenced_message(accepted: FencingToken, master: FencingToken) -> String {
     let condition = match accepted.quorum == master.quorum {
         true => "if the quorum was restored from an older backup",
         false => "if the first quorum is lost for good",

@@ -1,11 +1,11 @@
-use mesoform_mesos::agent_protocol::Fence;
+use mesoform_mesos::agent_protocol::FencingToken;
 use mesoform_mesos::{Address, MasterInfo};
 
 /// One leadership of this master, which begins with a won election.
 #[derive(Debug, Clone)]
 pub struct Term {
     /// The fencing token.
-    pub fence: Fence,
+    pub fence: FencingToken,
     /// Unique to this leadership. New ids start with it.
     pub master_id: String,
     pub cluster: String,

@@ -3,7 +3,7 @@ use super::{COMMAND_CAPACITY, Command, CoreChange};
 use crate::core::{Core, Effect, Now, Refusal, StreamId};
 use axum::response::Response;
 use mesoform_http::{DataSource, SharedResponses};
-use mesoform_mesos::agent_protocol::Fence;
+use mesoform_mesos::agent_protocol::FencingToken;
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -20,7 +20,7 @@ pub enum EngineError {
 /// Sends commands to the running engine. Cheap to clone.
 #[derive(Clone)]
 pub struct EngineHandle {
-    fence: Fence,
+    fence: FencingToken,
     commands: mpsc::Sender<Command>,
     closed_streams: mpsc::UnboundedSender<StreamId>,
     ended: CancellationToken,
@@ -37,7 +37,7 @@ pub(super) struct Inbox {
 
 impl EngineHandle {
     pub(super) fn new(
-        fence: Fence,
+        fence: FencingToken,
         changes: watch::Receiver<()>,
         ended: CancellationToken,
         write_error: watch::Receiver<Option<String>>,
@@ -51,7 +51,7 @@ impl EngineHandle {
     }
 
     /// The fencing token of the leadership under which the engine runs.
-    pub fn fence(&self) -> Fence {
+    pub fn fence(&self) -> FencingToken {
         self.fence
     }
 

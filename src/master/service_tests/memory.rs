@@ -1,7 +1,7 @@
 use crate::consensus::{Candidate, Consensus, ConsensusError, Leader, Leadership, RegistryError};
 use crate::core::{AgentRecord, RegistryWrite};
 use mesoform_mesos::AgentId;
-use mesoform_mesos::agent_protocol::{Fence, QuorumId};
+use mesoform_mesos::agent_protocol::{FencingToken, QuorumId};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -110,8 +110,8 @@ impl Consensus for MemoryQuorum {
 }
 
 impl Leadership for MemoryLeadership {
-    fn fence(&self) -> Fence {
-        Fence::new(self.quorum, self.revision)
+    fn fence(&self) -> FencingToken {
+        FencingToken::new(self.quorum, self.revision)
     }
 
     fn is_current(&self) -> bool {

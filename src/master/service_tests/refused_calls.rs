@@ -4,7 +4,7 @@ use super::agent::{agent_client, client, plain_client, subscribe_body};
 use super::task_lifecycle::next_event;
 use super::{MemoryQuorum, Pki, TestMaster};
 use mesoform_identity::Role;
-use mesoform_mesos::agent_protocol::{Fence, Fenced, PROTOCOL, QuorumId, SUBSCRIBE_PATH};
+use mesoform_mesos::agent_protocol::{Fenced, FencingToken, PROTOCOL, QuorumId, SUBSCRIBE_PATH};
 use mesoform_mesos::scheduler::Event;
 use mesoform_mesos::{ClientError, FrameworkInfo};
 use serde_json::{Value, json};
@@ -114,7 +114,7 @@ async fn an_agent_of_another_quorum_gets_the_cause_and_the_remedy() {
     let reply = agent_client(&pki, "h1").post(&url).json(&body).send().await.unwrap();
     assert_eq!(reply.status(), 409);
     let fenced: Fenced = serde_json::from_str(&reply.text().await.unwrap()).unwrap();
-    assert_eq!(fenced.master, Fence::new(QuorumId(0xa1), 1));
+    assert_eq!(fenced.master, FencingToken::new(QuorumId(0xa1), 1));
     assert!(fenced.message.contains("quorum b2, revision 90"), "{}", fenced.message);
     let status = master.get("/mesoform/status").await;
     assert_eq!(status["quorum"], "a1");

@@ -44,12 +44,12 @@ impl<'de> Deserialize<'de> for QuorumId {
 /// A fencing token, which identifies one term of a leading master. Revisions grow with each
 /// election, and start anew in another quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fence {
+pub struct FencingToken {
     pub quorum: QuorumId,
     pub revision: i64,
 }
 
-impl Fence {
+impl FencingToken {
     pub fn new(quorum: QuorumId, revision: i64) -> Self {
         Self { quorum, revision }
     }
@@ -63,7 +63,7 @@ impl Fence {
     }
 }
 
-impl fmt::Display for Fence {
+impl fmt::Display for FencingToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "quorum {}, revision {}", self.quorum, self.revision)
     }
@@ -76,10 +76,10 @@ pub struct Fenced {
     pub message: String,
     /// The token of the last master whose messages the agent has accepted.
     #[serde(rename = "seen")]
-    pub accepted: Fence,
+    pub accepted: FencingToken,
     /// The token of this master.
     #[serde(rename = "leadership")]
-    pub master: Fence,
+    pub master: FencingToken,
 }
 
 #[cfg(test)]
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn only_the_same_and_later_leaders_of_the_same_quorum_are_accepted() {
-        let fence = |quorum, revision| Fence::new(QuorumId(quorum), revision);
+        let fence = |quorum, revision| FencingToken::new(QuorumId(quorum), revision);
         let last = fence(7, 100);
         for (other, allowed) in [
             (fence(7, 100), true),
@@ -103,10 +103,10 @@ mod tests {
 
     #[test]
     fn quorums_are_named_as_etcd_names_them() {
-        let fence = Fence::new(QuorumId(0xcdf8_1819_4e3a_8c32), 5);
+        let fence = FencingToken::new(QuorumId(0xcdf8_1819_4e3a_8c32), 5);
         let json = serde_json::to_string(&fence).unwrap();
         assert_eq!(json, r#"{"quorum":"cdf818194e3a8c32","revision":5}"#);
-        assert_eq!(serde_json::from_str::<Fence>(&json).unwrap(), fence);
+        assert_eq!(serde_json::from_str::<FencingToken>(&json).unwrap(), fence);
         for invalid in ["", "x", "+7", "cdf818194e3a8c321"] {
             assert!(invalid.parse::<QuorumId>().is_err(), "{invalid}");
         }

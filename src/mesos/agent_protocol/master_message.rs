@@ -1,4 +1,4 @@
-use super::{Fence, QuorumId};
+use super::{FencingToken, QuorumId};
 use crate::{AgentId, Binary, FrameworkId, FrameworkInfo, TaskId, TaskInfo};
 use serde::{Deserialize, Serialize};
 
@@ -15,14 +15,14 @@ pub struct MasterMessage {
 
 impl MasterMessage {
     /// A message of the master with the fencing token `fence`.
-    pub fn new(fence: Fence, kind: MasterMessageKind) -> Self {
+    pub fn new(fence: FencingToken, kind: MasterMessageKind) -> Self {
         Self { revision: fence.revision, quorum: fence.quorum, kind }
     }
 
     /// The fencing token of the master that sent the message. The agent checks it with
-    /// [`Fence::admits`].
-    pub fn fence(&self) -> Fence {
-        Fence::new(self.quorum, self.revision)
+    /// [`FencingToken::admits`].
+    pub fn fence(&self) -> FencingToken {
+        FencingToken::new(self.quorum, self.revision)
     }
 }
 

@@ -13,7 +13,7 @@ mod report;
 mod subscribe;
 mod timing;
 
-pub use fence::{Fence, Fenced, InvalidQuorumId, QuorumId};
+pub use fence::{Fenced, FencingToken, InvalidQuorumId, QuorumId};
 pub use master_message::{MasterMessage, MasterMessageKind};
 pub use report::{Pong, Report, StatusUpdate};
 pub use subscribe::{Subscribe, TaskReport};

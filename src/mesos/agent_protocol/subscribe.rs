@@ -1,4 +1,4 @@
-use super::{Fence, QuorumId, StatusUpdate};
+use super::{FencingToken, QuorumId, StatusUpdate};
 use crate::{AgentId, AgentInfo, FrameworkInfo, TaskInfo, TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
 
@@ -17,15 +17,15 @@ pub struct Subscribe {
     /// The quorum's revision at the election of the newest master that the agent has accepted; 0 if there was none.
     #[serde(default, rename = "seen_leadership")]
     pub seen_revision: i64,
-    /// The quorum of that revision.
+    /// The id of the quorum to which `seen_revision` belongs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_quorum: Option<QuorumId>,
 }
 
 impl Subscribe {
-    /// The token of the last master whose messages the agent has accepted, if any.
-    pub fn seen(&self) -> Option<Fence> {
-        self.seen_quorum.map(|quorum| Fence::new(quorum, self.seen_revision))
+    /// The fencing token of the last master whose messages the agent has accepted, if any.
+    pub fn fencing_token(&self) -> Option<FencingToken> {
+        self.seen_quorum.map(|quorum| FencingToken::new(quorum, self.seen_revision))
     }
 }
 
@@ -39,7 +39,7 @@ pub struct TaskReport {
     /// Unacknowledged updates, oldest first. The agent repeats them without a request of the master.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<StatusUpdate>,
-    /// The last status of each state, oldest first, for APIs. Earlier versions send none.
+    /// The last status of each state, oldest first, for the master's `/state`. Earlier versions send none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub statuses: Vec<TaskStatus>,
 }

@@ -2,7 +2,7 @@ use super::Answers;
 use crate::data_dir::DataDir;
 use crate::leadership::{Leader, Leadership};
 use crate::log::LogStore;
-use crate::peer::{Connections, Directory};
+use crate::peer::{Connections, MemberDirectory};
 use crate::wire::{HELLO_PROTOCOL, HelloRequest, VoterInfo};
 use mesoform_settings::{QuorumSettings, Voter};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,7 +22,7 @@ pub struct PeerDiscovery {
     pub log: LogStore,
     pub leadership: Leadership,
     pub connections: Arc<Connections>,
-    pub directory: Directory,
+    pub directory: MemberDirectory,
     /// Notified when another voter has sent this one a hello request.
     pub wake: Arc<Notify>,
 }

@@ -6,26 +6,26 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-/// Appends that can wait to be sent. Raft sends the next one after the response or time-out of the last one.
+/// Maximum number of queued appends. Raft sends the next one after the response or time-out of the last one.
 const QUEUE_CAPACITY: usize = 4;
 
-/// One streaming call that carries all appends to a voter. This saves the headers of a call per append. If
-/// the call ends, the caller must open another one.
+/// One gRPC stream that carries all appends to a voter. This saves the headers of a call per append. If
+/// the stream ends, the caller must open another one.
 pub struct AppendStream {
     requests: mpsc::Sender<AppendRequest>,
-    pending: PendingCalls,
+    pending: PendingAppends,
 }
 
 impl AppendStream {
-    /// Starts the call. It ends when this value is dropped.
+    /// Opens the stream. It ends when this value is dropped.
     pub fn open(client: PeerClient<Transport>) -> Self {
         let (requests, queue) = mpsc::channel(QUEUE_CAPACITY);
-        let pending = PendingCalls::default();
+        let pending = PendingAppends::default();
         tokio::spawn(run(client, queue, pending.clone()));
         Self { requests, pending }
     }
 
-    /// Whether the call has ended, so that another one must be opened.
+    /// Whether the stream has ended, so that another one must be opened.
     pub fn has_ended(&self) -> bool {
         self.pending.inner().end.is_some()
     }
@@ -33,21 +33,21 @@ impl AppendStream {
     /// Sends an append and waits for the response.
     ///
     /// # Errors
-    /// The call has ended.
+    /// The stream has ended.
     pub async fn append(&self, request: AppendRequest) -> Result<AppendResponse, Status> {
-        let mut call = self.pending.start_call()?;
-        let request = AppendRequest { call: call.number, ..request };
+        let mut append = self.pending.add()?;
+        let request = AppendRequest { call: append.number, ..request };
         if self.requests.send(request).await.is_err() {
             return Err(self.pending.end_reason());
         }
-        (&mut call.response).await.map_err(|_| self.pending.end_reason())
+        (&mut append.response).await.map_err(|_| self.pending.end_reason())
     }
 }
 
 async fn run(
     mut client: PeerClient<Transport>,
     queue: mpsc::Receiver<AppendRequest>,
-    pending: PendingCalls,
+    pending: PendingAppends,
 ) {
     let end = match client.appends(ReceiverStream::new(queue)).await {
         Ok(responses) => receive(responses.into_inner(), &pending).await,
@@ -56,7 +56,7 @@ async fn run(
     pending.fail_all(end);
 }
 
-async fn receive(mut responses: Streaming<AppendResponse>, pending: &PendingCalls) -> Status {
+async fn receive(mut responses: Streaming<AppendResponse>, pending: &PendingAppends) -> Status {
     loop {
         match responses.message().await {
             Ok(Some(response)) => pending.deliver(response),
@@ -68,7 +68,7 @@ async fn receive(mut responses: Streaming<AppendResponse>, pending: &PendingCall
 
 /// The appends that wait for a response, by number.
 #[derive(Clone, Default)]
-struct PendingCalls(Arc<Mutex<Inner>>);
+struct PendingAppends(Arc<Mutex<Inner>>);
 
 #[derive(Default)]
 struct Inner {
@@ -77,19 +77,19 @@ struct Inner {
     end: Option<Status>,
 }
 
-/// An append that waits for a response. Dropping it removes it from the pending calls.
-struct Call {
+/// An append that waits for a response. Dropping it removes it from the pending appends.
+struct PendingAppend {
     number: u64,
     response: oneshot::Receiver<AppendResponse>,
-    pending: PendingCalls,
+    pending: PendingAppends,
 }
 
-impl PendingCalls {
+impl PendingAppends {
     fn inner(&self) -> MutexGuard<'_, Inner> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn start_call(&self) -> Result<Call, Status> {
+    fn add(&self) -> Result<PendingAppend, Status> {
         let mut inner = self.inner();
         if let Some(end) = &inner.end {
             return Err(end.clone());
@@ -98,7 +98,7 @@ impl PendingCalls {
         inner.last_number += 1;
         let number = inner.last_number;
         inner.waiting.insert(number, sender);
-        Ok(Call { number, response, pending: self.clone() })
+        Ok(PendingAppend { number, response, pending: self.clone() })
     }
 
     /// Passes a response to the append that waits for it.
@@ -123,7 +123,7 @@ impl PendingCalls {
     }
 }
 
-impl Drop for Call {
+impl Drop for PendingAppend {
     fn drop(&mut self) {
         self.pending.inner().waiting.remove(&self.number);
     }

@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// The voters' addresses, the cluster's id, and its level: the version of its messages and data (see
 /// [`crate::levels`]).
 #[derive(Clone)]
-pub struct Directory {
+pub struct MemberDirectory {
     voters: Arc<[Voter]>,
     cluster_id: Arc<AtomicU64>,
     cluster_level: ClusterLevel,
 }
 
-impl Directory {
+impl MemberDirectory {
     pub fn new(settings: &QuorumSettings, cluster_id: u64, cluster_level: ClusterLevel) -> Self {
         Self {
             voters: settings.voters.clone().into(),

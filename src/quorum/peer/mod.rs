@@ -16,7 +16,7 @@ mod snapshots;
 #[cfg(test)]
 pub use connections::NotConnected;
 pub use connections::{Connections, MAX_MESSAGE_BYTES, was_never_sent};
-pub use directory::Directory;
+pub use directory::MemberDirectory;
 pub use last_responses::LastResponses;
 pub use network::Network;
 pub use peers::{IfNotLeader, Peers};

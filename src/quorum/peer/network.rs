@@ -1,7 +1,7 @@
 use super::inflight_append::is_large;
 use super::raft_connection::{Connection, DISK_FULL, RaftRpcError, rpc_error, unreachable_error};
 use super::reachability::Reachability;
-use super::{Connections, Directory, LastResponses, snapshots};
+use super::{Connections, LastResponses, MemberDirectory, snapshots};
 use crate::disk_space::Alarms;
 use crate::log::LogStore;
 use crate::raft::{Config, Member, Vote};
@@ -23,7 +23,7 @@ const DISK_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct Network {
     pub connections: Arc<Connections>,
-    pub directory: Directory,
+    pub directory: MemberDirectory,
     pub last_responses: LastResponses,
     pub alarms: Alarms,
     pub log: LogStore,

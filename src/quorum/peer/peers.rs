@@ -1,5 +1,5 @@
 use super::connections::Transport;
-use super::{Connections, Directory};
+use super::{Connections, MemberDirectory};
 use crate::disk_space::Alarms;
 use crate::leadership::Leadership;
 use crate::raft::{Member, Raft};
@@ -24,7 +24,7 @@ pub struct Peers {
     pub raft: Raft,
     pub leadership: Leadership,
     pub connections: Arc<Connections>,
-    pub directory: Directory,
+    pub directory: MemberDirectory,
     /// Each proposal holds a read lock. A transfer of the leadership takes the write lock to stop proposals.
     pub proposal_gate: Arc<RwLock<()>>,
     pub alarms: Alarms,

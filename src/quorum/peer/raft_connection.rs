@@ -1,6 +1,6 @@
 use super::inflight_append::InflightAppend;
 use super::reachability::{Reachability, ReachabilityChange};
-use super::{Connections, Directory, LastResponses};
+use super::{Connections, LastResponses, MemberDirectory};
 use crate::disk_space::{Alarms, DiskSpace, MemberSpace};
 use crate::levels::LevelRange;
 use crate::log::LogStore;
@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Status};
 
-/// The error for openraft after a message to a paused voter.
+/// The error for openraft while replication to a voter is paused because its disk is nearly full.
 pub(super) const DISK_FULL: &str = "the voter's disk is nearly full";
 
 /// Raft's connection to one other voter.
@@ -31,8 +31,8 @@ pub struct Connection {
     pub(super) last_responses: LastResponses,
     pub(super) alarms: Alarms,
     pub(super) connections: Arc<Connections>,
-    pub(super) directory: Directory,
-    /// The last reason that the voter gave for refusing a message.
+    pub(super) directory: MemberDirectory,
+    /// Why the voter refuses messages, so that each reason is logged once. `None` after it has accepted one.
     pub(super) refusal: Option<String>,
     pub(super) log: LogStore,
     pub(super) higher_votes: mpsc::Sender<Vote>,
@@ -42,14 +42,15 @@ pub struct Connection {
 
 pub type RaftRpcError = RPCError<u64, Member, RaftError<u64>>;
 
-#[allow(clippy::result_large_err, reason = "Raft wants its own errors")]
+#[allow(clippy::result_large_err, reason = "openraft's network trait requires this error type")]
 impl Connection {
     pub(super) fn address(&self) -> &str {
         self.connections.preferred(&self.addresses)
     }
 
-    /// Handles an append that was refused or not answered. Forgets the voter's levels, since it may be upgraded before
-    /// it answers again. Tries another address next, since another voter may have this one.
+    /// Handles an append that was refused or not answered. Forgets which format versions (levels) the voter supports,
+    /// since it may be upgraded before it answers again. Tries another address next, since this address may belong to
+    /// another voter.
     fn handle_failed_append(&mut self, address: &str, status: &Status) -> RaftRpcError {
         self.directory.cluster_level().forget_levels(self.target);
         self.connections.mark_failed(address);
@@ -90,7 +91,7 @@ impl Connection {
     ) -> Result<AppendRequest, RaftRpcError> {
         let entries = rpc.entries.iter().map(LogEntry::try_from).collect::<Result<_, _>>();
         let full = self.alarms.full_disks();
-        let numbers = |spaces: BTreeMap<u64, DiskSpace>| {
+        let encode = |spaces: BTreeMap<u64, DiskSpace>| {
             spaces.into_iter().map(|(id, space)| (id, space.as_number())).collect()
         };
         Ok(AppendRequest {
@@ -99,8 +100,8 @@ impl Connection {
             previous: rpc.prev_log_id.map(Into::into),
             entries: entries.map_err(unreachable_error)?,
             commit: rpc.leader_commit.map(Into::into),
-            needed: numbers(full.needed),
-            paused: numbers(full.paused),
+            needed: encode(full.needed),
+            paused: encode(full.paused),
             call: 0,
         })
     }
@@ -204,6 +205,7 @@ impl Connection {
         answer: Result<AppendResponse, Status>,
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
         let response = answer.map_err(|status| self.handle_failed_append(address, &status))?;
+        self.refusal = None;
         self.last_responses.record(self.target, Instant::now());
         let change = self.reachability.response_received();
         self.log_change(change);

@@ -6,7 +6,7 @@ use crate::leadership::Leadership;
 use crate::lease::SharedLeaseExpiry;
 use crate::levels::ClusterLevel;
 use crate::log::LogStore;
-use crate::peer::{Connections, Directory, LastResponses, Network, Peers};
+use crate::peer::{Connections, LastResponses, MemberDirectory, Network, Peers};
 use crate::raft::{Raft, Vote, uncommit_vote};
 use crate::state_machine::{State, StateMachine};
 use crate::tuning::Tuning;
@@ -57,7 +57,8 @@ impl RaftNode {
         data_dir.remember_databases()?;
         // Otherwise a restarted leader would lead on without an election.
         uncommit_vote(&mut log).await.map_err(raft_error)?;
-        let directory = Directory::new(&settings, data_dir.cluster_id(), cluster_level.clone());
+        let directory =
+            MemberDirectory::new(&settings, data_dir.cluster_id(), cluster_level.clone());
         let last_responses = LastResponses::default();
         let alarms = disk_alarms(&data_dir, &tuning, &state)?;
         let (higher_votes_sender, higher_votes) = mpsc::channel(1);

@@ -1,7 +1,7 @@
 use super::request::ApiRequest;
 use super::task_counts::{TaskCounts, task_stats};
 use crate::core::{CheckResult, View};
-use crate::model::{AppDefinition, Instance, Moment};
+use crate::model::{AppDefinition, Instance, Timestamp};
 use serde_json::{Value, json};
 
 /// The prefixes of `embed` that Marathon ignores, so that clients may use any of them.
@@ -54,7 +54,7 @@ pub fn app_json(view: &View, app: &AppDefinition, embed: Embed) -> Value {
         fields.insert("tasks".to_owned(), tasks.into());
     }
     if embed.stats {
-        fields.insert("taskStats".to_owned(), task_stats(view, app, Moment::now()));
+        fields.insert("taskStats".to_owned(), task_stats(view, app, Timestamp::now()));
     }
     if let Some(failure) = state.failures.get(&app.id).filter(|_| embed.failure) {
         let failure = serde_json::to_value(&**failure).unwrap_or_default();
@@ -117,12 +117,12 @@ fn check_json(instance: &Instance, check: &CheckResult) -> Value {
         "instanceId": instance.id,
         "taskId": instance.id.task_id(),
     });
-    let moments = [
+    let timestamps = [
         ("firstSuccess", check.first_success),
         ("lastFailure", check.last_failure),
         ("lastSuccess", check.last_success),
     ];
-    for (name, at) in moments {
+    for (name, at) in timestamps {
         if let Some(at) = at {
             shown[name] = json!(at);
         }

@@ -4,7 +4,7 @@ use super::labels::Selector;
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
-use crate::core::{Answer, Change, Command, View};
+use crate::core::{Change, Command, CommandResult, View};
 use crate::model::{AppDefinition, AppId, AppUpdate, Problems};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -60,7 +60,7 @@ pub async fn create(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult
     let change = Box::new(change);
     let command = Command::Create { change, force: request.flag_or("force", false) };
     match handle.execute(&request, command).await? {
-        Answer::Created { app, deployment } => {
+        CommandResult::Created { app, deployment } => {
             Ok(reply::with_warnings(created_response(&app, &deployment), &warnings))
         }
         _ => Err(internal_error()),
@@ -161,8 +161,8 @@ pub async fn restart(handle: &LeaderHandle, request: &ApiRequest, app: &[&str]) 
 }
 
 /// The response to a change that starts a deployment.
-pub fn deployment_response(answer: Answer) -> HandlerResult {
-    let Answer::Deploying { deployment, version, created } = answer else {
+pub fn deployment_response(answer: CommandResult) -> HandlerResult {
+    let CommandResult::Deploying { deployment, version, created } = answer else {
         return Err(internal_error());
     };
     let status = if created { StatusCode::CREATED } else { StatusCode::OK };

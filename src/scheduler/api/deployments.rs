@@ -2,7 +2,7 @@ use super::apps::{deployment_response, internal_error};
 use super::reply::{self, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use crate::core::{Answer, Command};
+use crate::core::{Command, CommandResult};
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 
@@ -18,8 +18,8 @@ pub async fn cancel(handle: &LeaderHandle, request: &ApiRequest, id: &str) -> Ha
     let force = request.flag_or("force", false);
     let command = Command::Cancel { deployment: id.to_owned(), force };
     match handle.execute(request, command).await? {
-        Answer::Done => Ok(StatusCode::ACCEPTED.into_response()),
-        answer @ Answer::Deploying { .. } => deployment_response(answer),
+        CommandResult::Done => Ok(StatusCode::ACCEPTED.into_response()),
+        answer @ CommandResult::Deploying { .. } => deployment_response(answer),
         _ => Err(internal_error()),
     }
 }

@@ -4,7 +4,7 @@ use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use crate::core::{Command, View};
-use crate::model::{AppId, DrainedHost, Moment};
+use crate::model::{AppId, DrainedHost, Timestamp};
 use axum::response::{IntoResponse, Response};
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -56,7 +56,7 @@ fn list(view: &View) -> Response {
 fn show(view: &View, drained: &DrainedHost) -> Value {
     let remaining: Vec<_> = view.state.instances_on(&drained.host).collect();
     let apps: BTreeSet<&AppId> = remaining.iter().map(|instance| &instance.app).collect();
-    let now = Moment::now();
+    let now = Timestamp::now();
     let waiting = apps.into_iter().filter_map(|app| view.waiting_in_queue(app, now));
     let waiting = waiting.map(|waiting| json!({ "app": waiting.app, "reason": waiting.reason }));
     json!({

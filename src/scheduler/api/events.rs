@@ -6,7 +6,7 @@ use super::reply::{ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
 use crate::core::{Event, StatusUpdate, View};
-use crate::model::{Deployment, Instance, Moment};
+use crate::model::{Deployment, Instance, Timestamp};
 use axum::body::Body;
 use axum::response::IntoResponse;
 use futures::{StreamExt, stream};
@@ -51,7 +51,7 @@ pub fn open(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     };
     let attached = "event_stream_attached";
     let fields = json!({ "remoteAddress": request.remote });
-    let first = filter.includes(attached).then(|| event_text(attached, Moment::now(), fields));
+    let first = filter.includes(attached).then(|| event_text(attached, Timestamp::now(), fields));
     let mut view = handle.view.clone();
     let next = view.borrow_and_update().events.next_number();
     let subscription = Subscription { view, next, filter: Arc::new(filter) };
@@ -176,7 +176,7 @@ fn status_fields(instance: &Instance, update: &StatusUpdate) -> Value {
     })
 }
 
-fn event_text(event_type: &str, at: Moment, mut fields: Value) -> String {
+fn event_text(event_type: &str, at: Timestamp, mut fields: Value) -> String {
     fields["eventType"] = event_type.into();
     fields["timestamp"] = json!(at);
     format!("event: {event_type}\ndata: {fields}\n\n")

@@ -3,8 +3,8 @@ use super::apps::{deployment_response, internal_error};
 use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::ApiRequest;
 use super::role::LeaderHandle;
-use crate::core::{Answer, Command, GroupOptions, State, View};
-use crate::model::{AppDefinition, AppId, GroupChange, GroupId, GroupVersion, Moment, Problems};
+use crate::core::{Command, CommandResult, GroupOptions, State, View};
+use crate::model::{AppDefinition, AppId, GroupChange, GroupId, GroupVersion, Problems, Timestamp};
 use axum::response::{IntoResponse, Response};
 use http::header;
 use serde_json::{Value, json};
@@ -24,7 +24,7 @@ struct GroupEmbed<'a> {
 struct Tree {
     state: State,
     /// The version to show for every group; `None`: the latest version of anything in the group.
-    version: Option<Moment>,
+    version: Option<Timestamp>,
 }
 
 /// `GET /v2/groups/<path>`. `path` may end with `apps`, `versions` or `versions/<version>`.
@@ -67,11 +67,11 @@ fn versions(view: &View, id: &GroupId) -> HandlerResult {
 fn version_of(view: &View, request: &ApiRequest, id: &GroupId, version: &str) -> HandlerResult {
     let missing =
         || ErrorResponse::not_found(format!("Group '{id}' does not exist in version {version}"));
-    let moment: Moment = version.parse().map_err(|_| missing())?;
-    let group = view.state.group_version(id, moment).ok_or_else(missing)?;
+    let timestamp: Timestamp = version.parse().map_err(|_| missing())?;
+    let group = view.state.group_version(id, timestamp).ok_or_else(missing)?;
     let GroupVersion { version, groups, apps } = &*group;
     let definition =
-        |(app, version): (&AppId, &Moment)| view.state.versions.get(app)?.get(version).cloned();
+        |(app, version): (&AppId, &Timestamp)| view.state.versions.get(app)?.get(version).cloned();
     let state = State::with(apps.iter().filter_map(definition), groups.values().cloned());
     let tree = Tree { state, version: Some(*version) };
     let embed = GroupEmbed { details: None, ..GroupEmbed::of(view, request) };
@@ -153,8 +153,8 @@ pub async fn change(
         dry_run: !create && request.flag_or("dryRun", false),
     };
     match handle.execute(&request, Command::ChangeGroup { change, options }).await? {
-        Answer::Plan(deployment) => Ok(reply::ok(deployment.plan_json())),
-        answer @ Answer::Deploying { .. } => {
+        CommandResult::Plan(deployment) => Ok(reply::ok(deployment.plan_json())),
+        answer @ CommandResult::Deploying { .. } => {
             let response = reply::with_warnings(deployment_response(answer)?, &warnings);
             Ok(match create {
                 true => ([(header::LOCATION, location)], response).into_response(),

@@ -2,7 +2,7 @@ use super::reply::{self, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::{Command, Offer, OfferMismatch, OfferStats, QueueItem, View};
-use crate::model::Moment;
+use crate::model::Timestamp;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde_json::{Value, json};
@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 
 /// `GET /v2/queue`: the apps with instances to launch.
 pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> Response {
-    let (view, now) = (handle.view(), Moment::now());
+    let (view, now) = (handle.view(), Timestamp::now());
     let with_offers = request.params("embed").any(|embed| embed == "lastUnusedOffers");
     reply::list("queue", view.queue().map(|item| item_json(&view, &item, with_offers, now)))
 }
 
 /// The client for Python rejects further fields of an item, so the reason is part of the summary.
-fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Moment) -> Value {
+fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -> Value {
     let remaining = item.delayed_until.map_or(0.0, |until| now.seconds_until(until));
     let mut shown = json!({
         "app": item.app.to_json(),

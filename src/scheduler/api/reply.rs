@@ -2,7 +2,7 @@
 
 use crate::core::Refusal;
 use crate::engine::CommandError;
-use crate::model::{AppId, Moment, Problems};
+use crate::model::{AppId, Problems, Timestamp};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
@@ -142,7 +142,7 @@ pub fn text(body: String) -> Response {
 }
 
 /// The response to a change, with the id of its deployment.
-pub fn deployment(status: StatusCode, id: &str, version: Moment) -> Response {
+pub fn deployment(status: StatusCode, id: &str, version: Timestamp) -> Response {
     let body = Json(json!({ "version": version, "deploymentId": id }));
     with_deployment((status, body).into_response(), id)
 }

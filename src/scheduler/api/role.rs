@@ -2,7 +2,7 @@
 
 use super::reply::ErrorResponse;
 use super::request::ApiRequest;
-use crate::core::{Answer, Command, RequestSource, View};
+use crate::core::{Command, CommandResult, RequestSource, View};
 use crate::engine::{CommandError, CommandRequest};
 use mesoform_http::SharedResponses;
 use serde::{Deserialize, Serialize};
@@ -62,7 +62,7 @@ impl LeaderHandle {
         &self,
         request: &ApiRequest,
         command: Command,
-    ) -> Result<Answer, ErrorResponse> {
+    ) -> Result<CommandResult, ErrorResponse> {
         if let Some(cause) = &self.read_only_reason {
             return Err(CommandError::NotCommitted(cause.clone()).into());
         }

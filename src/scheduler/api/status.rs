@@ -3,7 +3,7 @@ use super::role::Role;
 use super::server::ApiServer;
 use super::task_counts::{is_running, is_staged};
 use crate::core::View;
-use crate::model::Moment;
+use crate::model::Timestamp;
 use axum::response::Response;
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ pub fn show(api: &ApiServer) -> Response {
 
 /// Apps that lack instances, and why.
 fn waiting(view: &View) -> Value {
-    let waiting = view.waiting(Moment::now()).take(MAX_WAITING).map(|waiting| {
+    let waiting = view.waiting(Timestamp::now()).take(MAX_WAITING).map(|waiting| {
         json!({
             "app": waiting.app,
             "instances": waiting.instances,

@@ -1,7 +1,7 @@
 //! Numbers of tasks, and the statistics of `embed=apps.taskStats`.
 
 use crate::core::View;
-use crate::model::{AppDefinition, Instance, Moment, VersionInfo};
+use crate::model::{AppDefinition, Instance, Timestamp, VersionInfo};
 use mesoform_mesos::TaskState;
 use serde_json::{Map, Value, json};
 use std::ops::{Bound, RangeBounds};
@@ -37,7 +37,7 @@ impl TaskCounts {
 
 /// Statistics about the tasks of `app`, grouped by the version that they were launched from. Empty
 /// groups are left out.
-pub fn task_stats(view: &View, app: &AppDefinition, now: Moment) -> Value {
+pub fn task_stats(view: &View, app: &AppDefinition, now: Timestamp) -> Value {
     let VersionInfo { last_scaling_at, last_config_change_at } = app.version_info;
     let groups = [
         ("startedAfterLastScaling", (Bound::Included(last_scaling_at), Bound::Unbounded)),
@@ -56,7 +56,7 @@ pub fn task_stats(view: &View, app: &AppDefinition, now: Moment) -> Value {
     stats.into()
 }
 
-fn group_stats(view: &View, tasks: &[&Arc<Instance>], now: Moment) -> Value {
+fn group_stats(view: &View, tasks: &[&Arc<Instance>], now: Timestamp) -> Value {
     let counts = TaskCounts::of(view, tasks.iter().copied());
     let mut stats = json!({ "counts": {
         "staged": counts.staged,

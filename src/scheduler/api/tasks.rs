@@ -4,7 +4,7 @@ use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use super::task_counts::{is_running, is_staged};
-use crate::core::{Answer, Command, KillScope, View};
+use crate::core::{Command, CommandResult, KillScope, View};
 use crate::model::{AppDefinition, AppId, Instance, InstanceId, Problems};
 use axum::response::Response;
 use http::StatusCode;
@@ -135,11 +135,11 @@ async fn kill(handle: &LeaderHandle, request: &ApiRequest, scope: KillScope) -> 
     let view = handle.view();
     let command = Command::Kill { scope, scale, force: request.flag_or("force", false) };
     match handle.execute(request, command).await? {
-        Answer::Killing(instances) => {
+        CommandResult::Killing(instances) => {
             let shown: Vec<Value> = instances.iter().map(|i| task_json(&view, i)).collect();
             Ok(reply::ok(json!({ "tasks": shown })))
         }
-        answer @ Answer::Deploying { .. } => deployment_response(answer),
+        answer @ CommandResult::Deploying { .. } => deployment_response(answer),
         _ => Err(internal_error()),
     }
 }

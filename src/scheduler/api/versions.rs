@@ -2,7 +2,7 @@ use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::app_id;
 use super::role::LeaderHandle;
 use crate::core::{Refusal, View};
-use crate::model::{AppDefinition, AppId, Moment};
+use crate::model::{AppDefinition, AppId, Timestamp};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// `GET /v2/apps/<app>/versions`.
 pub fn list(handle: &LeaderHandle, app: &[&str]) -> HandlerResult {
     let view = handle.view();
-    let newest_first: Vec<&Moment> = versions_of(&view, &app_id(app)?)?.keys().rev().collect();
+    let newest_first: Vec<&Timestamp> = versions_of(&view, &app_id(app)?)?.keys().rev().collect();
     Ok(reply::ok(json!({ "versions": newest_first })))
 }
 
@@ -19,17 +19,17 @@ pub fn show(handle: &LeaderHandle, app: &[&str], version: &str) -> HandlerResult
     let id = app_id(app)?;
     let view = handle.view();
     let versions = versions_of(&view, &id)?;
-    let moment: Moment = version
+    let timestamp: Timestamp = version
         .parse()
         .map_err(|_| ErrorResponse::not_found(format!("'{version}' is not a version of an app")))?;
-    let app = versions.get(&moment).ok_or(Refusal::NoSuchVersion(id, moment))?;
+    let app = versions.get(&timestamp).ok_or(Refusal::NoSuchVersion(id, timestamp))?;
     Ok(reply::ok(app.to_json()))
 }
 
 fn versions_of<'a>(
     view: &'a View,
     app: &AppId,
-) -> Result<&'a BTreeMap<Moment, Arc<AppDefinition>>, ErrorResponse> {
+) -> Result<&'a BTreeMap<Timestamp, Arc<AppDefinition>>, ErrorResponse> {
     // Versions of a deleted app may remain for the versions of its group.
     let versions = view.state.versions.get(app).filter(|_| view.state.apps.contains_key(app));
     versions.map(|versions| &**versions).ok_or_else(|| ErrorResponse::no_such_app(app))

@@ -1,7 +1,7 @@
 //! Carries out the commands of the API. Each is checked completely before it changes the state.
 
 use super::changes::{Draft, PlannedChange};
-use super::{Answer, Change, Command, Core, Effect, KillScope, Now, Output, Refusal};
+use super::{Change, Command, CommandResult, Core, Effect, KillScope, Now, Output, Refusal};
 use crate::model::{Action, AppDefinition, AppId, Goal, Instance, InstanceId, VersionInfo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,7 +40,7 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         if self.state.apps.contains_key(&change.app) {
             return Err(Refusal::Exists(change.app));
         }
@@ -49,7 +49,7 @@ impl Core {
         let draft = self.plan(vec![change], partial, may_create, now)?;
         let (deployment, _) = self.deploy(draft, force, now, output)?;
         let app = self.state.apps.get(&id).cloned().ok_or(Refusal::NoSuchApp(id))?;
-        Ok(Answer::Created { app, deployment })
+        Ok(CommandResult::Created { app, deployment })
     }
 
     fn update(
@@ -60,11 +60,11 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         let created = changes.iter().all(|c| !self.state.apps.contains_key(&c.app));
         let draft = self.plan(changes, partial, may_create, now)?;
         let (deployment, version) = self.deploy(draft, force, now, output)?;
-        Ok(Answer::Deploying { deployment, version, created })
+        Ok(CommandResult::Deploying { deployment, version, created })
     }
 
     fn delete(
@@ -73,12 +73,12 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         self.existing_app(app)?;
         let removed = PlannedChange { app: app.clone(), definition: None, action: Action::Stop };
         let (deployment, version) =
             self.deploy(Draft::of_apps(vec![removed]), force, now, output)?;
-        Ok(Answer::Deploying { deployment, version, created: false })
+        Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
     fn restart(
@@ -87,7 +87,7 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         let current = self.existing_app(app)?;
         let version = self.next_version(now);
         let version_info = VersionInfo { last_scaling_at: version, last_config_change_at: version };
@@ -96,7 +96,7 @@ impl Core {
         let planned = PlannedChange { app: app.clone(), definition, action: Action::Restart };
         let draft = Draft::of_apps(vec![planned]);
         let (deployment, version) = self.deploy(draft, force, now, output)?;
-        Ok(Answer::Deploying { deployment, version, created: false })
+        Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
     fn kill(
@@ -106,13 +106,13 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         let found = self.instances_in(scope)?;
         if !scale {
             for instance in &found {
                 self.stop_instance(instance, Goal::Replaced, output);
             }
-            return Ok(Answer::Killing(found));
+            return Ok(CommandResult::Killing(found));
         }
         // The others are being killed already, and their replacements stay.
         let found: Vec<_> = found.into_iter().filter(|i| i.goal == Goal::Running).collect();
@@ -122,7 +122,7 @@ impl Core {
         for instance in &found {
             self.stop_instance(instance, Goal::Decommissioned, output);
         }
-        Ok(Answer::Deploying { deployment, version, created: false })
+        Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
     /// The instances in `scope`, except for those that are being killed without a replacement.
@@ -162,13 +162,13 @@ impl Core {
         counts.into_iter().filter_map(scaled).collect()
     }
 
-    fn reset_delay(&mut self, app: AppId) -> Result<Answer, Refusal> {
+    fn reset_delay(&mut self, app: AppId) -> Result<CommandResult, Refusal> {
         if self.launch_queue.get(&app).is_none() {
             return Err(Refusal::NotQueued(app));
         }
         self.backoffs.reset(&app);
         self.dirty.insert(app);
-        Ok(Answer::Done)
+        Ok(CommandResult::Done)
     }
 
     /// The definition of `app`, or an error if the app does not exist.

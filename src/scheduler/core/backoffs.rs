@@ -1,5 +1,5 @@
 use super::Now;
-use crate::model::{AppDefinition, AppId, Moment};
+use crate::model::{AppDefinition, AppId, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ pub struct Backoffs(BTreeMap<AppId, Backoff>);
 #[derive(Debug)]
 struct Backoff {
     /// The app's configuration when the task failed. A new one starts without delay.
-    config_version: Moment,
+    config_version: Timestamp,
     delay: Duration,
     /// When the delay ends.
     until: Duration,

@@ -3,7 +3,7 @@
 use super::dependencies::{self, Cycle, Levels};
 use super::{Change, Core, Now, Refusal, State};
 use crate::model::{
-    Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Moment, Problems, VersionInfo,
+    Action, AppDefinition, AppId, AppUpdate, Group, GroupId, Problems, Timestamp, VersionInfo,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -138,7 +138,7 @@ impl Core {
     fn older_definition(
         &self,
         app: &AppId,
-        version: Moment,
+        version: Timestamp,
         update: &AppUpdate,
     ) -> Result<AppDefinition, Refusal> {
         if !update.only_version() {
@@ -157,7 +157,7 @@ impl Core {
         &self,
         app: AppId,
         definition: AppDefinition,
-        version: Moment,
+        version: Timestamp,
     ) -> Option<PlannedChange> {
         let new_version = VersionInfo { last_scaling_at: version, last_config_change_at: version };
         let (action, version_info) = match self.state.apps.get(&app) {

@@ -140,7 +140,7 @@ impl<'a> Graph<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::model::Moment;
+    use crate::model::Timestamp;
 
     fn apps(list: &[(&str, &[&str])]) -> BTreeMap<AppId, Arc<AppDefinition>> {
         let id = |text: &str| AppId::parse(text).unwrap();
@@ -155,7 +155,7 @@ mod tests {
     fn group(id: &str, dependencies: &[&str]) -> (GroupId, Arc<Group>) {
         let id = GroupId::parse_in(id, &GroupId::root()).unwrap();
         let dependencies = dependencies.iter().map(|d| AppId::parse(d).unwrap()).collect();
-        (id.clone(), Arc::new(Group { id, dependencies, version: Moment::default() }))
+        (id.clone(), Arc::new(Group { id, dependencies, version: Timestamp::default() }))
     }
 
     fn as_pairs(levels: &Levels) -> Vec<(&str, u32)> {

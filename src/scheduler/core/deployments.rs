@@ -1,8 +1,8 @@
 use super::changes::{Draft, PlannedChange, invalid};
-use super::{Answer, Core, Event, Now, Output, Refusal};
+use super::{CommandResult, Core, Event, Now, Output, Refusal};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, Group, GroupId, Instance, Moment, Original,
-    OriginalGroup, Target, VersionInfo,
+    Action, AppDefinition, AppId, Deployment, Group, GroupId, Instance, Original, OriginalGroup,
+    Target, Timestamp, VersionInfo,
 };
 use crate::records;
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +33,7 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<(String, Moment), Refusal> {
+    ) -> Result<(String, Timestamp), Refusal> {
         let deployment = self.deployment(&draft, now)?;
         let conflicting = self.conflicting_deployments(&draft.apps);
         if !force && !conflicting.is_empty() {
@@ -184,12 +184,12 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         let deployment = self.state.deployments().get(id).cloned();
         let deployment = deployment.ok_or_else(|| Refusal::NoSuchDeployment(id.to_owned()))?;
         if force {
             self.end_deployment(id, Outcome::Canceled, now, output);
-            return Ok(Answer::Done);
+            return Ok(CommandResult::Done);
         }
         let version = self.next_version(now);
         let originals = deployment.originals.iter();
@@ -201,12 +201,12 @@ impl Core {
             self.deploy(Draft { apps, groups, changes_groups: false }, force, now, output)?;
         // `deploy` has only ended it if the rollback changes any app.
         self.end_deployment(id, Outcome::Canceled, now, output);
-        Ok(Answer::Deploying { deployment, version, created: false })
+        Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
     /// The app as it was before the deployment, as a new version. The version of its configuration
     /// stays the same, so that instances that were launched from it may continue to run.
-    fn restored(&self, original: &Original, version: Moment) -> Option<PlannedChange> {
+    fn restored(&self, original: &Original, version: Timestamp) -> Option<PlannedChange> {
         let app = original.app.clone();
         let current = self.state.apps.get(&app);
         let Some(before) = self.state.definition_of(original) else {

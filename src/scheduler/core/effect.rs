@@ -1,4 +1,4 @@
-use super::{Answer, Probe, Refusal};
+use super::{CommandResult, Probe, Refusal};
 use crate::model::{AppDefinition, Instance};
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub enum Effect {
     /// Answer the command with this id.
     Reply {
         id: u64,
-        answer: Result<Answer, Refusal>,
+        answer: Result<CommandResult, Refusal>,
     },
     /// Launch instances on an offer.
     Accept {

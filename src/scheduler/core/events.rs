@@ -1,7 +1,7 @@
 //! The latest changes, which the API sends to clients as events.
 
 use super::{Now, RequestSource, StatusUpdate};
-use crate::model::{AppDefinition, Deployment, GroupId, Instance, Moment};
+use crate::model::{AppDefinition, Deployment, GroupId, Instance, Timestamp};
 use crate::shared_map::SharedMap;
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub enum Event {
     },
     Group {
         group: GroupId,
-        version: Moment,
+        version: Timestamp,
     },
     /// A deployment or its next step has begun.
     DeploymentStep(Arc<Deployment>),
@@ -40,7 +40,7 @@ pub enum Event {
 /// The latest events, numbered from 0. Clones are cheap.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct EventLog {
-    events: SharedMap<usize, (Moment, Arc<Event>)>,
+    events: SharedMap<usize, (Timestamp, Arc<Event>)>,
     next: usize,
 }
 
@@ -59,7 +59,7 @@ impl EventLog {
     }
 
     /// The events from this number on, each with its time.
-    pub fn since(&self, number: usize) -> impl Iterator<Item = &(Moment, Arc<Event>)> {
+    pub fn since(&self, number: usize) -> impl Iterator<Item = &(Timestamp, Arc<Event>)> {
         self.events.iter_from(&number).map(|(_, event)| event)
     }
 }
@@ -73,7 +73,7 @@ mod tests {
         let mut log = EventLog::default();
         let event = |number: usize| Event::Group {
             group: GroupId::root(),
-            version: Moment::from_millis(number as i64),
+            version: Timestamp::from_millis(number as i64),
         };
         for number in 0..MAX_EVENTS + 5 {
             log.add(Now::default(), event(number));

@@ -1,7 +1,7 @@
 //! The history of groups: the root group before and after each change of groups.
 
 use super::{Core, Output, State};
-use crate::model::{GroupId, GroupVersion, Moment};
+use crate::model::{GroupId, GroupVersion, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ const MAX_BYTES: usize = 1 << 20;
 
 impl State {
     /// The versions of an existing group: the stored ones, and the present one.
-    pub fn group_versions_of(&self, id: &GroupId) -> BTreeSet<Moment> {
+    pub fn group_versions_of(&self, id: &GroupId) -> BTreeSet<Timestamp> {
         let stored = self.group_versions.values().filter(|group| group.has(id));
         stored.map(|group| group.version).chain([self.version_of(id)]).collect()
     }
 
     /// One of [`Self::group_versions_of`]. A stored version may also contain other groups.
-    pub fn group_version(&self, id: &GroupId, version: Moment) -> Option<Arc<GroupVersion>> {
+    pub fn group_version(&self, id: &GroupId, version: Timestamp) -> Option<Arc<GroupVersion>> {
         let stored = self.group_versions.get(&version).filter(|group| group.has(id));
         // The present version is not stored if the last change was one of an app, or if many changes
         // of other groups came later.
@@ -28,7 +28,7 @@ impl State {
     }
 
     /// The present content of a group.
-    fn present_group(&self, id: &GroupId, version: Moment) -> GroupVersion {
+    fn present_group(&self, id: &GroupId, version: Timestamp) -> GroupVersion {
         let groups = self.groups_in(id).map(|group| (group.id.clone(), (**group).clone()));
         let apps = self.apps_in(id).map(|app| (app.id.clone(), app.version));
         GroupVersion { version, groups: groups.collect(), apps: apps.collect() }
@@ -38,7 +38,7 @@ impl State {
 impl Core {
     /// Stores the present root group as `version`, or by default as the version that `GET
     /// /v2/groups` shows.
-    pub(super) fn keep_group_version(&mut self, version: Option<Moment>, output: &mut Output) {
+    pub(super) fn keep_group_version(&mut self, version: Option<Timestamp>, output: &mut Output) {
         let root = GroupId::root();
         let version = version.unwrap_or_else(|| self.state.version_of(&root));
         let present = self.state.present_group(&root, version);

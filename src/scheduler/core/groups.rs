@@ -1,8 +1,8 @@
 //! Changes a group with all its apps and subgroups.
 
 use super::changes::{Draft, invalid};
-use super::{Answer, Core, Event, GroupOptions, Now, Output, Refusal};
-use crate::model::{AppDefinition, AppId, Group, GroupChange, GroupId, GroupUpdate, Moment};
+use super::{CommandResult, Core, Event, GroupOptions, Now, Output, Refusal};
+use crate::model::{AppDefinition, AppId, Group, GroupChange, GroupId, GroupUpdate, Timestamp};
 use std::collections::BTreeMap;
 
 /// The maximum number of instances of an app.
@@ -22,7 +22,7 @@ impl Core {
         options: GroupOptions,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         let id = change.group().clone();
         if options.create {
             self.check_new(&id)?;
@@ -42,11 +42,11 @@ impl Core {
         }
         let draft = self.group_draft(edits, now)?;
         if options.dry_run {
-            return Ok(Answer::Plan(Box::new(self.deployment(&draft, now)?)));
+            return Ok(CommandResult::Plan(Box::new(self.deployment(&draft, now)?)));
         }
         let (deployment, version) = self.deploy(draft, options.force, now, output)?;
         self.events.add(now, Event::Group { group: id, version });
-        Ok(Answer::Deploying { deployment, version, created: options.create })
+        Ok(CommandResult::Deploying { deployment, version, created: options.create })
     }
 
     /// Deletes a group with all its apps and subgroups.
@@ -56,7 +56,7 @@ impl Core {
         force: bool,
         now: Now,
         output: &mut Output,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         if !self.state.has_group(id) {
             return Err(Refusal::NoSuchGroup(id.clone()));
         }
@@ -65,7 +65,7 @@ impl Core {
         let draft = self.group_draft(edits, now)?;
         let (deployment, version) = self.deploy(draft, force, now, output)?;
         self.events.add(now, Event::Group { group: id.clone(), version });
-        Ok(Answer::Deploying { deployment, version, created: false })
+        Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
     fn check_new(&self, id: &GroupId) -> Result<(), Refusal> {
@@ -99,7 +99,7 @@ impl Core {
         edits.groups.extend(self.state.groups_in(group).map(|other| (other.id.clone(), None)));
     }
 
-    fn update_group(&self, update: GroupUpdate, version: Moment, edits: &mut Edits) {
+    fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
         let GroupUpdate { id, apps, groups, dependencies, .. } = update;
         if let Some(apps) = apps {
             let direct = self.state.apps_in(&id).filter(|app| GroupId::of_app(&app.id) == id);
@@ -125,7 +125,7 @@ impl Core {
     }
 
     /// Gives the changed group a new version, since deletions alone do not.
-    fn renew_version(&self, id: &GroupId, version: Moment, edits: &mut Edits) {
+    fn renew_version(&self, id: &GroupId, version: Timestamp, edits: &mut Edits) {
         if let Some(group) = self.state.groups.get(id).filter(|_| !edits.groups.contains_key(id)) {
             edits.groups.insert(id.clone(), Some(Group { version, ..(**group).clone() }));
         }
@@ -150,7 +150,7 @@ impl Core {
     fn revert_group(
         &self,
         id: &GroupId,
-        version: Moment,
+        version: Timestamp,
         edits: &mut Edits,
     ) -> Result<(), Refusal> {
         let old = self.state.group_version(id, version);

@@ -3,7 +3,7 @@
 use super::Now;
 use super::deadlines::Deadlines;
 use super::random::Random;
-use crate::model::{AppDefinition, AppId, HealthCheck, Instance, InstanceId, Moment};
+use crate::model::{AppDefinition, AppId, HealthCheck, Instance, InstanceId, Timestamp};
 use crate::shared_map::SharedMap;
 use mesoform_health::{Change, Timing, Tracker};
 use std::collections::BTreeMap;
@@ -26,9 +26,9 @@ pub struct CheckResult {
     /// `None`: no result counts yet.
     pub alive: Option<bool>,
     pub consecutive_failures: u32,
-    pub first_success: Option<Moment>,
-    pub last_success: Option<Moment>,
-    pub last_failure: Option<Moment>,
+    pub first_success: Option<Timestamp>,
+    pub last_success: Option<Timestamp>,
+    pub last_failure: Option<Timestamp>,
     pub last_failure_cause: Option<String>,
     /// The executor runs this check and reports the result.
     is_reported: bool,
@@ -234,7 +234,7 @@ impl Health {
 }
 
 impl CheckResult {
-    fn update(&mut self, alive: bool, cause: Option<&String>, failures: u32, at: Moment) {
+    fn update(&mut self, alive: bool, cause: Option<&String>, failures: u32, at: Timestamp) {
         self.alive = Some(alive);
         self.consecutive_failures = failures;
         if let Some(cause) = cause {

@@ -1,6 +1,6 @@
 use super::deadlines::Deadlines;
 use super::{Core, Now, OfferStats};
-use crate::model::{AppId, Moment};
+use crate::model::{AppId, Timestamp};
 use crate::shared_map::SharedMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq)]
 pub struct PendingLaunches {
     pub missing: usize,
-    pub since: Moment,
+    pub since: Timestamp,
     /// The end of the back-off delay; `None`: the instances can be launched now.
     pub delayed_until: Option<Duration>,
     pub offers: Arc<OfferStats>,

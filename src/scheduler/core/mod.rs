@@ -5,11 +5,11 @@
 //! acknowledged, and a change of an app before it has any effect. If a commit fails, the core is
 //! discarded, and the next leader loads the records.
 
-mod answer;
 mod apps;
 mod backoffs;
 mod changes;
 mod command;
+mod command_result;
 mod constraints;
 mod converge;
 mod deadlines;
@@ -46,8 +46,8 @@ mod versions;
 mod view;
 mod waiting;
 
-pub use answer::{Answer, Refusal};
 pub use command::{Change, Command, GroupOptions, KillScope, RequestSource};
+pub use command_result::{CommandResult, Refusal};
 pub use effect::{Effect, Launch, TaskRef};
 pub use events::Event;
 pub use health::{CheckResult, MAX_RUNNING as MAX_PROBES, Probe, ProbeResult, Results};
@@ -63,7 +63,7 @@ pub use state::State;
 pub use totals::Totals;
 pub use view::{QueueItem, View};
 
-use crate::model::{AppId, GroupId, InstanceId, Moment};
+use crate::model::{AppId, GroupId, InstanceId, Timestamp};
 use crate::shared_map::SharedSet;
 use backoffs::Backoffs;
 use events::EventLog;
@@ -88,7 +88,7 @@ pub struct Core {
     /// The missing instances of each app.
     launch_queue: LaunchQueue,
     /// The latest version of any app, group or deployment.
-    latest_version: Moment,
+    latest_version: Timestamp,
     ports: ServicePorts,
     /// Apps in deployments that have not reached their goal yet.
     unfinished: SharedSet<AppId>,

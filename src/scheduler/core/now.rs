@@ -1,11 +1,11 @@
-use crate::model::Moment;
+use crate::model::Timestamp;
 use std::time::Duration;
 
 /// The same time on two clocks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Now {
     /// The wall clock, for records and messages.
-    pub wall: Moment,
+    pub wall: Timestamp,
     /// The monotonic clock, for time-outs.
     pub tick: Duration,
 }

@@ -2,7 +2,7 @@
 
 use super::offer_plan::OfferPlan;
 use super::{Now, Offer, OfferMismatch};
-use crate::model::{AppDefinition, Moment};
+use crate::model::{AppDefinition, Timestamp};
 use crate::shared_map::SharedMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ pub struct UnusedOffer {
     /// What was left of the offer after the launches of other apps.
     pub offer: Offer,
     pub mismatch: OfferMismatch,
-    pub at: Moment,
+    pub at: Timestamp,
 }
 
 /// The offers since the time at which the app began to lack instances.
@@ -26,8 +26,8 @@ pub struct UnusedOffer {
 pub struct OfferStats {
     pub processed: usize,
     pub unused: usize,
-    pub last_used_at: Option<Moment>,
-    pub last_unused_at: Option<Moment>,
+    pub last_used_at: Option<Timestamp>,
+    pub last_unused_at: Option<Timestamp>,
     /// The number of offers for each mismatch.
     pub declined: BTreeMap<OfferMismatch, usize>,
     /// The last mismatch of each agent, by the agent's id.

@@ -1,7 +1,7 @@
 use super::Effect;
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Moment,
+    InstanceId, Timestamp,
 };
 use crate::records;
 use mesoform_coordination::Op;
@@ -45,7 +45,7 @@ impl Output {
         self.ops.push(Op::DeletePrefix { prefix: records::versions_prefix(app) });
     }
 
-    pub(super) fn delete_version(&mut self, app: &AppId, version: Moment) {
+    pub(super) fn delete_version(&mut self, app: &AppId, version: Timestamp) {
         self.delete(records::version_key(app, version));
     }
 
@@ -75,7 +75,7 @@ impl Output {
         fits
     }
 
-    pub(super) fn delete_group_version(&mut self, version: Moment) {
+    pub(super) fn delete_group_version(&mut self, version: Timestamp) {
         self.delete(records::group_version_key(version));
     }
 

@@ -1,6 +1,6 @@
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Moment, Original, Target, TaskFailure,
+    InstanceId, Original, Target, TaskFailure, Timestamp,
 };
 use crate::shared_map::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub type Instances = SharedMap<InstanceId, Arc<Instance>>;
 /// The versions of an app, including the present one. Of a deleted app, only those remain that a
 /// deployment or a version of its group still needs.
-pub type Versions = BTreeMap<Moment, Arc<AppDefinition>>;
+pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 
 /// The recorded state, and the last task failures, which are not recorded. Clones are cheap, and
 /// the cost of a lookup does not depend on the number of apps.
@@ -28,7 +28,7 @@ pub struct State {
     /// Groups that were named in a change of groups.
     pub groups: SharedMap<GroupId, Arc<Group>>,
     /// Older versions of the root group.
-    pub group_versions: BTreeMap<Moment, Arc<GroupVersion>>,
+    pub group_versions: BTreeMap<Timestamp, Arc<GroupVersion>>,
     pub failures: SharedMap<AppId, Arc<TaskFailure>>,
     /// Drained hosts by name.
     pub drained: SharedMap<Arc<str>, Arc<DrainedHost>>,
@@ -210,7 +210,7 @@ impl State {
     }
 
     /// The latest version of anything in `group`.
-    pub fn version_of(&self, group: &GroupId) -> Moment {
+    pub fn version_of(&self, group: &GroupId) -> Timestamp {
         let apps = self.apps_in(group).map(|app| app.version);
         let groups = self.groups_in(group).map(|group| group.version);
         apps.chain(groups).max().unwrap_or_default()

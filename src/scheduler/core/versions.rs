@@ -1,7 +1,7 @@
 //! The stored versions of apps.
 
 use super::{Core, Now, Output};
-use crate::model::{AppDefinition, AppId, Moment};
+use crate::model::{AppDefinition, AppId, Timestamp};
 use std::sync::Arc;
 
 /// Maximum number of stored versions per app. Marathon's default.
@@ -9,7 +9,7 @@ const MAX_VERSIONS: usize = 50;
 
 impl Core {
     /// A version that is later than all existing ones, even if the wall clock was set back.
-    pub(super) fn next_version(&self, now: Now) -> Moment {
+    pub(super) fn next_version(&self, now: Now) -> Timestamp {
         now.wall.max(self.latest_version.plus_millis(1))
     }
 
@@ -33,7 +33,7 @@ impl Core {
         let max_versions = if self.state.apps.contains_key(app) { MAX_VERSIONS } else { 0 };
         let excess = versions.len().saturating_sub(max_versions);
         let oldest = versions.keys().take(excess).copied();
-        let unneeded: Vec<Moment> = oldest.filter(|v| !self.is_referred_to(app, *v)).collect();
+        let unneeded: Vec<Timestamp> = oldest.filter(|v| !self.is_referred_to(app, *v)).collect();
         if unneeded.len() == versions.len() {
             output.delete_versions(app);
             self.state.versions.remove(app);
@@ -46,7 +46,7 @@ impl Core {
         }
     }
 
-    fn is_referred_to(&self, app: &AppId, version: Moment) -> bool {
+    fn is_referred_to(&self, app: &AppId, version: Timestamp) -> bool {
         self.state.locks(app).any(|lock| lock.original.is_some_and(|o| o.version == Some(version)))
             || self.state.group_versions.values().any(|group| group.apps.get(app) == Some(&version))
     }

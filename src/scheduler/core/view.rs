@@ -1,7 +1,7 @@
 use super::events::EventLog;
 use super::launch_queue::PendingLaunches;
 use super::{Core, Now, OfferStats, Results, State, Totals};
-use crate::model::{AppDefinition, AppId, InstanceId, Moment};
+use crate::model::{AppDefinition, AppId, InstanceId, Timestamp};
 use crate::shared_map::{SharedMap, SharedSet};
 use std::sync::Arc;
 
@@ -11,9 +11,9 @@ pub struct QueueItem {
     pub app: Arc<AppDefinition>,
     /// The number of missing instances.
     pub count: usize,
-    pub since: Moment,
+    pub since: Timestamp,
     /// The end of the back-off delay, if there is one.
-    pub delayed_until: Option<Moment>,
+    pub delayed_until: Option<Timestamp>,
     pub offers: Arc<OfferStats>,
 }
 

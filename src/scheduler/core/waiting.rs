@@ -1,7 +1,7 @@
 //! Messages for users about apps with missing instances.
 
 use super::{QueueItem, View};
-use crate::model::{AppId, Deployment, Moment};
+use crate::model::{AppId, Deployment, Timestamp};
 
 /// An app with missing instances.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -10,23 +10,23 @@ pub struct Waiting {
     /// The number of missing instances.
     pub instances: usize,
     pub reason: String,
-    pub since: Moment,
+    pub since: Timestamp,
 }
 
 impl View {
     /// Apps whose instances cannot be launched yet, and apps that wait for other apps.
-    pub fn waiting(&self, now: Moment) -> impl Iterator<Item = Waiting> {
+    pub fn waiting(&self, now: Timestamp) -> impl Iterator<Item = Waiting> {
         let queued = self.queue().map(move |item| self.waiting_for_launch(&item, now));
         let deployments = self.state.deployments().values();
         queued.chain(deployments.flat_map(move |d| self.waiting_for_dependencies(d)))
     }
 
     /// Why `app` waits for instances that cannot be launched yet, if it does.
-    pub fn waiting_in_queue(&self, app: &AppId, now: Moment) -> Option<Waiting> {
+    pub fn waiting_in_queue(&self, app: &AppId, now: Timestamp) -> Option<Waiting> {
         Some(self.waiting_for_launch(&self.queue_item(app)?, now))
     }
 
-    fn waiting_for_launch(&self, item: &QueueItem, now: Moment) -> Waiting {
+    fn waiting_for_launch(&self, item: &QueueItem, now: Timestamp) -> Waiting {
         Waiting {
             app: item.app.id.clone(),
             instances: item.count,
@@ -36,7 +36,7 @@ impl View {
     }
 
     /// Why the instances that `item` wants are not launched.
-    pub fn reason(&self, item: &QueueItem, now: Moment) -> String {
+    pub fn reason(&self, item: &QueueItem, now: Timestamp) -> String {
         if let Some(until) = item.delayed_until.filter(|until| *until > now) {
             let seconds = now.seconds_until(until).ceil();
             let failure = self.state.failures.get(&item.app.id).map(|f| f.message.as_str());

@@ -9,7 +9,7 @@ pub use journal::JournalError;
 pub use run::{Engine, Inbox, StopCause, write_error_message};
 pub use store::Store;
 
-use crate::core::{Answer, Command, Refusal, RequestSource};
+use crate::core::{Command, CommandResult, Refusal, RequestSource};
 use thiserror::Error;
 use tokio::sync::oneshot;
 
@@ -18,7 +18,7 @@ use tokio::sync::oneshot;
 pub struct CommandRequest {
     pub command: Command,
     pub source: RequestSource,
-    pub reply: oneshot::Sender<Result<Answer, CommandError>>,
+    pub reply: oneshot::Sender<Result<CommandResult, CommandError>>,
 }
 
 /// Why a command has failed.

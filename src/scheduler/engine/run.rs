@@ -1,7 +1,7 @@
 use super::batch::{Batch, pack};
 use super::{CommandError, CommandRequest, Store, journal};
-use crate::core::{Answer, Core, Effect, Input, Now, Op, Output, Probe, Refusal, View};
-use crate::model::Moment;
+use crate::core::{CommandResult, Core, Effect, Input, Now, Op, Output, Probe, Refusal, View};
+use crate::model::Timestamp;
 use mesoform_coordination::WriteError;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -49,7 +49,7 @@ pub struct Engine<S> {
 
 #[derive(Debug)]
 struct Caller {
-    reply: oneshot::Sender<Result<Answer, CommandError>>,
+    reply: oneshot::Sender<Result<CommandResult, CommandError>>,
     /// The view right after the command, without later changes.
     view: Arc<View>,
 }
@@ -182,7 +182,7 @@ impl<S: Store> Engine<S> {
         }
     }
 
-    fn answer(&mut self, answers: Vec<(u64, Result<Answer, Refusal>)>) {
+    fn answer(&mut self, answers: Vec<(u64, Result<CommandResult, Refusal>)>) {
         for (id, answer) in answers {
             if let Some(caller) = self.waiting.remove(&id) {
                 // The receiver is dropped if the request was cancelled.
@@ -234,5 +234,5 @@ enum Received {
 
 fn now(began: Instant) -> Now {
     let tick: Duration = began.elapsed();
-    Now { wall: Moment::now(), tick }
+    Now { wall: Timestamp::now(), tick }
 }

@@ -1,6 +1,6 @@
 use super::{
-    AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection, Moment, Network,
-    NetworkMode, PortDefinition, ResourceLimits, SecretSource, UnreachableStrategy,
+    AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection, Network,
+    NetworkMode, PortDefinition, ResourceLimits, SecretSource, Timestamp, UnreachableStrategy,
     UpgradeStrategy,
 };
 use serde::{Deserialize, Serialize};
@@ -11,9 +11,9 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct VersionInfo {
-    pub last_scaling_at: Moment,
+    pub last_scaling_at: Timestamp,
     /// Instances that were launched with another value are outdated.
-    pub last_config_change_at: Moment,
+    pub last_config_change_at: Timestamp,
 }
 
 /// An app in its stored form, with all defaults. The field names are Marathon's.
@@ -78,7 +78,7 @@ pub struct AppDefinition {
     pub kill_selection: KillSelection,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task_kill_grace_period_seconds: Option<u64>,
-    pub version: Moment,
+    pub version: Timestamp,
     pub version_info: VersionInfo,
 }
 
@@ -115,13 +115,13 @@ impl AppDefinition {
             unreachable_strategy: UnreachableStrategy::default(),
             kill_selection: KillSelection::default(),
             task_kill_grace_period_seconds: None,
-            version: Moment::default(),
+            version: Timestamp::default(),
             version_info: VersionInfo::default(),
         }
     }
 
     /// The version of the configuration, which decides whether an instance is up to date.
-    pub fn config_version(&self) -> Moment {
+    pub fn config_version(&self) -> Timestamp {
         self.version_info.last_config_change_at
     }
 

@@ -1,4 +1,4 @@
-use super::{AppDefinition, AppId, Group, GroupId, Moment};
+use super::{AppDefinition, AppId, Group, GroupId, Timestamp};
 use crate::shared_map::SharedSet;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ pub struct Original {
     /// The version of the definition in the app's history. Set if the definitions are too large for
     /// the record of the deployment.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub version: Option<Moment>,
+    pub version: Option<Timestamp>,
 }
 
 /// The record of a group before the deployment; `None` if it had none.
@@ -53,7 +53,7 @@ pub struct OriginalGroup {
 #[serde(rename_all = "camelCase")]
 pub struct Deployment {
     pub id: String,
-    pub version: Moment,
+    pub version: Timestamp,
     pub targets: Vec<Target>,
     /// One for each target, in the same order.
     pub originals: Vec<Original>,

@@ -1,4 +1,4 @@
-use super::Moment;
+use super::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// A drained host. No instances are launched there, and its instances are replaced on other hosts.
@@ -6,5 +6,5 @@ use serde::{Deserialize, Serialize};
 pub struct DrainedHost {
     /// The host name in offers.
     pub host: String,
-    pub since: Moment,
+    pub since: Timestamp,
 }

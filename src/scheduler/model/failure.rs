@@ -1,4 +1,4 @@
-use super::{AppId, Moment};
+use super::{AppId, Timestamp};
 use mesoform_mesos::TaskState;
 use serde::Serialize;
 
@@ -11,7 +11,7 @@ pub struct TaskFailure {
     pub message: String,
     pub state: TaskState,
     pub task_id: String,
-    pub timestamp: Moment,
-    pub version: Moment,
+    pub timestamp: Timestamp,
+    pub version: Timestamp,
     pub slave_id: String,
 }

@@ -4,7 +4,7 @@ use super::read::{MISSING_FIELD, Object};
 use super::unknown_fields::warn_unknown;
 use super::unsupported::ONE_ROLE;
 use super::update::read_dependencies;
-use super::{AppDefinition, AppId, AppUpdate, Moment, Problems};
+use super::{AppDefinition, AppId, AppUpdate, Problems, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::borrow::Borrow;
@@ -116,16 +116,16 @@ pub struct Group {
     /// Apps or groups that must run before the apps in this group start.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dependencies: Vec<AppId>,
-    pub version: Moment,
+    pub version: Timestamp,
 }
 
 /// An older version of the root group, for `PUT /v2/groups`. The definitions are in the histories
 /// of the apps.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupVersion {
-    pub version: Moment,
+    pub version: Timestamp,
     pub groups: BTreeMap<GroupId, Group>,
-    pub apps: BTreeMap<AppId, Moment>,
+    pub apps: BTreeMap<AppId, Timestamp>,
 }
 
 impl GroupVersion {
@@ -162,7 +162,7 @@ pub enum GroupChange {
     /// Revert the group to this version.
     Version {
         group: GroupId,
-        version: Moment,
+        version: Timestamp,
     },
 }
 
@@ -180,7 +180,7 @@ impl GroupChange {
         // A response with the whole group contains its version, too. A client that sends it back does not
         // ask for an older version.
         let is_response = ["apps", "groups"].iter().all(|name| object.get(name).is_some());
-        let version: Option<Moment> =
+        let version: Option<Timestamp> =
             object.parsed("version", &mut problems).filter(|_| !is_response);
         let factor = object.number("scaleBy", &mut problems);
         if version.is_none() && factor.is_none() {

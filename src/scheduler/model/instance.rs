@@ -1,4 +1,4 @@
-use super::{AppId, InstanceId, Moment};
+use super::{AppId, InstanceId, Timestamp};
 use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -42,10 +42,10 @@ pub struct Instance {
     pub id: InstanceId,
     pub app: AppId,
     /// The app's version that the instance was launched from.
-    pub version: Moment,
+    pub version: Timestamp,
     /// The version of the app's configuration that the instance was launched from.
     #[serde(rename = "config")]
-    pub config_version: Moment,
+    pub config_version: Timestamp,
     pub agent_id: String,
     pub host: String,
     /// The address of the host, if the agent reports one.
@@ -61,12 +61,12 @@ pub struct Instance {
     pub ports: Vec<u16>,
     pub goal: Goal,
     pub state: TaskState,
-    pub staged_at: Moment,
+    pub staged_at: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub started_at: Option<Moment>,
+    pub started_at: Option<Timestamp>,
     /// Set while the agent is unreachable.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unreachable_since: Option<Moment>,
+    pub unreachable_since: Option<Timestamp>,
 }
 
 impl Instance {

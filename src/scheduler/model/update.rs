@@ -3,7 +3,7 @@ use super::read::{MAX_SECONDS, Object};
 use super::unknown_fields::{self, warn_unknown};
 use super::{
     AppDefinition, AppId, Artifact, Constraint, Container, EnvValue, HealthCheck, KillSelection,
-    Moment, Network, NetworkMode, PortDefinition, Problems, ResourceLimits, SecretSource,
+    Network, NetworkMode, PortDefinition, Problems, ResourceLimits, SecretSource, Timestamp,
     UnreachableStrategy, UpgradeStrategy, container_2014, ip_address, network, unsupported,
     validate,
 };
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 pub struct AppUpdate {
     pub id: Option<AppId>,
     /// Revert to this version of the app. No other field may be set.
-    pub version: Option<Moment>,
+    pub version: Option<Timestamp>,
     pub cmd: Option<String>,
     pub args: Option<Vec<String>>,
     pub user: Option<String>,

@@ -4,7 +4,8 @@ use super::*;
 fn messages_of_a_deposed_master_are_refused() {
     let mut agent = Agent::registered();
     let end = MasterMessageKind::Shutdown { reason: "x".into() };
-    let [former, leader, next] = [4, REVISION, 9].map(|revision| Fence::new(QUORUM, revision));
+    let [former, leader, next] =
+        [4, REVISION, 9].map(|revision| FencingToken::new(QUORUM, revision));
     assert_eq!(
         agent.receive_from(former, end),
         [Effect::RejectMessage { leader: former, newest_leader: leader }]
@@ -25,7 +26,7 @@ fn messages_of_another_quorum_are_refused_at_any_revision() {
     let mut agent = Agent::registered();
     let newest_leader = agent.core.newest_leader().unwrap();
     for revision in [1, REVISION, 900] {
-        let leader = Fence::new(QuorumId(8), revision);
+        let leader = FencingToken::new(QuorumId(8), revision);
         let end = MasterMessageKind::Shutdown { reason: "x".into() };
         assert_eq!(
             agent.receive_from(leader, end),

@@ -32,7 +32,7 @@ impl Agent {
     /// An agent that starts with stored tasks, in the boot of the host with the id `boot`.
     fn with_tasks(stored: Vec<(Launch, Progress)>, boot: &str) -> Self {
         let host = Host { address: "10.0.0.1".into(), boot_id: boot.into() };
-        let leader = Fence::new(QUORUM, REVISION);
+        let leader = FencingToken::new(QUORUM, REVISION);
         let core = Core::new(host, Some(AgentId::new("a")), Some(leader), stored, Binary::new_uuid);
         Self { core, now: Now { monotonic: SECOND, unix_seconds: 1e9 } }
     }
@@ -48,10 +48,10 @@ impl Agent {
     }
 
     fn receive(&mut self, kind: MasterMessageKind) -> Vec<Effect> {
-        self.receive_from(Fence::new(QUORUM, REVISION), kind)
+        self.receive_from(FencingToken::new(QUORUM, REVISION), kind)
     }
 
-    fn receive_from(&mut self, leader: Fence, kind: MasterMessageKind) -> Vec<Effect> {
+    fn receive_from(&mut self, leader: FencingToken, kind: MasterMessageKind) -> Vec<Effect> {
         self.core.handle(Input::Message(MasterMessage::new(leader, kind)), self.now)
     }
 

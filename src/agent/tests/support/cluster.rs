@@ -9,7 +9,7 @@ use http::StatusCode;
 use mesoform_http::HttpServer;
 use mesoform_identity::{Authority, Grant, Identity, Role};
 use mesoform_mesos::agent_protocol::{
-    Fence, Fenced, MasterMessage, MasterMessageKind, Pong, QuorumId, Report, StatusUpdate,
+    Fenced, FencingToken, MasterMessage, MasterMessageKind, Pong, QuorumId, Report, StatusUpdate,
     Subscribe,
 };
 use mesoform_mesos::{
@@ -306,7 +306,7 @@ impl Master {
     /// Sends a message of the leader with this election revision.
     pub fn send_with_revision(&self, revision: i64, kind: MasterMessageKind) {
         let quorum = *self.shared.quorum.lock().unwrap();
-        let message = MasterMessage::new(Fence::new(quorum, revision), kind);
+        let message = MasterMessage::new(FencingToken::new(quorum, revision), kind);
         let json = serde_json::to_vec(&message).unwrap();
         let stream = self.shared.stream.lock().unwrap();
         let _ = stream.as_ref().unwrap().send(Ok(recordio::encode(&json)));
@@ -382,8 +382,9 @@ async fn subscribe(
         let location = [("location", location.clone())];
         return (StatusCode::TEMPORARY_REDIRECT, location).into_response();
     }
-    let master = Fence::new(*shared.quorum.lock().unwrap(), REVISION);
-    if let Some(accepted) = body.seen().filter(|accepted| accepted.quorum != master.quorum) {
+    let master = FencingToken::new(*shared.quorum.lock().unwrap(), REVISION);
+    if let Some(accepted) = body.fencing_token().filter(|accepted| accepted.quorum != master.quorum)
+    {
         let message = "it accepts messages from another quorum; accept this one".to_owned();
         let fenced = Fenced { message, accepted, master };
         return (StatusCode::CONFLICT, Json(fenced)).into_response();

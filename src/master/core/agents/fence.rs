@@ -1,6 +1,6 @@
 use crate::core::{Core, Refusal};
 use mesoform_mesos::AgentId;
-use mesoform_mesos::agent_protocol::{Fence, Subscribe};
+use mesoform_mesos::agent_protocol::{FencingToken, Subscribe};
 use std::time::Duration;
 
 /// Maximum number of fenced agents that are listed.
@@ -14,7 +14,7 @@ const MAX_AGE: Duration = Duration::from_secs(60);
 pub struct Fenced {
     pub id: Option<AgentId>,
     /// The fencing token of the latest leader whose messages the agent has accepted.
-    pub accepted: Fence,
+    pub accepted: FencingToken,
     /// The time of its last attempt to register.
     last_attempt: Duration,
 }
@@ -24,7 +24,7 @@ impl Core {
     /// election: it would refuse all messages of this master.
     pub(super) fn check_fence(&mut self, subscribe: &Subscribe) -> Result<(), Refusal> {
         let master = self.term.fence;
-        let Some(accepted) = subscribe.seen().filter(|fence| !fence.admits(master)) else {
+        let Some(accepted) = subscribe.fencing_token().filter(|fence| !fence.admits(master)) else {
             return Ok(());
         };
         let hostname = subscribe.info.hostname.clone();

@@ -3,7 +3,9 @@
 
 use super::{FENCE, Simulation, cpus, task_report};
 use crate::core::{AgentRecord, Refusal, RegistryWrite};
-use mesoform_mesos::agent_protocol::{Fence, MasterMessageKind, Pong, QuorumId, StatusUpdate};
+use mesoform_mesos::agent_protocol::{
+    FencingToken, MasterMessageKind, Pong, QuorumId, StatusUpdate,
+};
 use mesoform_mesos::scheduler::Event;
 use mesoform_mesos::{FrameworkId, TaskState, TaskStatus, reason};
 use std::time::Duration;
@@ -303,8 +305,8 @@ fn a_host_has_one_agent() {
 #[test]
 fn an_agent_with_messages_from_another_quorum_or_a_later_leader_is_refused_and_shown() {
     for (accepted, message) in [
-        (Fence::new(QuorumId(6), 3), "masters of quorum 6, revision 3"),
-        (Fence::new(QuorumId(7), 6), "the quorum was restored"),
+        (FencingToken::new(QuorumId(6), 3), "masters of quorum 6, revision 3"),
+        (FencingToken::new(QuorumId(7), 6), "the quorum was restored"),
     ] {
         let mut simulation = Simulation::new();
         simulation.accepted = Some(accepted);
@@ -322,7 +324,7 @@ fn an_agent_with_messages_from_another_quorum_or_a_later_leader_is_refused_and_s
         );
 
         simulation.subscribe_agent(Some(&"A".into()), "h1", cpus(1.0), Vec::new()).unwrap_err();
-        simulation.accepted = Some(Fence { revision: 0, ..FENCE });
+        simulation.accepted = Some(FencingToken { revision: 0, ..FENCE });
         simulation.subscribe_agent(Some(&"A".into()), "h1", cpus(1.0), Vec::new()).unwrap();
         assert!(simulation.core.fenced_summaries().is_empty());
         simulation.check_invariants();

@@ -3,7 +3,8 @@
 
 use crate::core::{AgentRecord, Core, Effect, Limits, Now, Refusal, RegistryWrite, StreamId, Term};
 use mesoform_mesos::agent_protocol::{
-    Fence, MasterMessageKind, PROTOCOL, Pong, QuorumId, Report, StatusUpdate, Subscribe, TaskReport,
+    FencingToken, MasterMessageKind, PROTOCOL, Pong, QuorumId, Report, StatusUpdate, Subscribe,
+    TaskReport,
 };
 use mesoform_mesos::scheduler::{Accept, CallBody, Event, Subscribe as Subscription};
 use mesoform_mesos::{
@@ -14,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The fencing token of the simulated leader.
-pub const FENCE: Fence = Fence { quorum: QuorumId(7), revision: 5 };
+pub const FENCE: FencingToken = FencingToken { quorum: QuorumId(7), revision: 5 };
 
 pub struct Simulation {
     pub core: Core,
@@ -25,7 +26,7 @@ pub struct Simulation {
     /// The streams that the core has closed.
     pub closed: BTreeSet<StreamId>,
     /// The fencing token of the leader whose messages subscribing agents have accepted before.
-    pub accepted: Option<Fence>,
+    pub accepted: Option<FencingToken>,
     /// Whether agents answer pings.
     pub answers_pings: bool,
     /// The host and the id of each registered agent, to answer pings.

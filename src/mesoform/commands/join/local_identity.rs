@@ -10,7 +10,7 @@ pub fn name_and_address(endpoints: &[String]) -> Result<(String, IpAddr)> {
     if matches!(name.as_str(), "" | "localhost" | "(none)") {
         return Err(Error::other("this machine has no host name yet"));
     }
-    let mut last = Error::other("there is no server to ask");
+    let mut last = Error::other("cannot determine the local address: no join endpoint is set");
     for endpoint in endpoints {
         match address_to(endpoint.trim_start_matches("https://").trim_end_matches('/')) {
             Ok(address) => return Ok((name, address)),
@@ -22,8 +22,8 @@ pub fn name_and_address(endpoints: &[String]) -> Result<(String, IpAddr)> {
 
 /// Connecting a UDP socket sends nothing, but selects the local address.
 fn address_to(endpoint: &str) -> Result<IpAddr> {
-    let endpoint = endpoint.to_socket_addrs()?.next();
-    let endpoint = endpoint.ok_or_else(|| Error::other("its name cannot be resolved"))?;
+    let resolved = endpoint.to_socket_addrs()?.next();
+    let endpoint = resolved.ok_or_else(|| Error::other(format!("cannot resolve {endpoint}")))?;
     let any: SocketAddr = match endpoint {
         SocketAddr::V4(_) => ([0, 0, 0, 0], 0).into(),
         SocketAddr::V6(_) => (Ipv6Addr::UNSPECIFIED, 0).into(),

@@ -1,6 +1,6 @@
 use super::test_scheduler::{TestScheduler, scheduler, scheduler_without_offers};
 use crate::core::View;
-use crate::model::Moment;
+use crate::model::Timestamp;
 use http::StatusCode;
 use insta::assert_snapshot;
 use serde_json::{Value, json};
@@ -97,8 +97,8 @@ async fn groups_are_put_scaled_reverted_and_deleted() {
 /// although it is not stored.
 async fn expect_listed_versions_to_exist(scheduler: &TestScheduler) {
     let current = scheduler.get("/v2/groups/shop").await.json()["version"].clone();
-    let moment: Moment = current.as_str().unwrap().parse().unwrap();
-    assert!(!scheduler.view.borrow().state.group_versions.contains_key(&moment));
+    let timestamp: Timestamp = current.as_str().unwrap().parse().unwrap();
+    assert!(!scheduler.view.borrow().state.group_versions.contains_key(&timestamp));
     let versions = scheduler.get("/v2/groups/shop/versions").await.json();
     let versions = versions.as_array().unwrap();
     assert!(versions.contains(&current), "{versions:?}");
@@ -142,8 +142,8 @@ async fn a_saved_group_can_be_sent_back() {
     assert_eq!(scheduler.get("/v2/apps").await.json()["apps"].as_array().unwrap().len(), 3);
 }
 
-/// With the oldest version of the root group, the scheduler deletes all versions of apps that no other version refers
-/// to. The same change may create such an app again.
+/// When the scheduler deletes the oldest version of the root group, it also deletes the versions of apps that no other
+/// version refers to. The same change may create such an app again.
 #[tokio::test]
 async fn a_change_can_create_an_app_again_and_delete_its_old_versions() {
     let scheduler = scheduler_without_offers();

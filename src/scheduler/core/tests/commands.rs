@@ -1,5 +1,5 @@
 use super::simulation::{Simulation, id, update};
-use crate::core::{Answer, Change, Command, KillScope, Refusal};
+use crate::core::{Change, Command, CommandResult, KillScope, Refusal};
 use serde_json::json;
 
 #[test]
@@ -51,7 +51,7 @@ fn unknown_apps_are_named() {
 fn killed_tasks_are_replaced() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/web", 2).offers().run_all_tasks();
-    let Ok(Answer::Killing(killed)) = simulation.kill("/web") else { panic!() };
+    let Ok(CommandResult::Killing(killed)) = simulation.kill("/web") else { panic!() };
     assert_eq!(killed.len(), 2);
     simulation.offers().run_all_tasks().expect_running("/web", 2).expect_launches(4);
 }

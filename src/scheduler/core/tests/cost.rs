@@ -5,7 +5,7 @@
 
 use super::simulation::{id, update};
 use crate::core::{Change, Command, Core, Effect, Input, Now, RequestSource, State};
-use crate::model::Moment;
+use crate::model::Timestamp;
 use serde_json::json;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -45,7 +45,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-const NOW: Now = Now { wall: Moment::from_millis(1_700_000_000_000), tick: Duration::ZERO };
+const NOW: Now = Now { wall: Timestamp::from_millis(1_700_000_000_000), tick: Duration::ZERO };
 
 fn app(group: &str, number: usize) -> Change {
     let app = id(&format!("/{group}/app-{number:05}"));

@@ -1,5 +1,5 @@
 use super::simulation::{Simulation, id};
-use crate::core::{Answer, Command, GroupOptions, Refusal};
+use crate::core::{Command, CommandResult, GroupOptions, Refusal};
 use crate::model::{GroupChange, GroupId};
 use serde_json::{Value, json};
 
@@ -9,12 +9,12 @@ fn group(path: &str) -> GroupId {
 
 impl Simulation {
     /// As `POST`.
-    fn create_group(&mut self, path: &str, body: Value) -> Result<Answer, Refusal> {
+    fn create_group(&mut self, path: &str, body: Value) -> Result<CommandResult, Refusal> {
         self.send_group(path, &body, GroupOptions { create: true, force: true, dry_run: false })
     }
 
     /// As `PUT`.
-    fn change_group(&mut self, path: &str, body: Value) -> Result<Answer, Refusal> {
+    fn change_group(&mut self, path: &str, body: Value) -> Result<CommandResult, Refusal> {
         self.send_group(path, &body, GroupOptions { create: false, force: true, dry_run: false })
     }
 
@@ -23,7 +23,7 @@ impl Simulation {
         path: &str,
         body: &Value,
         options: GroupOptions,
-    ) -> Result<Answer, Refusal> {
+    ) -> Result<CommandResult, Refusal> {
         let change = GroupChange::read(body, &group(path)).map_err(Refusal::Invalid)?;
         self.command(Command::ChangeGroup { change: Box::new(change), options })
     }

@@ -4,7 +4,7 @@ pub mod memory;
 use super::batch::pack;
 use super::{CommandError, CommandRequest, Engine, Inbox, StopCause};
 use crate::core::{
-    Answer, Change, Command, Core, Effect, Input, KillScope, MAX_PROBES, Offer, Op, Output,
+    Change, Command, CommandResult, Core, Effect, Input, KillScope, MAX_PROBES, Offer, Op, Output,
     RequestSource, State, View,
 };
 use crate::model::{AppId, AppUpdate};
@@ -42,14 +42,18 @@ fn harness() -> Harness {
 }
 
 impl Harness {
-    fn create(&self, app: &str, instances: u32) -> oneshot::Receiver<Result<Answer, CommandError>> {
+    fn create(
+        &self,
+        app: &str,
+        instances: u32,
+    ) -> oneshot::Receiver<Result<CommandResult, CommandError>> {
         let update = json!({ "cmd": "x", "cpus": 0.01, "mem": 1, "instances": instances });
         let update = AppUpdate::read(&update).unwrap();
         let change = Box::new(Change { app: AppId::parse(app).unwrap(), update });
         self.send(Command::Create { change, force: false })
     }
 
-    fn send(&self, command: Command) -> oneshot::Receiver<Result<Answer, CommandError>> {
+    fn send(&self, command: Command) -> oneshot::Receiver<Result<CommandResult, CommandError>> {
         let (reply, answer) = oneshot::channel();
         let source = RequestSource::default();
         self.commands.try_send(CommandRequest { command, source, reply }).unwrap();
@@ -86,7 +90,7 @@ fn big_offer() -> Offer {
 async fn a_command_is_answered_once_the_view_shows_its_effect() {
     let harness = harness();
     let answer = harness.create("/web", 1).await.unwrap().unwrap();
-    assert!(matches!(answer, Answer::Created { .. }));
+    assert!(matches!(answer, CommandResult::Created { .. }));
     assert_eq!(harness.view.borrow().state.apps.len(), 1);
     assert_eq!(harness.memory.records().len(), 3, "app, version, deployment");
 }
@@ -222,7 +226,7 @@ fn a_deleted_prefix_with_a_new_key_below_it_is_journaled() {
 #[test]
 fn journaled_operations_have_their_own_batch() {
     let ops = (0..131).map(|i| put(&i.to_string())).collect();
-    let effects = vec![Effect::Reply { id: 7, answer: Ok(Answer::Done) }];
+    let effects = vec![Effect::Reply { id: 7, answer: Ok(CommandResult::Done) }];
     let batches = pack(vec![Output { ops, effects, atomic_ops: 130 }]);
     let of_command = batches.into_iter().filter(|batch| batch.commands.contains(&7));
     let sizes = of_command.map(|mut batch| (batch.journaled.len(), batch.take_ops().len()));

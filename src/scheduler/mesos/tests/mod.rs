@@ -7,7 +7,7 @@ use super::offers::offer;
 use super::secrets::SecretFiles;
 use super::task::task_info;
 use crate::core::Launch;
-use crate::model::{AppDefinition, AppId, AppUpdate, Goal, Instance, InstanceId, Moment};
+use crate::model::{AppDefinition, AppId, AppUpdate, Goal, Instance, InstanceId, Timestamp};
 use mesoform_mesos::{TaskInfo, TaskState};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ pub fn launch(fields: Value, ports: &[u16]) -> Launch {
     let id = AppId::parse("/shop/web").unwrap();
     let base = AppDefinition::with_defaults(id.clone());
     let app = AppUpdate::read(&fields).unwrap().apply_to(base).unwrap();
-    let version = Moment::from_millis(1_443_542_391_164);
+    let version = Timestamp::from_millis(1_443_542_391_164);
     let app = AppDefinition { version, ..app };
     let instance = Instance {
         id: InstanceId::new(&id, Uuid::nil()),

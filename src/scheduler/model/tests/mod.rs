@@ -5,7 +5,7 @@ mod records;
 pub mod shared;
 mod shown;
 
-use super::{AppDefinition, AppId, AppUpdate, HealthCheck, InstanceId, Moment, UpgradeStrategy};
+use super::{AppDefinition, AppId, AppUpdate, HealthCheck, InstanceId, Timestamp, UpgradeStrategy};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -132,10 +132,10 @@ fn all_mistakes_are_reported_together() {
 }
 
 #[test]
-fn moments_are_written_with_milliseconds() {
-    let moment: Moment = "2015-09-29T15:59:51.164Z".parse().unwrap();
-    assert_eq!(moment.to_string(), "2015-09-29T15:59:51.164Z");
-    assert_eq!(Moment::from_millis(1_000).to_string(), "1970-01-01T00:00:01.000Z");
+fn timestamps_are_written_with_milliseconds() {
+    let timestamp: Timestamp = "2015-09-29T15:59:51.164Z".parse().unwrap();
+    assert_eq!(timestamp.to_string(), "2015-09-29T15:59:51.164Z");
+    assert_eq!(Timestamp::from_millis(1_000).to_string(), "1970-01-01T00:00:01.000Z");
 }
 
 proptest! {

@@ -1,5 +1,5 @@
 use super::app;
-use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Moment};
+use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Timestamp};
 use mesoform_mesos::TaskState;
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -9,15 +9,15 @@ fn instance(ports: &[u16]) -> Instance {
     Instance {
         id: InstanceId::new(&app, Uuid::nil()),
         app,
-        version: Moment::default(),
-        config_version: Moment::default(),
+        version: Timestamp::default(),
+        config_version: Timestamp::default(),
         agent_id: "S1".to_owned(),
         host: "h1".to_owned(),
         attributes: Default::default(),
         ports: ports.to_vec(),
         goal: Goal::Running,
         state: TaskState::Running,
-        staged_at: Moment::default(),
+        staged_at: Timestamp::default(),
         started_at: None,
         address: None,
         task_addresses: Vec::new(),

@@ -1,7 +1,7 @@
 //! Records of apps in the quorum, as read by older and newer versions.
 
 use super::app;
-use crate::model::{Action, AppDefinition, Deployment, Moment, Original, Target};
+use crate::model::{Action, AppDefinition, Deployment, Original, Target, Timestamp};
 use crate::records::{FORMAT, decode, encode};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -44,7 +44,7 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
         };
         let deployment = Deployment {
             id: "d".to_owned(),
-            version: Moment::default(),
+            version: Timestamp::default(),
             targets: vec![Target { app: app.id, action: Action::Stop, order: 0 }],
             originals: vec![original],
             groups: Vec::new(),

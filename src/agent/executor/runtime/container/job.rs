@@ -1,7 +1,7 @@
 //! Runs a container, from pulling its image to its removal.
 
-use super::end::{End, wait_for_end, watch_memory};
 use super::error::StartError;
+use super::exit::{ContainerExit, wait_for_exit, watch_memory};
 use super::streams::{OutputStream, Sinks, attach};
 use super::{DesiredState, body, checked_mounts, create, exec, image, owner};
 use crate::container::Container;
@@ -186,7 +186,7 @@ impl Job {
         // The state for which the last signal was sent.
         let mut signalled = DesiredState::Run;
         let end = {
-            let mut end = std::pin::pin!(wait_for_end(&engine, &name, output));
+            let mut end = std::pin::pin!(wait_for_exit(&engine, &name, output));
             loop {
                 let desired = *self.desired.borrow_and_update();
                 if desired > signalled {
@@ -211,9 +211,9 @@ impl Job {
         self.describe_end(end)
     }
 
-    fn describe_end(&self, end: End) -> Ended {
+    fn describe_end(&self, end: ContainerExit) -> Ended {
         match end {
-            End::Code { code, out_of_memory: false, during_outage } => {
+            ContainerExit::Exited { code, out_of_memory: false, during_outage } => {
                 let outcome = Outcome::Code(code);
                 // If the command does not exist, the container's init has the same exit status as a shell.
                 let mut message = outcome.describe_shell();
@@ -222,12 +222,12 @@ impl Job {
                 }
                 Ended { outcome, message, reason: None }
             }
-            End::Code { code, out_of_memory: true, .. } => Ended {
+            ContainerExit::Exited { code, out_of_memory: true, .. } => Ended {
                 outcome: Outcome::Code(code),
                 message: out_of_memory_message(self.container.memory_limit()),
                 reason: Some(FailureReason::OutOfMemory),
             },
-            End::Gone => Ended {
+            ContainerExit::Removed => Ended {
                 outcome: Outcome::Lost,
                 message: "the task's container was removed".into(),
                 reason: None,

@@ -11,9 +11,9 @@
 mod body;
 mod checked_mounts;
 mod create;
-mod end;
 mod error;
 mod exec;
+mod exit;
 mod image;
 mod job;
 mod owner;

@@ -45,9 +45,9 @@ pub(super) async fn answer(State(shared): State<Shared>, mut request: Request) -
         (_, ["containers", name, "attach"]) => {
             let upgrade = hyper::upgrade::on(&mut request);
             add_step(&shared, name, "attach");
-            // Counted before the response, since the container may start right after it.
-            let known = find(&shared, name).map_or(0, |container| container.log.len());
-            tokio::spawn(write_output(shared.clone(), (*name).to_owned(), known, upgrade));
+            // Read the length of the log before responding, since the container may start right after it.
+            let log_offset = find(&shared, name).map_or(0, |container| container.log.len());
+            tokio::spawn(write_output(shared.clone(), (*name).to_owned(), log_offset, upgrade));
             let upgraded = Response::builder().status(StatusCode::SWITCHING_PROTOCOLS);
             upgraded
                 .header("connection", "Upgrade")
@@ -94,8 +94,8 @@ fn image(shared: &Shared, name: &str) -> Response {
     Json(json!({"Id": id, "RepoTags": names, "Config": config})).into_response()
 }
 
-/// Removes a name, and the image with its last name. As in Docker, an image with one name can also be removed by its
-/// id.
+/// Removes a tag, and the image if this was its only tag. As in Docker, an image with one tag can also be removed by
+/// its id.
 fn remove_image(shared: &Shared, name_or_id: &str) -> Response {
     let mut engine = shared.engine.lock().unwrap();
     let Some((id, mut names)) = engine.find_image(name_or_id) else { return missing() };
@@ -135,7 +135,7 @@ fn list(shared: &Shared) -> Response {
     Json(list.collect::<Vec<Value>>()).into_response()
 }
 
-/// Completes the container even if the client disconnects.
+/// Finishes creating the container even if the client disconnects.
 async fn create(shared: Shared, name: String, body: &Bytes) -> Response {
     let request = serde_json::from_slice(body).unwrap();
     {
@@ -187,7 +187,7 @@ fn kill(shared: &Shared, name: &str, query: &str) -> Response {
     let signal = query.strip_prefix("signal=").unwrap().to_owned();
     if signal == "SIGKILL" || !ignores_signals {
         container.running = false;
-        // 128 and the number of the signal, which is SIGQUIT otherwise.
+        // The exit code is 128 + the number of the signal. All signals but SIGKILL count as SIGQUIT.
         container.code = if signal == "SIGKILL" { 137 } else { 131 };
     }
     container.signals.push(signal);

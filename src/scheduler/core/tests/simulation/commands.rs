@@ -1,7 +1,9 @@
 //! Commands of users, and failovers.
 
 use super::{Simulation, id, update};
-use crate::core::{Answer, Change, Command, Core, Input, KillScope, Refusal, RequestSource, State};
+use crate::core::{
+    Change, Command, CommandResult, Core, Input, KillScope, Refusal, RequestSource, State,
+};
 use serde_json::{Value, json};
 
 impl Simulation {
@@ -53,16 +55,21 @@ impl Simulation {
     }
 
     /// Changes the given fields of an app, which is created if it does not exist.
-    pub fn put(&mut self, app: &str, fields: Value) -> Result<Answer, Refusal> {
+    pub fn put(&mut self, app: &str, fields: Value) -> Result<CommandResult, Refusal> {
         self.send_update(app, &fields, false)
     }
 
     /// Like [`Self::put`], even if a deployment locks the app.
-    pub fn force_put(&mut self, app: &str, fields: Value) -> Result<Answer, Refusal> {
+    pub fn force_put(&mut self, app: &str, fields: Value) -> Result<CommandResult, Refusal> {
         self.send_update(app, &fields, true)
     }
 
-    fn send_update(&mut self, app: &str, fields: &Value, force: bool) -> Result<Answer, Refusal> {
+    fn send_update(
+        &mut self,
+        app: &str,
+        fields: &Value,
+        force: bool,
+    ) -> Result<CommandResult, Refusal> {
         let changes = vec![Change { app: id(app), update: update(fields) }];
         self.command(Command::Update { changes, partial: true, may_create: true, force })
     }
@@ -78,24 +85,25 @@ impl Simulation {
     }
 
     /// Kills all tasks of an app, which are then replaced.
-    pub fn kill(&mut self, app: &str) -> Result<Answer, Refusal> {
+    pub fn kill(&mut self, app: &str) -> Result<CommandResult, Refusal> {
         let scope = KillScope::App { app: id(app), host: None };
         self.command(Command::Kill { scope, scale: false, force: false })
     }
 
     /// Kills all tasks of an app, and reduces its number of instances accordingly.
-    pub fn kill_and_scale(&mut self, app: &str) -> Result<Answer, Refusal> {
+    pub fn kill_and_scale(&mut self, app: &str) -> Result<CommandResult, Refusal> {
         let scope = KillScope::App { app: id(app), host: None };
         self.command(Command::Kill { scope, scale: true, force: false })
     }
 
-    pub fn command(&mut self, command: Command) -> Result<Answer, Refusal> {
+    pub fn command(&mut self, command: Command) -> Result<CommandResult, Refusal> {
         self.commands += 1;
         let id = self.commands;
         self.input(Input::Command { id, command, source: RequestSource::default() });
         let answer = self.replies.remove(&id).expect("every command is answered");
-        if let Ok(Answer::Created { deployment, .. } | Answer::Deploying { deployment, .. }) =
-            &answer
+        if let Ok(
+            CommandResult::Created { deployment, .. } | CommandResult::Deploying { deployment, .. },
+        ) = &answer
         {
             self.deployment.clone_from(deployment);
         }

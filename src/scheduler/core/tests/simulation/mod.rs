@@ -7,8 +7,8 @@ mod clock;
 mod commands;
 mod master;
 
-use crate::core::{Answer, Core, Now, Probe, Refusal, State, StatusUpdate};
-use crate::model::{AppId, AppUpdate, Moment};
+use crate::core::{CommandResult, Core, Now, Probe, Refusal, State, StatusUpdate};
+use crate::model::{AppId, AppUpdate, Timestamp};
 use mesoform_mesos::TaskState;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -42,7 +42,7 @@ pub struct Simulation {
     seed: u128,
     /// The number of commands, which is also the id of the last one.
     commands: u64,
-    replies: BTreeMap<u64, Result<Answer, Refusal>>,
+    replies: BTreeMap<u64, Result<CommandResult, Refusal>>,
     /// Status updates that the core has not received yet.
     updates: VecDeque<StatusUpdate>,
     /// The agent of each offer, by the offer's id.
@@ -78,7 +78,7 @@ pub fn update(value: &Value) -> AppUpdate {
 impl Simulation {
     /// A connected scheduler, and agents with 4 cores each on the hosts `h1`, `h2`….
     pub fn with_agents(count: usize) -> Self {
-        let now = Now { wall: Moment::from_millis(1_700_000_000_000), tick: Duration::ZERO };
+        let now = Now { wall: Timestamp::from_millis(1_700_000_000_000), tick: Duration::ZERO };
         let agent = |n: usize| Agent {
             host: format!("h{}", n + 1),
             cpus: 4000,

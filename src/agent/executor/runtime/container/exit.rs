@@ -19,8 +19,7 @@ use tokio::task::JoinHandle;
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 /// How long the executor waits for the rest of the output after the container has ended.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
-/// An engine that stops ends its connections one by one. How long after the first one the connection of the output may
-/// end.
+/// A stopping engine closes its connections one at a time. How long the executor waits for the output stream to close.
 const OUTPUT_END_DELAY: Duration = Duration::from_secs(1);
 /// How long an engine may take to notice that a container ended because its memory ran out.
 const OOM_REPORT_DELAY: Duration = Duration::from_millis(300);
@@ -31,19 +30,23 @@ const SIGKILL_STATUS: i32 = 137;
 
 /// How a container has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
-    Code {
+pub enum ContainerExit {
+    Exited {
         code: i32,
         out_of_memory: bool,
-        /// The container ended while the engine did not answer. The engine's own stop may have ended it.
+        /// The container ended while the engine did not answer. The engine's shutdown may have stopped it.
         during_outage: bool,
     },
     /// The container was removed, and its exit status is not known.
-    Gone,
+    Removed,
 }
 
 /// Waits until the engine reports the end of the container, and then for the rest of the output.
-pub async fn wait_for_end(engine: &Engine, name: &str, mut output: JoinHandle<Sinks>) -> End {
+pub async fn wait_for_exit(
+    engine: &Engine,
+    name: &str,
+    mut output: JoinHandle<Sinks>,
+) -> ContainerExit {
     let mut exit_code = wait(engine, name, &output).await;
     let mut during_outage = false;
     let mut pause = FIRST_PAUSE;
@@ -64,7 +67,7 @@ pub async fn wait_for_end(engine: &Engine, name: &str, mut output: JoinHandle<Si
             }
             Err(EngineError::NotFound { .. }) => {
                 output.abort();
-                return End::Gone;
+                return ContainerExit::Removed;
             }
             Err(error) => {
                 tracing::debug!(%error, "a request to the container engine failed; it is repeated");
@@ -76,7 +79,7 @@ pub async fn wait_for_end(engine: &Engine, name: &str, mut output: JoinHandle<Si
     }
     let code = exit_code.unwrap_or_default();
     let out_of_memory = code != 0 && ran_out_of_memory(engine, name, code).await;
-    End::Code { code, out_of_memory, during_outage }
+    ContainerExit::Exited { code, out_of_memory, during_outage }
 }
 
 /// Waits for the exit status. None: the connection ended, or the engine, which may be stopping, returned an error.
@@ -101,8 +104,8 @@ async fn wait(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> Option
 
 /// Waits for the end of a container of Podman. False: its output ended but it still runs, or Podman does not answer.
 ///
-/// The executor asks for the container's state every 5 s, and more often after the end of its output. It does not send
-/// Podman's request to wait: Podman 4 then polls the container without a pause, which takes a whole CPU.
+/// The executor asks for the container's state every 5 s, and more often after the end of its output. It does not call
+/// Podman's `/wait`: Podman 4 then polls the container without a pause, which takes a whole CPU.
 async fn has_ended(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> bool {
     const PAUSE: Duration = Duration::from_millis(100);
     /// Pauses between two requests while the output is open. The end of the output is not enough as a sign: a process
@@ -206,7 +209,7 @@ mod tests {
         assert_eq!(why.reason, FailureReason::OutOfMemory);
     }
 
-    /// Podman would poll the container without a pause if it got the request to wait.
+    /// Podman would poll the container without a pause if the executor called `/wait`.
     #[tokio::test]
     async fn an_engine_that_does_not_tell_its_version_at_first_is_recognized_as_podman() {
         static VERSION_REQUESTS: AtomicUsize = AtomicUsize::new(0);
@@ -231,8 +234,8 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let engine = serve(dir.path(), router).await;
         let output = tokio::spawn(async { sinks() });
-        let waiting = tokio::spawn(async move { wait_for_end(&engine, "c", output).await });
-        // Docker would get a request to wait between the two.
+        let waiting = tokio::spawn(async move { wait_for_exit(&engine, "c", output).await });
+        // With Docker, a call of `/wait` would come between the two `attach` requests.
         assert_eq!(requests.recv().await.as_deref(), Some("attach"));
         assert_eq!(requests.recv().await.as_deref(), Some("attach"));
         waiting.abort();

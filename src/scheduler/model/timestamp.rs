@@ -1,4 +1,3 @@
-use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::str::FromStr;
@@ -6,9 +5,9 @@ use std::str::FromStr;
 /// A time in milliseconds, in Marathon's format: `2015-09-29T15:59:51.164Z`.
 /// Versions of apps are times, too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct Moment(i64);
+pub struct Timestamp(i64);
 
-impl Moment {
+impl Timestamp {
     /// From milliseconds since 1970.
     #[cfg(test)]
     pub const fn from_millis(millis: i64) -> Self {
@@ -17,7 +16,7 @@ impl Moment {
 
     /// The wall clock's time.
     pub fn now() -> Self {
-        Self(Timestamp::now().as_millisecond())
+        Self(jiff::Timestamp::now().as_millisecond())
     }
 
     /// Adds milliseconds.
@@ -32,28 +31,28 @@ impl Moment {
     }
 }
 
-impl fmt::Display for Moment {
+impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let timestamp = Timestamp::from_millisecond(self.0).unwrap_or_default();
+        let timestamp = jiff::Timestamp::from_millisecond(self.0).unwrap_or_default();
         write!(f, "{timestamp:.3}")
     }
 }
 
-impl FromStr for Moment {
+impl FromStr for Timestamp {
     type Err = jiff::Error;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        text.parse::<Timestamp>().map(|t| Self(t.as_millisecond()))
+        text.parse::<jiff::Timestamp>().map(|t| Self(t.as_millisecond()))
     }
 }
 
-impl Serialize for Moment {
+impl Serialize for Timestamp {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Moment {
+impl<'de> Deserialize<'de> for Timestamp {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
     }

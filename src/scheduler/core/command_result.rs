@@ -1,10 +1,10 @@
-use crate::model::{AppDefinition, AppId, Deployment, GroupId, Instance, Moment, Problems};
+use crate::model::{AppDefinition, AppId, Deployment, GroupId, Instance, Problems, Timestamp};
 use std::sync::Arc;
 use thiserror::Error;
 
 /// The result of a command.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
+pub enum CommandResult {
     Created {
         app: Arc<AppDefinition>,
         deployment: String,
@@ -12,7 +12,7 @@ pub enum Answer {
     /// A deployment was started.
     Deploying {
         deployment: String,
-        version: Moment,
+        version: Timestamp,
         /// Whether all apps of the request, or its group, are new.
         created: bool,
     },
@@ -30,11 +30,11 @@ pub enum Refusal {
     #[error("App '{0}' does not exist")]
     NoSuchApp(AppId),
     #[error("App '{0}' does not exist in version {1}")]
-    NoSuchVersion(AppId, Moment),
+    NoSuchVersion(AppId, Timestamp),
     #[error("Group '{0}' does not exist")]
     NoSuchGroup(GroupId),
     #[error("Group {0} not available in version {1}")]
-    NoSuchGroupVersion(GroupId, Moment),
+    NoSuchGroupVersion(GroupId, Timestamp),
     #[error("Group {0} is already created. Use PUT to change this group.")]
     GroupExists(GroupId),
     #[error("An app with the path {0} already exists.")]
