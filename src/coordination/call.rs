@@ -1,4 +1,4 @@
-//! Calls to the quorum. A request that may be repeated is sent again after a failure.
+//! Calls to the quorum. Idempotent requests are retried after a failure.
 
 use crate::pool::{Pool, VoterConnection};
 use crate::{CoordinationError, Result};
@@ -12,13 +12,13 @@ pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit of one attempt at one voter.
 pub(crate) const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Pause before the second attempt. Each later one is twice as long, up to [`PAUSE_MAX`].
-const PAUSE: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+/// Delay before the first retry. Doubles with each retry, up to [`MAX_BACKOFF`].
+const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
 
 /// Repeats `attempt`, usually at another voter, until one answers, for at most [`CALL_TIMEOUT`].
 ///
-/// Only for requests that may be applied twice. `what` names the request in errors. `attempt_timeout` limits each
+/// Only for idempotent requests. `what` names the request in errors. `attempt_timeout` limits each
 /// attempt.
 pub(crate) async fn retry<T, F>(
     pool: &Pool,
@@ -42,7 +42,7 @@ async fn retry_until<T, F>(
 where
     F: Future<Output = std::result::Result<Response<T>, Status>>,
 {
-    let mut pause = PAUSE;
+    let mut backoff = INITIAL_BACKOFF;
     let mut earlier_cause = None;
     loop {
         let connection = pool.connection();
@@ -54,7 +54,7 @@ where
                 return Err(CoordinationError::Refused { what, cause: describe_status(&status) });
             }
             Ok(Err(status)) => (describe_status(&status), is_overloaded(&status)),
-            // The deadline left this attempt less than half of its time, so its end says little about the voter.
+            // The deadline left this attempt less than half of its time, so the voter may well be healthy.
             Err(_) if limit < attempt_timeout / 2 => {
                 let cause = earlier_cause.unwrap_or_else(|| no_answer_within(limit));
                 return Err(CoordinationError::Unavailable { what, cause });
@@ -64,12 +64,12 @@ where
         if !keep_voter {
             pool.switch_voter(&connection, &cause);
         }
-        if Instant::now() + pause >= deadline {
+        if Instant::now() + backoff >= deadline {
             return Err(CoordinationError::Unavailable { what, cause });
         }
         earlier_cause = Some(cause);
-        sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        sleep(backoff).await;
+        backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }
 
@@ -109,7 +109,7 @@ pub(crate) fn is_permanent(status: &Status) -> bool {
     permanent && !is_overloaded(status) && !is_retryable_refusal(status)
 }
 
-/// The message of the server, or the reason why there was no answer.
+/// Returns the server's error message, or the transport error if there was no response.
 pub fn describe_status(status: &Status) -> String {
     match status.source() {
         Some(error) => mesoform_errors::cause(error),

@@ -12,7 +12,7 @@ use mesoform_etcd::pb::{RangeRequest, RequestOp, TxnRequest};
 pub enum ClaimResult {
     /// The value was written.
     Done,
-    /// The key is not as expected. Contains its present entry, if there is one. If the first response was lost, this is
+    /// The key is not as expected. Contains its current entry, if there is one. If the first response was lost, this is
     /// the entry that the same call has written, so callers must compare the value.
     Conflict(Option<Entry>),
 }

@@ -119,8 +119,8 @@ impl Coordination {
     }
 
     /// Ends the leadership of each leader of `election` whose process ends without resigning, so that the next
-    /// candidate leads within a second instead of after the lease. `address` reads from a candidate's value at which
-    /// `host:port` its process listens. Leaders whose hosts do not answer keep their leases. Runs until the
+    /// candidate leads within a second instead of after the lease. `address` extracts the `host:port` of a
+    /// candidate's process from its value. Leaders whose hosts do not answer keep their leases. Runs until the
     /// future is dropped.
     pub async fn end_dead_leaders(
         &self,
@@ -130,7 +130,7 @@ impl Coordination {
         election::end_dead_leaders(&self.pool, election, address).await
     }
 
-    /// Waits, for seconds at most, until all candidacies and leaderships that were given up are
+    /// Waits for at most 5 s until all candidacies and leaderships that were given up are
     /// withdrawn. A service that exits without this may leave a candidate behind that is elected
     /// and does nothing until its lease expires.
     pub async fn wait_until_withdrawn(&self) {
@@ -147,7 +147,7 @@ impl Coordination {
     }
 
     /// All changes below `prefix` from `from` on, each exactly once and in order, also through outages. The
-    /// stream ends after [`WatchEvent::Compacted`], which also comes if `from` belongs to another quorum.
+    /// stream ends after [`WatchEvent::Compacted`], which is also sent if `from` belongs to another quorum.
     pub fn watch(
         &self,
         prefix: &str,

@@ -14,7 +14,7 @@ use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tonic::transport::{Channel, Endpoint};
 
-/// Time for TCP and TLS together.
+/// Timeout for the TCP connection and the TLS handshake together.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// etcd closes the connections of clients that ping more often than every 5 s.
 const PING_INTERVAL: Duration = Duration::from_secs(6);

@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering;
 /// The oldest version that mesoform is tested with.
 const MIN_VERSION: (u32, u32) = (3, 4);
 const MIN_VERSION_TEXT: &str = "3.4";
-/// All keys of a cluster are below this, after the prefix from the settings.
+/// All keys of a cluster start with the prefix from the settings, followed by this one.
 const KEY_PREFIX: &str = "/mesoform/";
 /// Contains the name of the cluster that owns the keys, and the SHA-256 of that cluster's CA.
 const OWNER_KEY: &str = "/mesoform/cluster";

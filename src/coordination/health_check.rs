@@ -1,5 +1,5 @@
 //! Checks the voter in use regularly, and switches to another one if it does not answer or knows no leader. A
-//! voter that hangs, or is separated from the others, does not close its connections.
+//! voter that hangs, or is partitioned from the other voters, does not close its connections.
 
 use crate::pool::{Pool, VoterConnection};
 use mesoform_etcd::client::MaintenanceClient;
@@ -12,7 +12,7 @@ use tonic::Code;
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// The interval after the checks of all voters have failed.
-const INTERVAL_WITHOUT_VOTER: Duration = Duration::from_secs(2);
+const INTERVAL_WHEN_ALL_FAIL: Duration = Duration::from_secs(2);
 
 /// Starts the checks, which end when the pool is dropped.
 pub(crate) fn start(pool: &Arc<Pool>) {
@@ -28,7 +28,7 @@ async fn run(pool: Weak<Pool>) {
         };
         let all_fail = failures >= pool.voter_count();
         drop(pool);
-        sleep(if all_fail { INTERVAL_WITHOUT_VOTER } else { CHECK_INTERVAL }).await;
+        sleep(if all_fail { INTERVAL_WHEN_ALL_FAIL } else { CHECK_INTERVAL }).await;
     }
 }
 
@@ -44,7 +44,7 @@ async fn check_or_switch(pool: &Pool) -> bool {
     }
 }
 
-/// The problem of the voter. None if it refuses the request, since other requests may work.
+/// Returns why the voter is unhealthy. A rejected status request does not count, since other requests may work.
 async fn find_problem(connection: &VoterConnection) -> Option<String> {
     let mut client = MaintenanceClient::new(connection.channel.clone());
     match timeout(TIMEOUT, client.status(StatusRequest {})).await {

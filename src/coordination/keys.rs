@@ -1,15 +1,15 @@
 //! The keys of elections, and ranges of keys.
 
 /// The prefix of all elections. A candidate's key is `<election>/<lease in hex>`, like in etcd's client library.
-const ELECTIONS: &str = "/mesoform/election/";
+const ELECTIONS_PREFIX: &str = "/mesoform/election/";
 
 /// The prefix of all candidates of an election.
 pub(crate) fn election_prefix(election: &str) -> String {
-    format!("{ELECTIONS}{election}/")
+    format!("{ELECTIONS_PREFIX}{election}/")
 }
 
 pub(crate) fn candidate_key(election: &str, lease: i64) -> String {
-    format!("{ELECTIONS}{election}/{lease:x}")
+    format!("{ELECTIONS_PREFIX}{election}/{lease:x}")
 }
 
 /// The end of the range of all keys with `prefix`. `\0` if the range has no end, like in etcd.

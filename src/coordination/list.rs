@@ -9,7 +9,7 @@ use mesoform_etcd::pb::{RangeRequest, RangeResponse};
 const PAGE_KEYS: i64 = 500;
 /// A page must fit even if each value has etcd's maximum of 1.5 MiB.
 pub(crate) const MAX_RESPONSE_BYTES: usize = 1 << 30;
-/// Limit for new attempts after a compaction during a listing.
+/// How often a listing restarts if its revision is compacted before the last page.
 const MAX_RESTARTS: usize = 5;
 
 /// See [`crate::Coordination::list`].

@@ -10,8 +10,7 @@ use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::sleep;
 use tokio_stream::StreamExt;
 
-/// Pause after a failed read.
-const PAUSE: Duration = Duration::from_millis(200);
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// See [`crate::Coordination::observe`].
 pub(crate) fn observe(pool: &Arc<Pool>, election: &str) -> Receiver<Option<Leader>> {
@@ -40,7 +39,7 @@ async fn follow(pool: &Arc<Pool>, prefix: &str, sender: &Sender<Option<Leader>>)
             }
             Err(error) => {
                 tracing::debug!(%error, prefix, "the leader cannot be read");
-                sleep(PAUSE).await;
+                sleep(RETRY_DELAY).await;
             }
         }
     }

@@ -48,7 +48,7 @@ impl Pool {
         if endpoints.is_empty() {
             return Err(CoordinationError::NoEndpoints);
         }
-        // Clients spread over the voters.
+        // A random start spreads the clients across the voters.
         let endpoint_index = rand::random_range(0..endpoints.len());
         let connection = VoterConnection {
             channel: endpoints[endpoint_index].channel(),

@@ -1,4 +1,4 @@
-/// A revision of a certain quorum. After a loss of all data a new quorum starts with other revisions.
+/// A revision and the id of its quorum. A quorum that is recreated after data loss has unrelated revisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
     /// etcd's cluster id; 0: unknown.

@@ -1,10 +1,10 @@
 //! Finds the cause of an error of a network library. These libraries wrap the cause in several errors, whose messages
-//! name types, numbers and links, but not what happened.
+//! contain type names, error codes and URLs, but do not say what happened.
 
 use std::error::Error;
 use std::io::{self, ErrorKind};
 
-const CLOSED: &str = "the connection was closed";
+const CONNECTION_CLOSED: &str = "the connection was closed";
 
 /// `error` and its sources, from the outermost to the innermost.
 pub fn chain<'a>(
@@ -22,13 +22,13 @@ pub fn cause(error: &(dyn Error + 'static)) -> String {
     };
     // rustls reports a connection without `close_notify` with a long message and a link. h2 keeps only the text of
     // that error, so its type cannot be checked.
-    if cause.contains("close_notify") { CLOSED.to_owned() } else { cause }
+    if cause.contains("close_notify") { CONNECTION_CLOSED.to_owned() } else { cause }
 }
 
 /// `connection refused` rather than `Connection refused (os error 111)`.
 fn io_cause(error: &io::Error) -> String {
     match error.kind() {
-        ErrorKind::UnexpectedEof => CLOSED.to_owned(),
+        ErrorKind::UnexpectedEof => CONNECTION_CLOSED.to_owned(),
         // Writing to a connection that the other side has reset.
         ErrorKind::BrokenPipe => ErrorKind::ConnectionReset.to_string(),
         kind @ (ErrorKind::ConnectionRefused

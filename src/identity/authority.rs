@@ -25,8 +25,8 @@ pub struct Authority {
     cluster: String,
     pem: String,
     fingerprint: String,
-    /// The end of the root certificate. No certificate that it signs is valid longer.
-    end: SystemTime,
+    /// When the root certificate expires. No certificate that it signs is valid longer.
+    not_after: SystemTime,
     signer: Signer,
     paths: CaPaths,
 }
@@ -48,7 +48,7 @@ impl Authority {
     /// Creates a new root for `cluster`, in memory only.
     ///
     /// # Errors
-    /// The name is invalid, or the system has no random numbers.
+    /// The name is invalid, or the system's random number generator failed.
     pub fn create(cluster: &str) -> Result<Self> {
         let key_pem = KeyRequest::generate()?.key_pem;
         let pem = self_signed(cluster, &key_pem)?;
@@ -128,11 +128,11 @@ impl Authority {
             }
             None => Signer::Unavailable,
         };
-        let end = cert.validity().not_after.timestamp();
+        let not_after = cert.validity().not_after.timestamp();
         Ok(Self {
             cluster: cluster_of(&cert)
                 .ok_or_else(|| malformed("it is not a mesoform CA".into()))?,
-            end: SystemTime::UNIX_EPOCH + Duration::from_secs(end.try_into().unwrap_or(0)),
+            not_after: SystemTime::UNIX_EPOCH + Duration::from_secs(not_after.try_into().unwrap_or(0)),
             fingerprint: x509::fingerprint(&der),
             signer,
             paths,
@@ -185,7 +185,7 @@ impl Authority {
     pub fn sign_approved(&self, approved: &ApprovedRequest) -> Result<String> {
         match &self.signer {
             Signer::Root { issuer, .. } => {
-                let params = approved.grant.params(&self.cluster, self.end)?;
+                let params = approved.grant.params(&self.cluster, self.not_after)?;
                 let signed = params.signed_by(&approved.key, issuer);
                 signed.map(|cert| cert.pem()).map_err(IdentityError::make)
             }
@@ -200,7 +200,7 @@ impl Authority {
     /// Creates the join token for `claims`. Anyone who has the token can use it.
     ///
     /// # Errors
-    /// The root's key is missing, or the system has no random numbers.
+    /// The root's key is missing, or the system's random number generator failed.
     pub fn sign_join_token(&self, claims: &JoinClaims) -> Result<Secret> {
         match &self.signer {
             Signer::Root { key_pem, .. } => claims.signed(key_pem),
@@ -255,12 +255,12 @@ impl Authority {
     /// Whether the operator's certificate in `dir` is usable, and has more than half its lifetime left.
     pub fn has_valid_operator(&self, dir: &Path) -> bool {
         let paths = PkiPaths::in_dir(dir, Role::Operator.as_str());
-        let half = SignedDuration::try_from(crate::LIFETIME / 2).unwrap_or_default();
-        let is_long_valid = files::read_text(&paths.cert)
+        let half_lifetime = SignedDuration::try_from(crate::LIFETIME / 2).unwrap_or_default();
+        let has_time_left = files::read_text(&paths.cert)
             .and_then(|pem| inspect(&pem, &self.pem))
-            .is_ok_and(|info| info.not_after > Timestamp::now() + half);
+            .is_ok_and(|info| info.not_after > Timestamp::now() + half_lifetime);
         // Loading also checks the key, and `ca.crt` in `dir`.
-        is_long_valid && crate::Identity::load(&paths).is_ok_and(|id| id.role() == Role::Operator)
+        has_time_left && crate::Identity::load(&paths).is_ok_and(|id| id.role() == Role::Operator)
     }
 }
 
@@ -292,7 +292,7 @@ impl CaPaths {
     }
 }
 
-/// Whether there is nothing at `path`. A link to a volume that is not mounted must not be replaced by a new root.
+/// Whether there is nothing at `path`. A symlink to an unmounted volume must not be replaced by a new root CA.
 fn is_missing(path: &Path) -> bool {
     path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }

@@ -1,6 +1,6 @@
 use std::net::IpAddr;
 
-/// The address by which clients are counted for limits: an IPv4 address, or the /64 network of an IPv6 address, since
+/// The key for per-client limits: an IPv4 address, or the /64 network of an IPv6 address, since
 /// a client usually controls all addresses of that network.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ClientNetwork(IpAddr);
@@ -23,10 +23,10 @@ mod tests {
 
     #[test]
     fn an_ipv6_network_counts_as_one_client() {
-        let of = |text: &str| ClientNetwork::from(text.parse::<IpAddr>().unwrap());
-        assert_eq!(of("2001:db8::1"), of("2001:db8::ffff:1"));
-        assert_ne!(of("2001:db8::1"), of("2001:db8:0:1::1"));
-        assert_eq!(of("::ffff:10.0.0.1"), of("10.0.0.1"));
-        assert_ne!(of("10.0.0.1"), of("10.0.0.2"));
+        let network = |text: &str| ClientNetwork::from(text.parse::<IpAddr>().unwrap());
+        assert_eq!(network("2001:db8::1"), network("2001:db8::ffff:1"));
+        assert_ne!(network("2001:db8::1"), network("2001:db8:0:1::1"));
+        assert_eq!(network("::ffff:10.0.0.1"), network("10.0.0.1"));
+        assert_ne!(network("10.0.0.1"), network("10.0.0.2"));
     }
 }

@@ -41,7 +41,7 @@ impl ExternalIdentity {
         Ok(Self { roots: Arc::new(store), client_key })
     }
 
-    /// The end of the client certificate in `cert`, which may be in the past.
+    /// Returns the expiry time of the client certificate in `cert`, which may be in the past.
     ///
     /// # Errors
     /// The file cannot be read or is malformed.
@@ -104,7 +104,7 @@ impl KeyPairFiles<'_> {
     }
 }
 
-/// The begin and the end of a certificate from the file `path`.
+/// Returns the certificate's `not_before` and `not_after`. `path` is for error messages.
 fn validity(der: &CertificateDer<'_>, path: &Path) -> Result<(Timestamp, Timestamp)> {
     let malformed = |e: &dyn std::fmt::Display| IdentityError::malformed(path.display(), e);
     let cert = x509::parse(der).map_err(|e| malformed(&e))?;

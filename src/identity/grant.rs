@@ -10,13 +10,13 @@ use std::time::{Duration, SystemTime};
 
 /// The default lifetime of a certificate.
 pub const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
-/// `mesoform up` renews a certificate this time before its end.
+/// `mesoform up` renews a certificate this long before it expires.
 pub const RENEW_BEFORE: Duration = Duration::from_secs(30 * 24 * 3600);
 /// The lifetime of a master's CA.
 pub const ISSUER_LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
-/// `mesoform up` renews a master's CA this time before its end.
+/// `mesoform up` renews a master's CA this long before it expires.
 pub const ISSUER_RENEW_BEFORE: Duration = Duration::from_secs(180 * 24 * 3600);
-/// Certificates are valid from this time before their creation on, since the hosts' clocks may differ.
+/// A certificate's `not_before` is backdated by this much, to allow for clock skew between hosts.
 pub const BACKDATE: Duration = Duration::from_secs(5 * 60);
 
 /// The limit for common names in RFC 5280. The URI contains the complete name.
@@ -42,12 +42,12 @@ impl Grant {
         Self { role, host: host.into(), dns: Vec::new(), ips: Vec::new(), lifetime }
     }
 
-    /// The parameters of the certificate, which ends no later than `end`.
+    /// The parameters of the certificate, which expires no later than `end`.
     pub(crate) fn params(&self, cluster: &str, end: SystemTime) -> Result<CertificateParams> {
         self.params_at(SystemTime::now(), cluster, end)
     }
 
-    /// Like [`Self::params`], but with another present time.
+    /// Like [`Self::params`], but takes the current time as a parameter.
     pub(crate) fn params_at(
         &self,
         now: SystemTime,
@@ -58,7 +58,7 @@ impl Grant {
         check_host(&self.host)?;
         let mut params = CertificateParams::default();
         let name = format!("{}@{}", self.role, self.host);
-        params.distinguished_name.push(DnType::CommonName, shortened(name));
+        params.distinguished_name.push(DnType::CommonName, truncate_common_name(name));
         params.subject_alt_names = self.names(cluster)?;
         (params.is_ca, params.key_usages) = match self.role {
             // A master's CA may sign certificates of services, but no other CA. It has no name constraints,
@@ -119,8 +119,8 @@ fn ascii(name: String) -> Result<Ia5String> {
     Ia5String::try_from(name.as_str()).map_err(|_| fail())
 }
 
-/// `name` must be ASCII, as checked host names are: `truncate` panics within a character.
-fn shortened(mut name: String) -> String {
+/// `name` must be ASCII, as checked host names are: `truncate` panics unless it cuts at a character boundary.
+fn truncate_common_name(mut name: String) -> String {
     name.truncate(COMMON_NAME_MAX);
     name
 }

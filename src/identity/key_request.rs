@@ -5,7 +5,7 @@ use rcgen::{
 };
 
 /// A P-256 request has about 400 bytes.
-const MAX_REQUEST: usize = 16 * 1024;
+const MAX_REQUEST_BYTES: usize = 16 * 1024;
 
 /// A new key and the request for its certificate. The key must not leave its host.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ impl KeyRequest {
     /// Creates a P-256 key and its request.
     ///
     /// # Errors
-    /// The system has no random numbers.
+    /// The system's random number generator failed.
     pub fn generate() -> Result<Self> {
         Self::from_key(&KeyPair::generate().map_err(IdentityError::make)?)
     }
@@ -50,8 +50,8 @@ impl KeyRequest {
 /// Verifies a request's signature and returns its public key.
 pub(crate) fn verified_key(csr_pem: &str) -> Result<PublicKey> {
     let refuse = |cause: String| IdentityError::Request { cause };
-    if csr_pem.len() > MAX_REQUEST {
-        return Err(refuse(format!("it is longer than {MAX_REQUEST} bytes")));
+    if csr_pem.len() > MAX_REQUEST_BYTES {
+        return Err(refuse(format!("it is longer than {MAX_REQUEST_BYTES} bytes")));
     }
     let request =
         CertificateSigningRequestParams::from_pem(csr_pem).map_err(|e| refuse(e.to_string()))?;

@@ -38,7 +38,7 @@ impl MasterCa {
         Self::read(chain_pem, key_pem, ca_pem, ["issuer.crt", "issuer.key"].map(Path::new))
     }
 
-    /// `cert` and `key_file` are only named in errors.
+    /// `cert` and `key_file` are only used in error messages.
     fn read(
         chain_pem: &str,
         key_pem: &Secret,
@@ -66,7 +66,7 @@ impl MasterCa {
         &self.cluster
     }
 
-    /// The end of the CA. No certificate that it signs is valid longer.
+    /// When the CA expires. No certificate that it signs is valid longer.
     pub fn end(&self) -> Timestamp {
         self.end
     }

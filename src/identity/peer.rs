@@ -6,7 +6,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
 const SCHEME: &str = "mesoform://";
-/// The common name of a cluster's root CA is this and the cluster's name.
+/// The common name of a cluster's root CA is this prefix followed by the cluster's name.
 pub(crate) const CA_NAME_PREFIX: &str = "mesoform ";
 
 /// The identity in the URI of a certificate: `mesoform://<cluster>/<role>/<host>`.
@@ -28,11 +28,11 @@ pub fn peer_of(cert: &CertificateDer<'_>) -> Result<Peer> {
 
 /// Reads the identity among the names of a certificate.
 pub(crate) fn peer_in(names: &[GeneralName<'_>]) -> Result<Peer> {
-    let mut ours = names.iter().filter_map(|name| match name {
+    let mut uris = names.iter().filter_map(|name| match name {
         GeneralName::URI(uri) if uri.starts_with(SCHEME) => Some(*uri),
         _ => None,
     });
-    match (ours.next(), ours.next()) {
+    match (uris.next(), uris.next()) {
         (Some(uri), None) => uri.parse(),
         (None, _) => Err(no_identity("it has no mesoform:// name")),
         (Some(_), Some(_)) => Err(no_identity("it has several mesoform:// names")),
@@ -82,19 +82,19 @@ pub(crate) fn check_host(name: &str) -> Result<()> {
     check("host name", name, 253, ":")
 }
 
-/// Characters of an invalid name in an error message.
+/// Error messages truncate an invalid name to this length.
 const MAX_SHOWN_CHARS: usize = 64;
 
 /// Checks a name with at most `max` characters: letters, digits, `.`, `_`, `-`, and `additional_chars`. It must not
 /// begin or end with `.`, `_` or `-`.
 fn check(kind: &'static str, value: &str, max: usize, additional_chars: &str) -> Result<()> {
-    let is_edge = |c: char| c.is_ascii_alphanumeric() || additional_chars.contains(c);
-    let is_allowed = |c: char| is_edge(c) || "._-".contains(c);
+    let is_allowed_at_ends = |c: char| c.is_ascii_alphanumeric() || additional_chars.contains(c);
+    let is_allowed = |c: char| is_allowed_at_ends(c) || "._-".contains(c);
     let is_valid = !value.is_empty()
         && value.len() <= max
         && value.chars().all(is_allowed)
-        && value.starts_with(is_edge)
-        && value.ends_with(is_edge)
+        && value.starts_with(is_allowed_at_ends)
+        && value.ends_with(is_allowed_at_ends)
         && !value.contains("..");
     // The name may come from an attacker, so it is shortened and escaped for logs.
     let shown =

@@ -1,19 +1,19 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Limits the requests of each client: each may send a number of requests at once, and one more after each interval.
+/// A token bucket per client: it holds `burst` tokens and gains one per `interval`.
 #[derive(Debug)]
 pub struct RateLimiter<K> {
     burst: u32,
     interval: Duration,
     max_clients: usize,
-    /// When each client has its complete burst again.
+    /// When each client's bucket is full again.
     refilled_at: BTreeMap<K, Instant>,
 }
 
 impl<K: Ord> RateLimiter<K> {
-    /// Clients with their complete burst are removed when there are `max_clients`; if there are none, requests from new
-    /// clients are refused.
+    /// Tracks at most `max_clients`. At that limit, clients with a full bucket are evicted; if there are none, requests
+    /// from new clients are refused.
     pub fn new(burst: u32, interval: Duration, max_clients: usize) -> Self {
         Self { burst, interval, max_clients, refilled_at: BTreeMap::new() }
     }

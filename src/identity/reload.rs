@@ -18,14 +18,14 @@ pub(crate) struct ReloadingKey {
     ca_pem: String,
     /// The identity that each new certificate must have.
     peer: Peer,
-    /// The present certificate with its key, and its identity.
+    /// The current certificate with its key, and its identity.
     pair: ReloadedFiles<(Arc<CertifiedKey>, Peer)>,
 }
 
 /// Why a new certificate is not used.
 enum UnusableKeyPair {
     OtherPeer(Peer),
-    /// Perhaps only one of the two files was replaced yet.
+    /// Perhaps only one of the two files has been replaced so far.
     Broken(IdentityError),
 }
 

@@ -19,9 +19,9 @@ pub struct ReloadedFiles<T> {
 #[derive(Debug)]
 struct State<T> {
     checked_at: Instant,
-    /// The files from which `value` was read.
+    /// The metadata of the files when `value` was read.
     value_stamps: FileStamps,
-    /// The last unusable files, and the time of their report.
+    /// The metadata of the files when they were last reported as unusable, and the time of that report.
     reported: Option<(FileStamps, Instant)>,
     value: Arc<T>,
 }
@@ -50,7 +50,7 @@ impl<T> ReloadedFiles<T> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).value.clone()
     }
 
-    /// The present value. If the files have changed, calls `read`; if that fails, calls `report` once for each
+    /// Returns the current value. If the files have changed, calls `read`; if that fails, calls `report` once for each
     /// change, and then every hour.
     pub fn current<E>(
         &self,
@@ -91,11 +91,11 @@ impl<T> State<T> {
 }
 
 fn stamps_of(files: &[PathBuf]) -> FileStamps {
-    let of = |path: &Path| {
+    let stamp = |path: &Path| {
         let meta = std::fs::metadata(path).ok()?;
         Some((meta.ino(), meta.len(), meta.mtime(), meta.mtime_nsec()))
     };
-    files.iter().map(|path| of(path)).collect()
+    files.iter().map(|path| stamp(path)).collect()
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::sync::Arc;
 
 /// Accepts servers with a certificate of the cluster for their name, and, if roles are given, with one of these
-/// roles. So a stolen key of an agent cannot be used to imitate a master.
+/// roles. So a stolen key of an agent cannot be used to impersonate a master.
 #[derive(Debug)]
 pub(crate) struct RoleVerifier {
     inner: Arc<WebPkiServerVerifier>,

@@ -5,7 +5,7 @@ use sd_notify::NotifyState;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The environment variable with the number of a file descriptor that mesoform's supervisor passes to each unit.
-/// Reading from it returns end of file when the supervisor has ended or closes it. The name never changes, since
+/// Reading from it returns EOF once the supervisor exits or closes it. The name never changes, since
 /// executors of earlier versions use it, too.
 pub const SUPERVISOR_FD: &str = "MESOFORM_LIFELINE_FD";
 

@@ -12,36 +12,36 @@ use std::time::{Duration, Instant};
 const MIN_AGE: Duration = Duration::from_secs(3600);
 const MAX_REVISIONS: i64 = 100_000;
 /// Largest number of revisions per compaction, since writes wait for it.
-const MAX_REVISIONS_AT_ONCE: i64 = 2_000;
+const MAX_REVISIONS_PER_COMPACTION: i64 = 2_000;
 /// Smallest number of revisions that is worth a compaction.
-const MIN_REVISIONS_AT_ONCE: i64 = 500;
+const MIN_REVISIONS_PER_COMPACTION: i64 = 500;
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Decides which old revisions to compact.
 #[derive(Debug, Default)]
 pub struct Compactor {
-    /// The newest revision at several times.
+    /// Samples of the newest revision, oldest first.
     newest_revisions: VecDeque<(Instant, i64)>,
 }
 
 impl Compactor {
     pub fn record(&mut self, now: Instant, revision: i64) {
         self.newest_revisions.push_back((now, revision));
-        self.forget_older_than_needed(now);
+        self.prune_samples(now);
     }
 
     /// The next revision to compact at, if any. `newest` is the newest revision, and `compacted` the one of the last
     /// compaction, or -1.
     pub fn next(&mut self, now: Instant, newest: i64, compacted: i64) -> Option<i64> {
-        self.forget_older_than_needed(now);
+        self.prune_samples(now);
         let old = self.newest_revisions.front().filter(|recorded| is_old(recorded, now));
         let newest_unneeded = old.map_or(0, |(_, revision)| *revision).max(newest - MAX_REVISIONS);
-        let next = newest_unneeded.min(compacted.max(0) + MAX_REVISIONS_AT_ONCE);
-        (next >= compacted + MIN_REVISIONS_AT_ONCE).then_some(next)
+        let next = newest_unneeded.min(compacted.max(0) + MAX_REVISIONS_PER_COMPACTION);
+        (next >= compacted + MIN_REVISIONS_PER_COMPACTION).then_some(next)
     }
 
     /// Only the newest of the revisions that are older than [`MIN_AGE`] matters.
-    fn forget_older_than_needed(&mut self, now: Instant) {
+    fn prune_samples(&mut self, now: Instant) {
         while self.newest_revisions.get(1).is_some_and(|recorded| is_old(recorded, now)) {
             self.newest_revisions.pop_front();
         }

@@ -39,11 +39,11 @@ pub fn open(path: &Path, cache_bytes: usize) -> Result<Database> {
 }
 
 thread_local! {
-    /// The database that this thread opens.
+    /// The database that this thread is opening.
     static OPENING: RefCell<Option<PathBuf>> = const { RefCell::new(None) };
 }
 
-/// Converts a panic to an error, since redb panics at some kinds of damage. Where a panic ends the process, the error
+/// Converts a panic to an error, since redb panics on some kinds of corruption. With `panic = "abort"`, the error
 /// is logged instead.
 fn catch_panic<T>(
     path: &Path,
@@ -69,7 +69,7 @@ fn log_damage() {
     }));
 }
 
-/// The error for a panic of this thread, if it opens a database.
+/// The error for a panic of this thread, if it is opening a database.
 fn damage_error(panic: &dyn Display) -> Option<QuorumError> {
     let path = OPENING.try_with(|path| path.borrow().clone()).ok()??;
     Some(QuorumError::Database { path, cause: format!("it is damaged ({panic})") })

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 
-/// Why the quorum service could not start, or why it had to end.
+/// Why the quorum service could not start, or why it had to exit.
 #[derive(Debug, Error)]
 pub enum QuorumError {
     #[error("the settings list no voter in slot {slot}, which is this voter's own slot")]

@@ -18,7 +18,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)
 }
 
-/// Flushes the folder that contains `path`.
+/// Fsyncs the folder that contains `path`.
 ///
 /// # Errors
 /// The disk failed.

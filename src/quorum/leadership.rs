@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Time without a leader after which it counts as lost. A normal change of leaders is faster.
+/// The leader counts as lost after this long without one. A normal change of leaders is faster.
 const LEADER_LOST_AFTER: Duration = Duration::from_secs(3);
 /// How often to check for changes that Raft does not report, such as a missing response.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -25,10 +25,10 @@ pub enum Leader {
     None,
 }
 
-/// Reports which voter leads, and lets tasks wait for changes of that.
+/// Reports which voter leads, and lets tasks wait for leader changes.
 ///
 /// openraft updates its metrics several times per entry, which would wake all waiting tasks each time. So
-/// one task derives [`LeaderStatus`] from them, and the others wait for changes of that.
+/// one task derives [`LeaderStatus`] from them, and the other tasks wait for that to change.
 #[derive(Clone)]
 pub struct Leadership {
     raft: RaftView,
@@ -127,7 +127,7 @@ impl Leadership {
     pub async fn wait_for_change(&mut self, deadline: Instant) -> bool {
         match tokio::time::timeout_at(deadline, self.status.changed()).await {
             Ok(Ok(())) => true,
-            // Raft has stopped, and the service is about to end. Callers try again, so they need a pause.
+            // Raft has stopped, and the service is about to exit. Sleep, so that callers that retry do not spin.
             Ok(Err(_)) => {
                 tokio::time::sleep_until(deadline.min(Instant::now() + CHECK_INTERVAL)).await;
                 true
@@ -158,7 +158,7 @@ impl Leadership {
         interval: Duration,
         task: impl Fn() -> F,
     ) {
-        /// Longest wait for a change of the leader, after which the wait is repeated.
+        /// Timeout for one wait. The loop then waits again.
         const MAX_WAIT: Duration = Duration::from_secs(60);
         loop {
             let leader =
@@ -178,10 +178,10 @@ impl Leadership {
     /// Waits until `condition` has been false without interruption for `period`.
     pub async fn wait_until_false(mut self, period: Duration, condition: impl Fn(&Leader) -> bool) {
         loop {
-            let raft_runs = self.status.wait_for(|status| !condition(&status.leader)).await.is_ok();
+            let is_raft_running = self.status.wait_for(|status| !condition(&status.leader)).await.is_ok();
             let became_true = self.status.wait_for(|status| condition(&status.leader));
             let became_true = matches!(tokio::time::timeout(period, became_true).await, Ok(Ok(_)));
-            if !raft_runs || !became_true {
+            if !is_raft_running || !became_true {
                 return;
             }
         }
@@ -245,7 +245,7 @@ async fn follow_metrics(
     status_sender: watch::Sender<LeaderStatus>,
     changes: Arc<Counter>,
 ) {
-    let mut raft_runs = true;
+    let mut is_raft_running = true;
     let mut last_leader = Leader::None;
     loop {
         let status = view.status();
@@ -259,12 +259,12 @@ async fn follow_metrics(
             *published = status;
             changed
         });
-        if has_stopped || !raft_runs {
+        if has_stopped || !is_raft_running {
             return;
         }
         tokio::select! {
             // When Raft has stopped, the loop publishes its last state before it returns.
-            changed = server_metrics.changed() => raft_runs = changed.is_ok(),
+            changed = server_metrics.changed() => is_raft_running = changed.is_ok(),
             () = tokio::time::sleep(CHECK_INTERVAL) => {}
             () = status_sender.closed() => return,
         }

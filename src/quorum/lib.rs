@@ -80,20 +80,20 @@ pub fn stage_backup(
     backup::stage(settings, backup, REVISION_BUMP)
 }
 
-/// Like [`stage_backup`], but from the voter's own data, including its whole log. The voter must not run. Its
+/// Like [`stage_backup`], but from the voter's own data, including its whole log. The voter must be stopped. Its
 /// data do not change.
 ///
 /// # Errors
-/// The voter runs or has no usable data, or the disk fails.
+/// The voter is running or has no usable data, or the disk fails.
 pub fn stage_own_data(settings: &QuorumSettings) -> Result<StagedQuorum, QuorumError> {
     backup::stage_own_data(settings, REVISION_BUMP)
 }
 
-/// Makes the prepared data the voter's data. The voter must not run. If it has data already, moves them into a folder
+/// Activates the prepared data. The voter must be stopped. If it has data already, moves them into a folder
 /// and returns that folder, or fails if `overwrite` is not set.
 ///
 /// # Errors
-/// The voter runs, no data were prepared, it has data and `overwrite` is not set, or the disk fails.
+/// The voter is running, no data were prepared, the voter has data and `overwrite` is not set, or the disk fails.
 pub fn activate_staged_data(
     settings: &QuorumSettings,
     overwrite: bool,
@@ -101,11 +101,11 @@ pub fn activate_staged_data(
     data_dir::activate(&settings.data_dir, overwrite)
 }
 
-/// Moves the data of a voter that does not run into a folder, and returns that folder; none if there are no data.
+/// Moves the data of a stopped voter into a folder, and returns that folder; none if there are no data.
 /// At its next start the voter joins the cluster again, under a new id.
 ///
 /// # Errors
-/// The voter runs, or the disk fails.
+/// The voter is running, or the disk fails.
 pub fn set_data_aside(settings: &QuorumSettings) -> Result<Option<PathBuf>, QuorumError> {
     data_dir::set_aside(&settings.data_dir)
 }

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The number of upper bounds, like in etcd's disk histograms: 1 ms, and each twice the last.
+/// The number of finite buckets. As in etcd's disk histograms, their upper bounds start at 1 ms and double.
 pub const BUCKETS: usize = 14;
 
 /// A histogram of durations.
@@ -53,7 +53,7 @@ impl Histogram {
     }
 }
 
-/// A count that only grows.
+/// A monotonic counter.
 #[derive(Debug, Default)]
 pub struct Counter(AtomicU64);
 
@@ -77,7 +77,7 @@ pub struct RequestCounts {
 impl RequestCounts {
     /// Counts the request as pending until `request` completes or is dropped.
     pub async fn count<T, E>(&self, request: impl Future<Output = Result<T, E>>) -> Result<T, E> {
-        let _pending = Pending::of(&self.pending);
+        let _pending = PendingGuard::new(&self.pending);
         let result = request.await;
         if result.is_err() {
             self.failed.add_one();
@@ -95,16 +95,16 @@ impl RequestCounts {
 }
 
 /// Decreases the count of pending requests when it is dropped.
-struct Pending<'c>(&'c AtomicI64);
+struct PendingGuard<'c>(&'c AtomicI64);
 
-impl<'c> Pending<'c> {
-    fn of(count: &'c AtomicI64) -> Self {
+impl<'c> PendingGuard<'c> {
+    fn new(count: &'c AtomicI64) -> Self {
         count.fetch_add(1, Ordering::Relaxed);
         Self(count)
     }
 }
 
-impl Drop for Pending<'_> {
+impl Drop for PendingGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::Relaxed);
     }

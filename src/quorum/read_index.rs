@@ -14,11 +14,10 @@ use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Largest number of waiting reads. More are refused.
+/// Maximum number of queued reads. More are refused.
 const QUEUE_CAPACITY: usize = 65_536;
-/// Time to apply the log up to the commit index, like in etcd.
+/// Timeout for applying the log up to the commit index, as in etcd.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time to wait for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -64,8 +63,8 @@ impl ReadIndex {
     /// Waits until this voter has applied everything that was acknowledged before this call.
     ///
     /// # Errors
-    /// There is no leader, the time is over, or this voter is paused because its disk is nearly full, so that its state
-    /// is out of date.
+    /// There is no leader, the wait timed out, or this voter is paused because its disk is nearly full, so that its
+    /// state is out of date.
     pub async fn wait(&self) -> Result<(), ReadError> {
         tokio::select! {
             biased;
@@ -106,19 +105,19 @@ async fn run(mut client: ReadIndexClient, mut queue: mpsc::Receiver<QueuedRead>)
     let mut waiting = Vec::new();
     // Reads that arrive after the request was sent need another one: its index may be too old for them.
     while queue.recv_many(&mut waiting, QUEUE_CAPACITY).await > 0 {
-        let (only_leader, any_voter): (Vec<_>, Vec<_>) =
+        let (leader_only_reads, forwardable_reads): (Vec<_>, Vec<_>) =
             waiting.drain(..).partition(|read| read.if_not_leader == IfNotLeader::Refuse);
-        if any_voter.is_empty() || client.0.leadership.current() == Leader::ThisVoter {
+        if forwardable_reads.is_empty() || client.0.leadership.current() == Leader::ThisVoter {
             let answer = client.query_own_raft().await;
-            respond(only_leader, answer);
+            respond(leader_only_reads, answer);
             match answer {
-                Ok(_) => respond(any_voter, answer),
-                Err(_) if any_voter.is_empty() => {}
-                Err(_) => respond(any_voter, client.read_index().await),
+                Ok(_) => respond(forwardable_reads, answer),
+                Err(_) if forwardable_reads.is_empty() => {}
+                Err(_) => respond(forwardable_reads, client.read_index().await),
             }
         } else {
-            respond(only_leader, Err(ReadError::NoLeader));
-            respond(any_voter, client.read_index().await);
+            respond(leader_only_reads, Err(ReadError::NoLeader));
+            respond(forwardable_reads, client.read_index().await);
         }
     }
 }

@@ -1,7 +1,7 @@
 use crate::disk_space::FreeSpace;
 use crate::levels::LevelRange;
 
-/// Sizes that fit clusters of any size. Only tests change them.
+/// Cache sizes and log limits. The defaults suit clusters of any size; only tests change them.
 #[derive(Debug, Clone)]
 pub struct Tuning {
     /// Memory for the pages of the state's database, in bytes.
@@ -10,17 +10,17 @@ pub struct Tuning {
     pub log_cache: usize,
     /// The log is purged after this many entries.
     pub entries_to_snapshot: u64,
-    /// This many entries stay in the log then, for voters that lag behind.
+    /// A purge keeps this many entries, for voters that lag behind.
     pub entries_to_keep: u64,
     /// The log is also purged after this many bytes of entries.
     pub bytes_to_snapshot: u64,
-    /// This many bytes of entries stay in the log then.
+    /// A purge by size keeps this many bytes of entries.
     pub bytes_to_keep: u64,
     /// Measures the free space on the disk.
     pub free_space: FreeSpace,
     /// Whether this voter can pause while its disk is nearly full. False in tests that simulate older versions.
     pub can_pause: bool,
-    /// The levels that this voter knows (see [`crate::levels`]). Fewer in tests that simulate older
+    /// The format levels that this voter supports (see [`crate::levels`]). Fewer in tests that simulate older
     /// versions.
     pub levels: LevelRange,
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize, Serializer};
 use std::fmt;
 use zeroize::Zeroizing;
 
-/// Secret text. `Debug` does not show it, and it is overwritten in memory when dropped. Serde reads and writes it as
+/// Secret text. `Debug` does not show it, and its memory is zeroed when dropped. Serde reads and writes it as
 /// plain text.
 #[derive(Clone, PartialEq, Eq, Deserialize)]
 #[serde(from = "String")]

@@ -34,7 +34,7 @@ pub struct ResourceSettings {
     pub ports: Option<Vec<(u16, u16)>>,
 }
 
-/// An additional right for the containers of apps.
+/// An additional permission for the containers of apps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ContainerRight {
@@ -71,7 +71,7 @@ pub struct AgentSettings {
     /// `host:port` of each master's port for agents and schedulers of the cluster (5055).
     pub masters: Vec<String>,
     pub pki: PkiPaths,
-    /// The folder for sandboxes, the agent's id, and status updates without acknowledgement.
+    /// The folder for sandboxes, the agent's id, and unacknowledged status updates.
     pub work_dir: PathBuf,
     /// The folder for the executors' sockets, which a reboot empties.
     pub run_dir: PathBuf,

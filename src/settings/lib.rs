@@ -1,6 +1,6 @@
 //! The services' configuration files: written by `mesoform up`, read by the services.
 //!
-//! Each service has one YAML file, `/etc/mesoform/<service>.yml`. Unknown keys are errors, so that typing errors
+//! Each service has one YAML file, `/etc/mesoform/<service>.yml`. Unknown keys are errors, so that typos
 //! are detected. Durations are whole milliseconds (`…_ms`); addresses are `host:port`.
 
 mod accepted_quorum;
@@ -48,7 +48,7 @@ pub fn load<S: Settings>(path: &Path) -> Result<S, SettingsError> {
     parse(&text, path)
 }
 
-/// Reads settings from `text`; `path` is only named in errors.
+/// Reads settings from `text`; `path` is only used in error messages.
 ///
 /// # Errors
 /// See [`load`].

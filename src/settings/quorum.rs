@@ -35,7 +35,7 @@ pub struct QuorumSettings {
     pub pki: PkiPaths,
     /// Interval of the leader's heartbeats.
     pub heartbeat_ms: u64,
-    /// A follower that receives nothing from the leader starts an election after 1 to 1.5 times this time.
+    /// A follower that receives nothing from the leader starts an election after 1 to 1.5 times this timeout.
     pub election_timeout_ms: u64,
     /// Interval of the progress notifications for watches without events. The default template does not
     /// contain it.

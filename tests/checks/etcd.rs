@@ -88,7 +88,7 @@ impl Drop for Server {
 /// Runs `etcdctl` with this input, and returns its output.
 ///
 /// # Errors
-/// The command failed: its standard error.
+/// The command failed. The error is its stderr.
 pub fn ctl(
     endpoints: &[String],
     keys: &PkiPaths,

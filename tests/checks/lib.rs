@@ -45,7 +45,7 @@ pub use workload::{
 
 use std::time::Duration;
 
-/// Limit for steps that should always succeed.
+/// Timeout for steps that should always succeed.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[cfg(test)]

@@ -12,8 +12,7 @@ use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
 const TTL_MIN: Duration = Duration::from_secs(1);
-/// Pause before another attempt.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// See [`crate::Coordination::campaign`].
 pub(crate) async fn campaign(
@@ -33,7 +32,7 @@ pub(crate) async fn campaign(
         match campaign_once(&candidacy).await {
             Ok(leadership) => return Ok(leadership),
             Err(EndReason::Refused(error)) => return Err(copy_refusal(&error)),
-            Err(EndReason::Lost(_) | EndReason::Resigned) => sleep(PAUSE).await,
+            Err(EndReason::Lost(_) | EndReason::Resigned) => sleep(RETRY_DELAY).await,
         }
     }
 }
@@ -42,7 +41,7 @@ pub(crate) async fn campaign(
 async fn await_external_etcd(pool: &Arc<Pool>) -> Result<()> {
     loop {
         match check_external_etcd(pool).await {
-            Err(CoordinationError::Unavailable { .. }) => sleep(PAUSE).await,
+            Err(CoordinationError::Unavailable { .. }) => sleep(RETRY_DELAY).await,
             done => return done,
         }
     }
@@ -93,7 +92,7 @@ async fn campaign_once(candidacy: &Arc<Candidacy>) -> std::result::Result<Leader
     }
 }
 
-/// The error for the caller. The task that withdraws the candidacy still uses the original.
+/// Copies the error for the caller. The task that withdraws the candidacy still uses the original.
 fn copy_refusal(error: &CoordinationError) -> CoordinationError {
     match error {
         CoordinationError::Refused { what, cause } => {

@@ -1,4 +1,4 @@
-//! The decisions of one candidacy, without IO and without a clock.
+//! The state machine of one election candidate, without IO and without a clock.
 
 use crate::Position;
 use std::time::{Duration, Instant};
@@ -161,7 +161,7 @@ impl Candidate {
         if self.phase != Phase::Granting {
             return Vec::new();
         }
-        let renew_at = Some(sent + self.renew_every());
+        let renew_at = Some(sent + self.renewal_interval());
         self.lease = Some(Lease { id: lease, confirmed: sent, renew_at });
         // `handle` could not check this before the lease was known.
         if now >= sent + self.ttl * 2 / 3 {
@@ -200,23 +200,23 @@ impl Candidate {
     }
 
     fn renewed(&mut self, sent: Instant) {
-        let every = self.renew_every();
+        let interval = self.renewal_interval();
         if let Some(lease) = &mut self.lease {
             lease.confirmed = lease.confirmed.max(sent);
-            lease.renew_at = Some(sent + every);
+            lease.renew_at = Some(sent + interval);
         }
     }
 
     fn not_renewed(&mut self, now: Instant) -> Vec<Effect> {
-        let soon = self.renew_every() / 4;
+        let retry_delay = self.renewal_interval() / 4;
         if let Some(lease) = &mut self.lease {
-            lease.renew_at = Some(now + soon);
+            lease.renew_at = Some(now + retry_delay);
         }
         Vec::new()
     }
 
     fn renew_if_due(&mut self, now: Instant) -> Option<Effect> {
-        let timeout = self.renew_every();
+        let timeout = self.renewal_interval();
         let lease = self.lease.as_mut()?;
         if now < lease.renew_at? {
             return None;
@@ -226,7 +226,7 @@ impl Candidate {
     }
 
     /// Allows two failed renewals and a successful one before the lease counts as lost.
-    fn renew_every(&self) -> Duration {
+    fn renewal_interval(&self) -> Duration {
         self.ttl / 6
     }
 

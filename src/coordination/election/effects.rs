@@ -21,9 +21,8 @@ use tokio::time::{sleep, timeout};
 use tokio_stream::{StreamExt, iter, pending};
 use tonic::{Code, Status};
 
-/// Pause before an effect is repeated.
-const PAUSE: Duration = Duration::from_millis(200);
-/// Time to revoke a lease, which otherwise expires by itself.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+/// Timeout for revoking a lease, which otherwise expires by itself.
 const REVOKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The parameters of a candidacy.
@@ -53,7 +52,7 @@ impl Candidacy {
                         cause,
                         "a request for the election failed; trying again"
                     );
-                    sleep(PAUSE).await;
+                    sleep(RETRY_DELAY).await;
                 }
                 done => return done,
             }

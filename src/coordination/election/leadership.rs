@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Code, Status};
 
-/// A won election. Dropping it gives up the leadership in the background; [`Self::resign`] waits
+/// Held by the winner of an election. Dropping it gives up the leadership in the background; [`Self::resign`] waits
 /// for that.
 pub struct Leadership {
     pub(super) candidacy: Arc<Candidacy>,
@@ -40,8 +40,8 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// The quorum that elected this leader: etcd's cluster id, never 0. A quorum that was formed
-    /// anew after a loss of its data has another id.
+    /// The quorum that elected this leader: etcd's cluster id, never 0. A quorum that was
+    /// recreated after data loss has a different id.
     pub fn quorum_id(&self) -> u64 {
         self.quorum_id
     }
@@ -74,8 +74,8 @@ impl Leadership {
     /// unfinished write could be applied after a later one.
     ///
     /// # Errors
-    /// See [`WriteError`]. Only after `Unknown` may something have been written: a request that may
-    /// have reached a voter is not repeated.
+    /// See [`WriteError`]. Nothing was written unless the error is `Unknown`: a request that may
+    /// have reached a voter is not retried.
     pub async fn write(&self, ops: Vec<Op>) -> Result<i64, WriteError> {
         if ops.len() > MAX_OPS {
             return Err(WriteError::TooManyOps { ops: ops.len(), max: MAX_OPS });
@@ -215,8 +215,8 @@ impl Leadership {
         }
     }
 
-    /// The response of `call`; an error without a status after a timeout. If another call finds
-    /// that the voter hangs, this one waits only for [`ATTEMPT_TIMEOUT`] longer.
+    /// Returns the response of `call`, or `Err(None)` on timeout. If another call finds that the
+    /// voter hangs, waits at most [`ATTEMPT_TIMEOUT`] longer.
     async fn wait_for_answer<T>(
         &self,
         connection: &VoterConnection,
@@ -245,8 +245,8 @@ impl Leadership {
 /// The error for a transaction that failed with `status`, or timed out if there is none.
 fn write_error(status: Option<&Status>, cause: String) -> WriteError {
     let Some(status) = status else { return WriteError::Unknown { cause } };
-    // etcd reports "no leader" before it proposes anything, but other `Unavailable` errors also
-    // after.
+    // etcd reports "no leader" before it proposes anything, whereas other `Unavailable` errors can
+    // also occur after the proposal.
     let no_leader = status.code() == Code::Unavailable && cause.contains("no leader");
     let was_refused = is_overloaded(status) || is_retryable_refusal(status);
     if no_leader || was_never_sent(status) || was_refused {

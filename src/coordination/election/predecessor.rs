@@ -20,9 +20,9 @@ use tokio::time::{sleep, timeout};
 /// Time limit for a connection to the leader.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two connections or attempts.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How many connections in a row must be refused before the process counts as ended.
-const REFUSALS: u32 = 2;
+const REQUIRED_REFUSALS: u32 = 2;
 
 /// Revokes the leases of candidates that earlier processes of this service have left in `election`, and returns how
 /// many there were. `is_ours` tells by a candidate's value whether it is from this service.
@@ -47,7 +47,7 @@ async fn revoke(pool: &Pool, election: &str, is_dead: impl Fn(&KeyValue) -> bool
         });
         match answer.await {
             Ok(_) => revoked += 1,
-            // It has expired meanwhile.
+            // The lease has already expired.
             Err(CoordinationError::Refused { cause, .. }) if cause.contains("lease not found") => {}
             Err(error) => return Err(error),
         }
@@ -55,8 +55,8 @@ async fn revoke(pool: &Pool, election: &str, is_dead: impl Fn(&KeyValue) -> bool
     Ok(revoked)
 }
 
-/// Ends the leadership of each leader of `election` whose process ends without resigning. `address` reads from a
-/// candidate's value at which `host:port` its process listens.
+/// Ends the leadership of each leader of `election` whose process ends without resigning. `address` extracts the
+/// `host:port` of a candidate's process from its value.
 pub(crate) async fn end_dead_leaders(
     pool: &Arc<Pool>,
     election: &str,
@@ -87,7 +87,7 @@ async fn end_leadership(pool: &Pool, election: &str, leader: &Leader) {
     let is_leader = |candidate: &KeyValue| candidate.create_revision == leader.revision;
     while let Err(error) = revoke(pool, election, is_leader).await {
         tracing::debug!(%error, election, "the lease of a dead leader is not revoked yet");
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
@@ -95,7 +95,7 @@ async fn end_leadership(pool: &Pool, election: &str, leader: &Leader) {
 /// has ever succeeded: a firewall may refuse them.
 async fn wait_until_process_ends(address: &str) {
     let (mut has_answered, mut refusals) = (false, 0);
-    while refusals < REFUSALS {
+    while refusals < REQUIRED_REFUSALS {
         match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(mut stream)) => {
                 (has_answered, refusals) = (true, 0);
@@ -107,6 +107,6 @@ async fn wait_until_process_ends(address: &str) {
             }
             _ => refusals = 0,
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
     }
 }

@@ -13,9 +13,9 @@ type Ms = u64;
 
 const TTL: Ms = 5_000;
 /// Time until the sender of a lost message notices the loss.
-const RETRY: Ms = 1_000;
+const RETRY_DELAY: Ms = 1_000;
 /// Time without faults at the end: enough to expire all leases, to repeat lost messages, and for an election.
-const CALM_PERIOD: Ms = 10 * TTL;
+const FAULT_FREE_PERIOD: Ms = 10 * TTL;
 
 /// `incarnation` identifies the candidate of the host: answers to a former candidate are ignored.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -139,11 +139,11 @@ impl SimulatedQuorum {
     }
 
     fn run(&mut self) -> Result<(), TestCaseError> {
-        let mut calm_since = None;
+        let mut fault_free_since = None;
         while let Some(Reverse((when, _, event))) = self.queue.pop() {
             self.now = when;
             if self.message_faults.len() == 0
-                && when > *calm_since.get_or_insert(when) + CALM_PERIOD
+                && when > *fault_free_since.get_or_insert(when) + FAULT_FREE_PERIOD
             {
                 break;
             }
@@ -225,8 +225,8 @@ impl SimulatedQuorum {
             Some(delay) => {
                 self.schedule(self.now + delay, Event::Request { host, incarnation, number })
             }
-            None if renewal => self.answer_after(host, incarnation, RETRY, Input::NotRenewed),
-            None => self.schedule(self.now + RETRY, Event::Request { host, incarnation, number }),
+            None if renewal => self.answer_after(host, incarnation, RETRY_DELAY, Input::NotRenewed),
+            None => self.schedule(self.now + RETRY_DELAY, Event::Request { host, incarnation, number }),
         }
     }
 
@@ -241,11 +241,11 @@ impl SimulatedQuorum {
         match (self.next_delay(), &input) {
             (Some(delay), _) => self.answer_after(host, incarnation, delay, input),
             (None, Input::Renewed { .. }) => {
-                self.answer_after(host, incarnation, RETRY, Input::NotRenewed)
+                self.answer_after(host, incarnation, RETRY_DELAY, Input::NotRenewed)
             }
             // The response is lost, so the request is repeated.
             (None, _) => {
-                self.schedule(self.now + RETRY, Event::Request { host, incarnation, number })
+                self.schedule(self.now + RETRY_DELAY, Event::Request { host, incarnation, number })
             }
         }
     }
@@ -323,7 +323,7 @@ impl SimulatedQuorum {
             self.watches.extract_if(.., |(key, ..)| *key == candidate_key(lease)).collect();
         for (_, host, incarnation, input) in watches {
             // Watches resume after failures, so their events are delayed, but never lost.
-            let delay = self.next_delay().unwrap_or(RETRY);
+            let delay = self.next_delay().unwrap_or(RETRY_DELAY);
             self.answer_after(host, incarnation, delay, input);
         }
     }

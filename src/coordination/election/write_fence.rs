@@ -39,8 +39,8 @@ impl WriteFence {
         self.unknown.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// The number of writes with unknown outcome so far, if the key must be put again because of
-    /// one.
+    /// Returns the total number of writes with unknown outcome, if any of them can still be applied.
+    /// The leader must then put its key again.
     pub(super) fn unresolved(&self) -> Option<u64> {
         let unknown = self.unknown.load(Ordering::Acquire);
         (unknown > self.resolved.load(Ordering::Acquire)).then_some(unknown)

@@ -69,7 +69,7 @@ impl Cursor {
         Step::Deliver(delivered)
     }
 
-    /// Whether the response is from another quorum than the first one, whose id this stores. The revisions of a new
+    /// Remembers the first quorum id, and returns whether the response has a different one. The revisions of a new
     /// quorum are lower, so the watch would miss events until they reach `next`. The caller must list the keys again.
     fn check_for_new_quorum(&mut self, answer: &WatchResponse) -> bool {
         let quorum_id = answer.header.map_or(0, |header| header.cluster_id);

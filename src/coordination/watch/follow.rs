@@ -16,11 +16,11 @@ use tokio_stream::wrappers::ReceiverStream;
 use tokio_stream::{Stream, StreamExt, iter, pending};
 use tonic::{Request, Status, Streaming, metadata::MetadataValue};
 
-/// Events that can wait for a slow reader.
-const BUFFER: usize = 256;
-/// Pause before another attempt. It doubles with each consecutive failure, up to [`PAUSE_MAX`].
-const PAUSE: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+/// Maximum number of events that are queued for a slow reader.
+const QUEUE_CAPACITY: usize = 256;
+/// Delay before a retry. Doubles with each consecutive failure, up to [`MAX_BACKOFF`].
+const INITIAL_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 
 /// See [`crate::Coordination::watch`].
 pub(crate) fn watch(
@@ -35,7 +35,7 @@ pub(crate) fn watch(
 }
 
 fn spawn(pool: Arc<Pool>, cursor: Cursor) -> ReceiverStream<WatchEvent> {
-    let (events, receiver) = channel(BUFFER);
+    let (events, receiver) = channel(QUEUE_CAPACITY);
     tokio::spawn(async move {
         let dropped = events.clone();
         tokio::select! {
@@ -48,20 +48,20 @@ fn spawn(pool: Arc<Pool>, cursor: Cursor) -> ReceiverStream<WatchEvent> {
 
 /// Continues the watch at one voter after another until it ends.
 async fn watch_any_voter(pool: &Pool, mut cursor: Cursor, events: Sender<WatchEvent>) {
-    let mut pause = PAUSE;
+    let mut backoff = INITIAL_BACKOFF;
     loop {
         let connection = pool.connection();
         match read_events(pool, &connection, &mut cursor, &events).await {
             StreamEnd::Complete => return,
             StreamEnd::Interrupted(cause) => {
-                pause = PAUSE;
+                backoff = INITIAL_BACKOFF;
                 pool.switch_voter(&connection, &cause);
             }
             StreamEnd::Failed(cause) => pool.switch_voter(&connection, &cause),
-            StreamEnd::VoterSwitched => pause = PAUSE,
+            StreamEnd::VoterSwitched => backoff = INITIAL_BACKOFF,
         }
-        sleep(pause).await;
-        pause = (pause * 2).min(PAUSE_MAX);
+        sleep(backoff).await;
+        backoff = (backoff * 2).min(MAX_BACKOFF);
     }
 }
 
@@ -89,7 +89,7 @@ async fn read_events(
         Err(_) => return StreamEnd::Failed("the voter does not answer".into()),
     };
     loop {
-        // Another voter may only be used while this waits for a response: `cursor.handle` moves the cursor past the
+        // Switch voters only while waiting for a response: `cursor.handle` moves the cursor past the
         // events of a response, so all of them must be sent first.
         let answer = tokio::select! {
             answer = answers.next() => answer,

@@ -18,7 +18,7 @@ const PREFIX: &str = "mesoform-join-1";
 /// Prefix of the signed data. The root CA's key signs both tokens and certificates. No certificate begins with this
 /// prefix, so the signature of a certificate is never valid for a token, nor the reverse.
 const SIGNATURE_DOMAIN: &[u8] = b"mesoform join token 1\n";
-/// Usual tokens have a few hundred bytes.
+/// Typical tokens have a few hundred bytes.
 const MAX_TOKEN_BYTES: usize = 8 * 1024;
 const ID_BYTES: usize = 16;
 
@@ -52,7 +52,7 @@ pub struct JoinClaims {
     pub cluster: String,
     #[serde(rename = "desk")]
     pub server: JoinServer,
-    /// The host that may join. Empty for unlisted hosts.
+    /// The host that may join. Empty if `unlisted_hosts` is set.
     pub host: String,
     /// If set, this number of hosts that are not in the inventory may join with the token.
     #[serde(rename = "guests", default, skip_serializing_if = "Option::is_none")]
@@ -60,11 +60,11 @@ pub struct JoinClaims {
     pub roles: Vec<Role>,
     pub dns: Vec<String>,
     pub ips: Vec<IpAddr>,
-    /// When the token was created, in seconds since 1970. A host that has joined after this time cannot use
+    /// When the token was created, as a Unix timestamp. A host that has joined after this time cannot use
     /// the token to join again with other keys.
     #[serde(default)]
     pub made: i64,
-    /// When the token expires, in seconds since 1970.
+    /// When the token expires, as a Unix timestamp.
     pub until: i64,
 }
 
@@ -72,7 +72,7 @@ impl JoinClaims {
     /// Creates an id of 128 random bits, in hexadecimal.
     ///
     /// # Errors
-    /// The system has no random data.
+    /// The system's random number generator failed.
     pub fn new_id() -> Result<String> {
         let mut id = [0; ID_BYTES];
         SystemRandom::new().fill(&mut id).map_err(IdentityError::make)?;

@@ -12,10 +12,10 @@ const MAX_ADDRESSES: usize = 4096;
 /// verifying.
 #[derive(Debug)]
 pub struct JoinRateLimiter {
-    /// 30 requests at once, and then one every 10 s.
+    /// A burst of 30 requests, and then one every 10 s.
     addresses: RateLimiter<IpAddr>,
-    /// 1000 requests at once, and then 100 a second, since the hosts of a cluster are often in one /64 network and boot
-    /// together. An address counts for 10 s after a request, so a network uses at most half of [`MAX_ADDRESSES`].
+    /// A burst of 1000 requests, and then 100 a second, since a cluster's hosts often share one /64 network and boot
+    /// together. An address is tracked for 10 s after a request, so a network uses at most half of [`MAX_ADDRESSES`].
     networks: RateLimiter<ClientNetwork>,
 }
 

@@ -8,7 +8,7 @@ pub const CREDENTIALS: &str = "credentials";
 pub const ETCD_KEY: &str = "etcd-key";
 /// The credentials of private image registries.
 pub const REGISTRY_CONFIG: &str = "registry-config";
-/// Prefix for the names of apps' secrets. Only `mesoform up` sends them, no join server does.
+/// Prefix for the names of apps' secrets. Only `mesoform up` sends these secrets; join servers do not.
 pub const APP_SECRET: &str = "secrets/";
 
 /// Whether a join server may send the secret file `name` to a host with these roles.

@@ -141,8 +141,8 @@ fn token_limits_the_number_of_unlisted_hosts() {
         !tokens.record_use(&server.verify(&first, now()).unwrap(), now()).unwrap(),
         "the same request again"
     );
-    let namesake = server.verify(&unlisted("a1", Some("10.0.0.8")), now()).unwrap();
-    assert!(matches!(tokens.record_use(&namesake, now()), Err(JoinRefusal::NameTaken { .. })));
+    let same_name = server.verify(&unlisted("a1", Some("10.0.0.8")), now()).unwrap();
+    assert!(matches!(tokens.record_use(&same_name, now()), Err(JoinRefusal::NameTaken { .. })));
     let second = server.verify(&unlisted("a2", Some("10.0.0.8")), now()).unwrap();
     assert!(tokens.record_use(&second, now()).unwrap());
     let third = server.verify(&unlisted("a3", Some("10.0.0.7")), now()).unwrap();
@@ -166,7 +166,7 @@ fn expired_tokens_are_forgotten() {
     let one = claims();
     let join_request = request(&root, &one, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, now()).unwrap(), now()).unwrap();
-    // A use is kept for 7 days, the longest lifetime of a token, and 24 h.
+    // A use is kept for 7 days (the maximum lifetime of a token) plus 24 h.
     let late = one.end() + SignedDuration::from_hours(24 * 9);
     let other = JoinClaims { until: late.as_second() + 3600, host: "h2".into(), ..claims() };
     let join_request = request(&root, &other, &[Role::Agent]);

@@ -11,7 +11,7 @@ use std::net::IpAddr;
 /// The part of a [`TokenUse`] that only unlisted hosts have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UnlistedHost {
-    /// When the token was created, in seconds since 1970.
+    /// When the token was created, as a Unix timestamp.
     #[serde(default)]
     pub made: i64,
     pub address: IpAddr,
@@ -37,7 +37,7 @@ pub struct JoinedHost {
 /// The new masters that join with the same token and wait for each other.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MasterGroup {
-    /// Those that have joined, in the order in which they did.
+    /// The masters that have joined, in join order.
     pub hosts: Vec<String>,
     /// The size of the complete group.
     pub size: u32,

@@ -4,10 +4,10 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Limit for the recorded uses. The record then has less than [`UsedTokens::MAX_BYTES`].
+/// Maximum number of recorded uses. Keeps the JSON below [`UsedTokens::MAX_BYTES`].
 pub(super) const MAX_USES: usize = 20_000;
 /// A use is kept for this time after [`TokenUse::until`], since clocks can jump, and differ between masters.
-const KEEP_AFTER_END: SignedDuration = SignedDuration::from_hours(24);
+const KEEP_AFTER_EXPIRY: SignedDuration = SignedDuration::from_hours(24);
 /// The longest lifetime of a token (`--token-ttl`).
 const MAX_TOKEN_LIFETIME: SignedDuration = SignedDuration::from_hours(168);
 
@@ -77,8 +77,8 @@ impl TokenUse {
         }
     }
 
-    /// For a record with one use per host: returns whether the new use replaces this one. If not, it is the same use
-    /// again.
+    /// For callers that store one use per host: returns true if `join` has another token and replaces this use, and
+    /// false if it repeats this use.
     ///
     /// # Errors
     /// The host has joined with other keys.
@@ -90,7 +90,7 @@ impl TokenUse {
     }
 
     pub fn can_be_forgotten(&self, now: Timestamp) -> bool {
-        now.duration_since(self.until) > KEEP_AFTER_END
+        now.duration_since(self.until) > KEEP_AFTER_EXPIRY
     }
 }
 
@@ -102,7 +102,7 @@ pub struct UsedTokens {
 }
 
 impl UsedTokens {
-    /// Limit for the size as JSON.
+    /// Maximum size of the JSON encoding.
     pub const MAX_BYTES: u64 = 16 << 20;
 
     /// Records the use of a token. Returns whether anything has changed: then the caller must save the record before

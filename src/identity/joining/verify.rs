@@ -15,14 +15,14 @@ use std::net::IpAddr;
 pub struct JoinRequest {
     pub token: String,
     pub host: String,
-    /// The address of an unlisted host.
+    /// The host's address, if it is not in the inventory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<IpAddr>,
     /// Certificate requests (PKCS#10, PEM). Only their keys are used.
     pub requests: BTreeMap<Role, String>,
     /// The names of the secret files that the host needs.
     pub secrets: Vec<String>,
-    /// Whether the host needs its plan too.
+    /// Whether the host also needs its plan: the description of what to install on it.
     #[serde(default, rename = "settings", skip_serializing_if = "std::ops::Not::not")]
     pub wants_plan: bool,
 }
@@ -44,7 +44,7 @@ pub struct JoinAnswer {
 pub struct VerifiedJoin {
     pub claims: JoinClaims,
     pub host: String,
-    /// The address of an unlisted host.
+    /// The host's address, if it is not in the inventory.
     pub address: Option<IpAddr>,
     /// SHA-256 of all requested roles and their public keys, in hexadecimal.
     pub keys: String,

@@ -1,4 +1,4 @@
-//! The request to renew a certificate before it ends, and the rules for granting it. Without IO.
+//! The request to renew a certificate before it expires, and the rules for granting it. Without IO.
 
 #[cfg(test)]
 mod tests;
@@ -22,8 +22,8 @@ const REQUEST_BEFORE: Duration = Duration::from_secs(RENEW_BEFORE.as_secs() + DA
 /// Earlier requests are refused, so that a stolen key cannot be used for any number of certificates. A day more than
 /// [`REQUEST_BEFORE`], since clocks differ.
 const APPROVE_BEFORE: Duration = Duration::from_secs(REQUEST_BEFORE.as_secs() + DAY.as_secs());
-/// A renewed certificate must end at least this time after the old one.
-const MIN_GAIN: Duration = DAY;
+/// A renewed certificate must expire at least this much later than the old one.
+const MIN_EXTENSION: Duration = DAY;
 
 /// A request with a new public key. The identity comes from the client's certificate.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -66,7 +66,7 @@ pub fn is_renewal_due(info: &CertInfo, now: Timestamp) -> bool {
     renewal_time(info) <= now
 }
 
-/// The time from which on a host should renew this certificate.
+/// The time from which a host should renew this certificate.
 pub fn renewal_time(info: &CertInfo) -> Timestamp {
     info.not_after.checked_sub(signed_duration(REQUEST_BEFORE)).unwrap_or(Timestamp::MIN)
 }
@@ -74,7 +74,7 @@ pub fn renewal_time(info: &CertInfo) -> Timestamp {
 /// Checks the request `csr_pem` of a client with the certificate `presented`. The new certificate has the same role,
 /// host and names.
 ///
-/// TLS has verified `presented` when the connection was opened, but it may have ended since.
+/// TLS has verified `presented` when the connection was opened, but it may have expired since.
 ///
 /// # Errors
 /// See [`RenewalRefusal`].
@@ -114,7 +114,7 @@ fn check_time(
         return Err(RenewalRefusal::TooEarly(presented.not_after));
     }
     let new_lifetime = authority_end.duration_since(now).min(signed_duration(LIFETIME));
-    if new_lifetime < remaining(presented, now) + signed_duration(MIN_GAIN) {
+    if new_lifetime < remaining(presented, now) + signed_duration(MIN_EXTENSION) {
         return Err(RenewalRefusal::NoGain(authority_end));
     }
     Ok(())

@@ -37,7 +37,7 @@ fn files(root: &Authority, dir: &std::path::Path, role: Role) -> PkiPaths {
     root.issue(dir, &Grant::new(role, "m1")).unwrap()
 }
 
-/// A certificate that ends this number of days after `now`.
+/// A certificate that expires `days` days after `now`.
 fn certificate(role: Role, now: Timestamp, days: i64) -> CertInfo {
     CertInfo {
         cluster: "demo".into(),
@@ -99,8 +99,8 @@ fn renewal_is_refused_for_other_roles_clusters_and_times() {
     }
     let foreign = CertInfo { cluster: "other".into(), ..certificate(Role::Agent, now, 10) };
     assert!(matches!(refused(&foreign), RenewalRefusal::OtherCluster { .. }));
-    for ended in [0, -1, -400] {
-        assert!(matches!(refused(&certificate(Role::Agent, now, ended)), RenewalRefusal::Ended(_)));
+    for days_left in [0, -1, -400] {
+        assert!(matches!(refused(&certificate(Role::Agent, now, days_left)), RenewalRefusal::Ended(_)));
     }
     let early = CertInfo { not_before: now + 1.hours(), ..certificate(Role::Agent, now, 10) };
     assert!(matches!(refused(&early), RenewalRefusal::NotYet(_)));
@@ -126,13 +126,13 @@ fn malformed_certificate_requests_are_refused() {
 }
 
 #[test]
-fn renewed_certificate_ends_with_the_master_ca() {
+fn renewed_certificate_expires_with_the_master_ca() {
     let fixture = Fixture::new();
     let presented = |now| certificate(Role::Quorum, now, 20);
-    for (days_before_the_end, is_approved) in
+    for (days_before_ca_expiry, is_approved) in
         [(60, true), (22, true), (20, false), (3, false), (-5, false)]
     {
-        let now = fixture.master_ca.end() - (days_before_the_end * 24).hours();
+        let now = fixture.master_ca.end() - (days_before_ca_expiry * 24).hours();
         let csr = KeyRequest::generate().unwrap().csr_pem;
         match approve_renewal(&presented(now), &csr, &fixture.master_ca, now) {
             Ok(approved) => {
@@ -140,18 +140,18 @@ fn renewed_certificate_ends_with_the_master_ca() {
                 let info = inspect(&chain, fixture.root.certificate_pem()).unwrap();
                 assert!(
                     is_approved && info.not_after == fixture.master_ca.end(),
-                    "{days_before_the_end}"
+                    "{days_before_ca_expiry}"
                 );
             }
             Err(RenewalRefusal::NoGain(end)) => {
                 assert!(!is_approved && end == fixture.master_ca.end())
             }
-            Err(other) => panic!("{days_before_the_end}: {other}"),
+            Err(other) => panic!("{days_before_ca_expiry}: {other}"),
         }
     }
 }
 
-/// Hosts renew their certificates a day before `mesoform up` would. Masters approve requests yet a day earlier, since
+/// Hosts renew their certificates a day before `mesoform up` would. Masters approve requests another day earlier, since
 /// clocks differ.
 #[test]
 fn renewal_windows_are_ordered() {

@@ -117,7 +117,7 @@ fn renewal_keeps_the_key_and_changes_the_certificate() {
 }
 
 #[test]
-fn certificate_ends_no_later_than_its_root() {
+fn certificate_expires_no_later_than_its_root() {
     let authority = Authority::create("demo").unwrap();
     let forever = Grant { lifetime: Duration::MAX, ..grant(Role::Agent) };
     let request = KeyRequest::generate().unwrap();

@@ -65,7 +65,7 @@ async fn connections_survive_certificate_renewal() {
     let expired = Pair::of(&old_master, &old_agent);
     assert!(renewed.can_connect().await && expired.can_connect().await);
 
-    // This connection is opened with the old certificates and must still work after their end.
+    // This connection is opened with the old certificates and must still work after they expire.
     let (client_end, server_end) = tokio::io::duplex(16 * 1024);
     let name = ServerName::try_from("localhost").unwrap();
     let (served, called) = tokio::join!(
@@ -196,8 +196,8 @@ fn renew(authority: &Authority, dir: &Path, role: Role) -> PkiPaths {
     let paths = install(authority, dir, role);
     let info = inspect_file(&paths.cert, &paths.ca).unwrap();
     let request = KeyRequest::generate().unwrap();
-    let near_end = info.not_after - jiff::ToSpan::hours(240_i64);
-    let approved = approve_renewal(&info, &request.csr_pem, &issuer, near_end).unwrap();
+    let near_expiry = info.not_after - jiff::ToSpan::hours(240_i64);
+    let approved = approve_renewal(&info, &request.csr_pem, &issuer, near_expiry).unwrap();
     let chain = issuer.sign(&approved, jiff::Timestamp::now()).unwrap();
     write_public(&paths.cert, chain.as_bytes()).unwrap();
     write_secret(&paths.key, request.key_pem.expose().as_bytes()).unwrap();

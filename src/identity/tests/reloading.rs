@@ -3,7 +3,7 @@ use crate::reload::ReloadingKey;
 use std::time::Instant;
 
 /// More than [`RELOAD_INTERVAL`].
-const LATER: Duration = Duration::from_secs(3);
+const RELOAD_WAIT: Duration = Duration::from_secs(3);
 
 fn reloading(paths: &PkiPaths) -> ReloadingKey {
     ReloadingKey::load(paths, std::fs::read_to_string(&paths.ca).unwrap()).unwrap()
@@ -17,7 +17,7 @@ fn a_renewed_certificate_is_picked_up() {
     let (start, old) = (Instant::now(), key.current_at(Instant::now()));
     install(&authority, dir.path(), Role::Agent);
     assert_eq!(key.current_at(start).cert, old.cert, "the files are not read on every call");
-    assert_ne!(key.current_at(start + LATER).cert, old.cert);
+    assert_ne!(key.current_at(start + RELOAD_WAIT).cert, old.cert);
 }
 
 #[test]
@@ -30,9 +30,9 @@ fn half_replaced_key_pair_is_not_loaded() {
     let request = KeyRequest::generate().unwrap();
     let chain = authority.sign(&request.csr_pem, &grant(Role::Agent)).unwrap();
     write_secret(&paths.key, request.key_pem.expose().as_bytes()).unwrap();
-    assert_eq!(key.current_at(start + LATER).cert, old.cert);
+    assert_eq!(key.current_at(start + RELOAD_WAIT).cert, old.cert);
     write_public(&paths.cert, chain.as_bytes()).unwrap();
-    assert_ne!(key.current_at(start + 2 * LATER).cert, old.cert);
+    assert_ne!(key.current_at(start + 2 * RELOAD_WAIT).cert, old.cert);
 }
 
 #[test]
@@ -45,9 +45,9 @@ fn certificate_of_another_service_is_not_loaded() {
     let foreign = install(&authority, other.path(), Role::Master);
     std::fs::copy(foreign.key, &paths.key).unwrap();
     std::fs::copy(foreign.cert, &paths.cert).unwrap();
-    assert_eq!(key.current_at(start + LATER).cert, old.cert);
+    assert_eq!(key.current_at(start + RELOAD_WAIT).cert, old.cert);
     std::fs::remove_file(&paths.cert).unwrap();
-    assert_eq!(key.current_at(start + 2 * LATER).cert, old.cert);
+    assert_eq!(key.current_at(start + 2 * RELOAD_WAIT).cert, old.cert);
 }
 
 #[test]
@@ -56,11 +56,11 @@ fn unusable_certificate_is_not_loaded() {
     let authority = Authority::create("demo").unwrap();
     let key = reloading(&install(&authority, dir.path(), Role::Agent));
     let (start, old) = (Instant::now(), key.current_at(Instant::now()));
-    let ended = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
-    authority.issue(dir.path(), &ended).unwrap();
-    assert_eq!(key.current_at(start + LATER).cert, old.cert, "it has expired");
+    let expired = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
+    authority.issue(dir.path(), &expired).unwrap();
+    assert_eq!(key.current_at(start + RELOAD_WAIT).cert, old.cert, "it has expired");
     install(&Authority::create("demo").unwrap(), dir.path(), Role::Agent);
-    assert_eq!(key.current_at(start + 2 * LATER).cert, old.cert, "another CA signed it");
+    assert_eq!(key.current_at(start + 2 * RELOAD_WAIT).cert, old.cert, "another CA signed it");
     install(&authority, dir.path(), Role::Agent);
-    assert_ne!(key.current_at(start + 3 * LATER).cert, old.cert);
+    assert_ne!(key.current_at(start + 3 * RELOAD_WAIT).cert, old.cert);
 }

@@ -13,7 +13,7 @@ use prost::Message;
 use tonic::{Request, Status};
 
 /// etcd's default for `--max-request-bytes`, less the bytes that etcd adds to a request.
-const MAX_REQUEST: usize = 3 * 512 * 1024 - 14;
+const MAX_REQUEST_BYTES: usize = 3 * 512 * 1024 - 14;
 /// Metadata of calls that must fail if there is no leader.
 const REQUIRE_LEADER: &str = "hasleader";
 /// For [`Api::read`]: the read can take long, since it is not limited to one key.
@@ -35,8 +35,8 @@ pub fn check_may_write<T>(request: &Request<T>) -> Result<(), Status> {
 /// Checks that the caller may change the members and the leader: an operator, or a voter, which could do
 /// so by Raft messages too. `mesoform up` uses the voters' certificates.
 pub fn check_may_change_members<T>(request: &Request<T>) -> Result<(), Status> {
-    let may = matches!(caller(request)?.role, Role::Operator | Role::Quorum);
-    if may { Ok(()) } else { Err(permission_denied()) }
+    let is_allowed = matches!(caller(request)?.role, Role::Operator | Role::Quorum);
+    if is_allowed { Ok(()) } else { Err(permission_denied()) }
 }
 
 fn requires_leader<T>(request: &Request<T>) -> bool {
@@ -77,7 +77,7 @@ impl Api {
     pub async fn propose(&self, kind: Kind) -> Result<(reply::Kind, u64), Status> {
         let command = Command::from(kind);
         check_command(&command)?;
-        if command.encoded_len() > MAX_REQUEST {
+        if command.encoded_len() > MAX_REQUEST_BYTES {
             return Err(too_large());
         }
         if self.alarms.is_paused() {

@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, async_trait};
 
-/// Responses that can wait for an observer.
+/// Maximum number of queued responses per observer.
 const QUEUE_CAPACITY: usize = 4;
 
 type LeaderSender = mpsc::Sender<Result<LeaderResponse, Status>>;

@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status, Streaming, async_trait};
 
 /// Longest TTL in seconds, like in etcd.
 const MAX_TTL: i64 = 9_000_000_000;
-/// Responses that can wait for a client.
+/// Maximum number of queued responses per client.
 const QUEUE_CAPACITY: usize = 64;
 /// Largest number of simultaneous renewals on one stream.
 const MAX_CONCURRENT_RENEWALS: usize = 64;

@@ -42,7 +42,7 @@ impl Maintenance for Api {
         }))
     }
 
-    /// Alarms follow the free disk space. So clients cannot raise them, and clearing them has no effect.
+    /// Alarms are derived from the free disk space, so clients cannot raise them, and clearing them has no effect.
     async fn alarm(
         &self,
         request: Request<AlarmRequest>,
@@ -103,7 +103,7 @@ impl Maintenance for Api {
     ) -> Result<Response<MoveLeaderResponse>, Status> {
         check_may_change_members(&request)?;
         let MoveLeaderRequest { target_id } = request.into_inner();
-        // A transfer to the present leader succeeds, without effect.
+        // A transfer to the current leader succeeds, without effect.
         if self.leadership.current() != Leader::ThisVoter || target_id != self.headers.member_id {
             self.leader_transfer.transfer_to(Some(target_id)).await?;
         }

@@ -37,9 +37,9 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
-/// The version of etcd's API that is implemented here. Clients choose their requests by it.
+/// The version of etcd's API that is implemented here. Clients use it to detect features.
 const API_VERSION: &str = "3.5.0";
-/// Largest message of a client, like in etcd. Commands have a lower limit (see [`access`]).
+/// Maximum size of a client's message in bytes, as in etcd. Commands have a lower limit (see [`access`]).
 const MAX_MESSAGE: usize = 2 * 1024 * 1024;
 
 /// The API; each service has a clone.

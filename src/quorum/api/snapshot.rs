@@ -6,11 +6,11 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-/// Chunks that can wait to be sent.
+/// Maximum number of queued chunks.
 const QUEUE_CAPACITY: usize = 4;
 
 impl Api {
-    /// A backup of this voter's present state, in chunks; see [`backup`].
+    /// A backup of this voter's current state, in chunks; see [`backup`].
     ///
     /// # Errors
     /// The storage failed.

@@ -5,7 +5,7 @@ use mesoform_etcd::server::Watch;
 use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
-/// Batches of responses that can wait for a client.
+/// Maximum number of queued response batches per client.
 const QUEUE_CAPACITY: usize = 2;
 
 #[async_trait]
@@ -18,7 +18,7 @@ impl Watch for Api {
     ) -> Result<Response<Self::WatchStream>, Status> {
         self.check_required_leader(&request)?;
         let end = self.end_of_stream(&request);
-        // One more for the status at the end.
+        // One extra slot is for the final status.
         let (out, responses) = mpsc::channel(QUEUE_CAPACITY + 1);
         let (state, event_buffer, headers) =
             (self.state.clone(), self.event_buffer.clone(), self.headers.clone());

@@ -1,9 +1,9 @@
 use serde::{Deserialize, Serialize};
 
-/// The description at the start of a backup.
+/// The header of a backup file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupInfo {
-    /// The level of the encoding (see [`crate::levels`]). Only versions of mesoform that know it can read the
+    /// The format level (see [`crate::levels`]). Only versions of mesoform that support it can read the
     /// records.
     pub format: u32,
     /// The cluster's name.
@@ -14,7 +14,7 @@ pub struct BackupInfo {
     pub revision: i64,
     /// The index of the last applied log entry.
     pub applied: u64,
-    /// The time of the backup, in seconds since 1970.
+    /// The time of the backup, as a Unix timestamp.
     pub made: u64,
     /// The version of mesoform that wrote the backup.
     pub version: String,

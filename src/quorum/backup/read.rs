@@ -11,7 +11,7 @@ fn unusable(cause: impl ToString) -> QuorumError {
     QuorumError::Backup { cause: cause.to_string() }
 }
 
-/// Verifies the checksum of a backup, and returns its description.
+/// Verifies the checksum of a backup, and returns its header.
 ///
 /// # Errors
 /// The file is not a backup, is damaged, incomplete or in a newer format, or cannot be read.

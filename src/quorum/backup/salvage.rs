@@ -11,16 +11,15 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Log entries that are applied in one transaction.
-const MAX_ENTRIES_PER_STEP: u64 = 1024;
+const MAX_ENTRIES_PER_TRANSACTION: u64 = 1024;
 
-/// Creates a backup from the data of a voter that does not run. Includes all entries of its log, even those that
+/// Creates a backup from the data of a stopped voter. Includes all entries of its log, even those that
 /// were not committed: their clients got no response, so either outcome is correct.
 ///
 /// Works on a copy, so that the voter's own data do not change.
 ///
 /// # Errors
-/// The voter runs or has no usable data, or the disk fails.
+/// The voter is running or has no usable data, or the disk fails.
 pub fn salvage(settings: &QuorumSettings, staging: &Staging) -> Result<File> {
     let path = &settings.data_dir;
     let _lock = lock(path)?;
@@ -87,7 +86,7 @@ fn catch_up(state: &State, log: &LogStore) -> Result<(), String> {
         if next > last {
             return Ok(());
         }
-        let entries = log.read(next..(next + MAX_ENTRIES_PER_STEP).min(last + 1))?;
+        let entries = log.read(next..(next + MAX_ENTRIES_PER_TRANSACTION).min(last + 1))?;
         let found = entries.iter().map(|entry| entry.log_id.index);
         if let Some(missing) = first_missing(next, found) {
             return Err(format!(
@@ -100,7 +99,7 @@ fn catch_up(state: &State, log: &LogStore) -> Result<(), String> {
     }
 }
 
-/// The first missing index if the indices `found` are empty, do not start with `next`, or have a gap.
+/// Returns the first missing index, unless `found` is a non-empty, consecutive sequence that starts at `next`.
 fn first_missing(next: u64, found: impl Iterator<Item = u64>) -> Option<u64> {
     let mut expected = next;
     for index in found {

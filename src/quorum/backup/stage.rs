@@ -37,10 +37,10 @@ pub fn stage(settings: &QuorumSettings, backup: &mut impl Read, bump: i64) -> Re
     prepare(settings, staging, &mut backup, bump)
 }
 
-/// Like [`stage`], but from the data of the voter itself, which must not run.
+/// Like [`stage`], but from the data of the voter itself, which must be stopped.
 ///
 /// # Errors
-/// The voter runs or has no usable data, or the disk fails.
+/// The voter is running or has no usable data, or the disk fails.
 pub fn stage_own_data(settings: &QuorumSettings, bump: i64) -> Result<StagedQuorum> {
     let staging = Staging::open(&settings.data_dir)?;
     let mut backup = salvage(settings, &staging)?;

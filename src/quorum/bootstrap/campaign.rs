@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// saves time after a restart of all voters.
 ///
 /// An election is always safe, but useful only if a majority answers, no voter knows a leader, and no voter
-/// has a longer log. If several voters have the same log, the one with the lowest slot starts it.
+/// has a longer log. If several voters have the same log, the one with the lowest slot (inventory number) starts it.
 pub fn should_campaign(own_info: &VoterInfo, answers: &Answers, voters: &BTreeSet<u64>) -> bool {
     // A voter that has just moved may answer at two addresses.
     let members: BTreeMap<u64, &VoterInfo> = answers

@@ -1,7 +1,7 @@
 use super::Answers;
 use crate::wire::VoterInfo;
 
-/// The next step of a voter without a log.
+/// The next step of a voter without a log. A slot is a voter's number in the inventory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Step {
     /// Create the cluster with these voters: slot and Raft id.
@@ -14,7 +14,7 @@ pub enum Step {
     WaitForCreator(u8),
     /// The settings of the voters in these slots list other voters than this voter's settings.
     DifferentSettings(Vec<u8>),
-    /// The versions of the voters in these slots and of this one have no encoding in common (see
+    /// The voters in these slots support no format level that this voter supports (see
     /// [`crate::levels`]).
     Incompatible(Vec<u8>),
     /// The voters in these two slots have the same Raft id, so one data directory is a copy of the other.
@@ -64,7 +64,7 @@ pub fn next_step(own_info: &VoterInfo, answers: &Answers) -> Step {
     create_or_wait(own_info, answers, &slots)
 }
 
-/// The level of the cluster's messages and data (see [`crate::levels`]): the highest one that its voters report,
+/// The cluster's format level (see [`crate::levels`]): the highest one that its voters report,
 /// since some may not have applied it yet.
 pub fn cluster_level(own_info: &VoterInfo, answers: &Answers) -> Option<u32> {
     let is_same_cluster = |peer: &&VoterInfo| {

@@ -11,7 +11,6 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tonic::Status;
 
-/// Time for a voter to answer.
 const QUERY_TIMEOUT: Duration = Duration::from_millis(1000);
 
 /// Exchanges [`VoterInfo`] with the other voters.
@@ -121,8 +120,8 @@ impl PeerDiscovery {
         Some(answer)
     }
 
-    /// Whether the response is from another member. Its name may be outdated: if two voters exchange their
-    /// names, each has for some time the name that the other has in the settings.
+    /// Whether the response is from another member. Compares ids, since names may be outdated: while two voters
+    /// swap names, each temporarily has the name that the settings give to the other.
     fn is_member(&self, answer: &VoterInfo) -> bool {
         let metrics = self.leadership.metrics();
         let known = metrics.membership_config.membership().get_node(&answer.node_id).is_some();
@@ -132,7 +131,7 @@ impl PeerDiscovery {
     }
 
     /// Checks that a message with this cluster id (0: unknown to the sender) is for this voter's cluster. A
-    /// voter that does not know its cluster's id yet stores this one.
+    /// voter that does not know its cluster's id yet adopts `cluster_id`.
     pub fn check_or_learn_cluster_id(&self, cluster_id: u64) -> Result<(), Status> {
         let own = self.directory.cluster_id();
         if own == cluster_id || cluster_id == 0 {

@@ -14,11 +14,11 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-const MIN_PAUSE: Duration = Duration::from_millis(20);
-const MAX_PAUSE: Duration = Duration::from_secs(1);
+const MIN_BACKOFF: Duration = Duration::from_millis(20);
+const MAX_BACKOFF: Duration = Duration::from_secs(1);
 /// How often a voter without a leader asks whether it was removed.
 const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Time for one request to join.
+/// Timeout for one join request.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const REMOVED_STATUS: &str =
     "was removed from the quorum; `mesoform up` adds it again if the inventory lists it as a voter";
@@ -32,7 +32,7 @@ pub async fn join_or_create_cluster(
     raft: Raft,
     status: Notifier,
 ) -> Result<()> {
-    let mut backoff = Backoff(MIN_PAUSE);
+    let mut backoff = Backoff(MIN_BACKOFF);
     restore_cluster_id(&discovery)?;
     while discovery.log.is_empty() {
         let own_info = discovery.own_info();
@@ -44,7 +44,7 @@ pub async fn join_or_create_cluster(
                 status.set_status(&format!("joining the cluster of {}", discovery.names(&slots)));
                 ask_to_join(&discovery, &slots).await;
             }
-            step => status.set_status(&explain(&discovery, step)),
+            step => status.set_status(&status_text(&discovery, step)),
         }
         backoff.wait(&discovery.wake).await;
     }
@@ -66,7 +66,7 @@ async fn report_removal(discovery: &PeerDiscovery, status: &Notifier) {
     }
 }
 
-fn explain(discovery: &PeerDiscovery, step: Step) -> String {
+fn status_text(discovery: &PeerDiscovery, step: Step) -> String {
     match step {
         Step::Wait(slots) => format!("waiting for voters {}", discovery.names(&slots)),
         Step::WaitForCreator(slot) => {
@@ -128,7 +128,7 @@ fn restore_cluster_id(discovery: &PeerDiscovery) -> Result<()> {
     discovery.remember_cluster_id(cluster_id(&discovery.settings.cluster, voters.iter()))
 }
 
-/// Waits until there is a leader and this voter is a member with its present address. If needed, starts an
+/// Waits until there is a leader and this voter is a member with its current address. If needed, starts an
 /// election and asks to join.
 async fn wait_until_member(
     discovery: &PeerDiscovery,
@@ -164,8 +164,8 @@ async fn wait_until_member(
     Ok(())
 }
 
-/// Checks that this version knows the level of the other voters' cluster (see [`crate::levels`]).
-/// Otherwise the service must end, since the cluster would refuse it forever.
+/// Checks that this version supports the format level of the other voters' cluster (see [`crate::levels`]).
+/// Otherwise the service must exit, since the cluster would refuse it forever.
 fn check_level(discovery: &PeerDiscovery, answers: &Answers) -> Result<()> {
     if let Some(level) = cluster_level(&discovery.own_info(), answers) {
         LevelError::check(level, discovery.directory.cluster_level().own_levels())?;
@@ -261,19 +261,19 @@ async fn ask_to_join(discovery: &PeerDiscovery, slots: &[u8]) {
     }
 }
 
-/// Pauses that start at [`MIN_PAUSE`] and become longer, with a random part.
+/// Exponential backoff with jitter, from [`MIN_BACKOFF`] to [`MAX_BACKOFF`].
 struct Backoff(Duration);
 
 impl Backoff {
-    /// Waits for the next pause. `wake` shortens it to [`MIN_PAUSE`]: another voter has just started and asked
-    /// this one.
+    /// Sleeps for the next delay. `wake` cuts it to [`MIN_BACKOFF`]: another voter has just started and contacted
+    /// this voter.
     async fn wait(&mut self, wake: &Notify) {
-        let random_pause = self.0.mul_f64(0.75 + 0.5 * rand::random::<f64>());
-        let earliest = Instant::now() + MIN_PAUSE;
+        let jittered_delay = self.0.mul_f64(0.75 + 0.5 * rand::random::<f64>());
+        let earliest = Instant::now() + MIN_BACKOFF;
         tokio::select! {
-            () = tokio::time::sleep(random_pause) => {}
+            () = tokio::time::sleep(jittered_delay) => {}
             () = wake.notified() => tokio::time::sleep_until(earliest).await,
         }
-        self.0 = (self.0 * 3 / 2).min(MAX_PAUSE);
+        self.0 = (self.0 * 3 / 2).min(MAX_BACKOFF);
     }
 }

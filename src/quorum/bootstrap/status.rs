@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Longest wait for a leader, after which the wait is repeated.
+/// Timeout for one wait for a leader. The wait is repeated until there is one.
 const LEADER_WAIT: Duration = Duration::from_secs(5);
 /// How often to check whether writes are still accepted: any voter's disk may fill up.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -51,7 +51,7 @@ pub async fn report_status(
     }
 }
 
-/// The effect of nearly full disks, with the voters' names.
+/// Describes which voters have nearly full disks, and how that affects the quorum.
 fn disk_problem(discovery: &PeerDiscovery, alarms: &Alarms) -> Option<String> {
     let membership = discovery.leadership.metrics().membership_config;
     alarms.disk_problem(|id| Some(membership.membership().get_node(&id)?.name.clone()))

@@ -1,4 +1,4 @@
-//! The encoding of a [`Batch`] in a log entry. It depends on the cluster's level (see [`crate::levels`]).
+//! The encoding of a [`Batch`] in a log entry. It depends on the cluster's format level (see [`crate::levels`]).
 //!
 //! | from level | bytes |
 //! |---|---|
@@ -16,9 +16,9 @@ use thiserror::Error;
 
 /// No protobuf message starts with this byte, so older versions refuse such a batch.
 const MARKER: u8 = 0;
-/// The first level with a checksum. Batches of later levels are encoded in the same way, with this number.
+/// The first level with a checksum. Batches of later levels have the same encoding, including this level byte.
 const CHECKSUM_LEVEL: u32 = 2;
-/// Bytes before the batch.
+/// The size of the marker, the level byte and the checksum.
 const HEADER_SIZE: usize = 6;
 
 /// Why a batch cannot be decoded.
@@ -47,14 +47,14 @@ pub fn encode_batch(batch: &Batch, level: u32) -> Bytes {
 /// Decodes a batch.
 ///
 /// # Errors
-/// The batch is damaged, or its level is above `known`.
-pub fn decode_batch(bytes: Bytes, known: LevelRange) -> Result<Batch, BatchError> {
+/// The batch is damaged, or its level is above `supported`.
+pub fn decode_batch(bytes: Bytes, supported: LevelRange) -> Result<Batch, BatchError> {
     let damaged = |cause: String| BatchError::Damaged(format!("a log entry: {cause}"));
     if bytes.first() != Some(&MARKER) {
         return Batch::decode(bytes).map_err(|e| damaged(e.to_string()));
     }
     let level = bytes.get(1).map_or(0, |level| u32::from(*level));
-    if level > known.newest() {
+    if level > supported.newest() {
         return Err(BatchError::Newer(level));
     }
     let Some([_, _, checksum @ ..]) = bytes.first_chunk::<HEADER_SIZE>() else {

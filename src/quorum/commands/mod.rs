@@ -35,7 +35,7 @@ pub mod command {
         RaiseLevel(RaiseLevel),
     }
 
-    /// Raises the level of the cluster's messages and data (see [`crate::levels`]). As a reply: the new level.
+    /// Raises the cluster's format level (see [`crate::levels`]). In a reply, holds the new level.
     #[derive(Clone, Copy, PartialEq, prost::Message)]
     pub struct RaiseLevel {
         #[prost(uint32, tag = "1")]

@@ -28,19 +28,19 @@ impl DataDir {
         Self::open_with_levels(path, cluster, LevelRange::default())
     }
 
-    /// Like [`Self::open`], but for a version that knows the levels `known`.
+    /// Like [`Self::open`], but for a version that supports only the given format levels.
     ///
     /// # Errors
     /// See [`Self::open`].
-    pub fn open_with_levels(path: &Path, cluster: &str, known: LevelRange) -> Result<Self> {
+    pub fn open_with_levels(path: &Path, cluster: &str, supported: LevelRange) -> Result<Self> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unusable(path))?;
         let lock = lock(path)?;
         finish_activation(path)?;
-        let record = match record::read(path, cluster, known)? {
+        let record = match record::read(path, cluster, supported)? {
             Some(record) => record,
             None => {
                 refuse_foreign_files(path)?;
-                record::write(path, Record::new(cluster, known.oldest())).map_err(unusable(path))?
+                record::write(path, Record::new(cluster, supported.oldest())).map_err(unusable(path))?
             }
         };
         remove_incomplete_databases(path, &record).map_err(unusable(path))?;
@@ -93,7 +93,7 @@ impl DataDir {
         self.record.format
     }
 
-    /// Stores, durably, that a version must know the level `format` to read the data.
+    /// Stores, durably, that a version must support the format level `format` to read the data.
     ///
     /// # Errors
     /// `voter.json` cannot be written.
@@ -133,7 +133,7 @@ fn remove_incomplete_databases(path: &Path, record: &Record) -> io::Result<()> {
 }
 
 /// Whether a database lacks its first bytes, the magic number, which redb writes last. False for a missing or
-/// empty file, which redb creates anew.
+/// empty file, which redb recreates.
 fn starts_with_zeros(file: &Path) -> io::Result<bool> {
     let mut start = [1; 8];
     match File::open(file).and_then(|mut file| file.read_exact(&mut start)) {

@@ -27,7 +27,7 @@ pub(super) fn lock_file(path: &Path, name: &str) -> Result<Flock<File>> {
         .truncate(false)
         .mode(0o600)
         .open(&lock)
-        .and_then(|file| give_lock_to_owner(path, file))
+        .and_then(|file| chown_lock_file(path, file))
         .map_err(unusable(&lock))?;
     Flock::lock(file, FlockArg::LockExclusiveNonblock).map_err(|(_, errno)| match errno {
         Errno::EAGAIN => QuorumError::Locked { path: path.to_owned() },
@@ -36,7 +36,7 @@ pub(super) fn lock_file(path: &Path, name: &str) -> Result<Flock<File>> {
 }
 
 /// Commands that recover a voter run as root. Without this, the voter's user could not open the lock file.
-fn give_lock_to_owner(folder: &Path, file: File) -> io::Result<File> {
+fn chown_lock_file(folder: &Path, file: File) -> io::Result<File> {
     if geteuid().is_root() {
         let owner = fs::metadata(folder)?;
         fchown(&file, Some(owner.uid()), Some(owner.gid()))?;
@@ -44,20 +44,20 @@ fn give_lock_to_owner(folder: &Path, file: File) -> io::Result<File> {
     Ok(file)
 }
 
-/// Gives the files that root has created in a data directory to the directory's owner.
-pub(super) fn give_to_owner(data: &Path) -> io::Result<()> {
+/// Changes the owner of the files that root has created in a data directory to the directory's owner.
+pub(super) fn chown_entries(data: &Path) -> io::Result<()> {
     let owner = fs::metadata(data)?;
     change_owner_of_entries(data, owner.uid(), owner.gid())
 }
 
-/// Gives `folder` and all that is in it to the owner of the data directory.
-pub(super) fn give_all_to_owner(data: &Path, folder: &Path) -> io::Result<()> {
+/// Recursively changes the owner of `folder` to the owner of the data directory.
+pub(super) fn chown_recursively(data: &Path, folder: &Path) -> io::Result<()> {
     let owner = fs::metadata(data)?;
     lchown(folder, Some(owner.uid()), Some(owner.gid()))?;
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
-            give_all_to_owner(data, &entry.path())?;
+            chown_recursively(data, &entry.path())?;
         }
     }
     change_owner_of_entries(folder, owner.uid(), owner.gid())

@@ -14,7 +14,7 @@ use std::path::Path;
 /// so that it cannot vote twice in one term.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// The level (see [`crate::levels`]) that a version must know to read the data.
+    /// The format level (see [`crate::levels`]) that a version must support to read the data.
     pub(super) format: u32,
     pub(super) cluster: String,
     pub(super) node_id: u64,
@@ -29,7 +29,7 @@ pub(super) struct Record {
     #[serde(default)]
     pub(super) checksum: Option<String>,
     /// The version of mesoform that wrote the record. Omitted in format 1, which must stay readable for
-    /// the versions that know only that format.
+    /// the versions that support only that format.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) version: String,
 }
@@ -79,8 +79,8 @@ pub(super) fn never_joined(path: &Path) -> bool {
 /// Reads the record in the data directory `path`; none if there is no file.
 ///
 /// # Errors
-/// The record is damaged, belongs to another cluster, or has a format that is not in `known`.
-pub(super) fn read(path: &Path, cluster: &str, known: LevelRange) -> Result<Option<Record>> {
+/// The record is damaged, belongs to another cluster, or has a format that is not in `supported`.
+pub(super) fn read(path: &Path, cluster: &str, supported: LevelRange) -> Result<Option<Record>> {
     let json = match fs::read(path.join(VOTER)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         json => json.map_err(unusable(path))?,
@@ -98,8 +98,8 @@ pub(super) fn read(path: &Path, cluster: &str, known: LevelRange) -> Result<Opti
     // The other fields may have changed in a newer format.
     let Format { format, version } =
         serde_json::from_slice(&json).map_err(|e| damaged(e.to_string()))?;
-    if !known.contains(format) {
-        return Err(QuorumError::unsupported_format(path, format, &version, known));
+    if !supported.contains(format) {
+        return Err(QuorumError::unsupported_format(path, format, &version, supported));
     }
     let record: Record = serde_json::from_slice(&json).map_err(|e| damaged(e.to_string()))?;
     if record.is_damaged() {

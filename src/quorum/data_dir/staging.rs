@@ -1,4 +1,4 @@
-use super::lock::{give_all_to_owner, lock_file};
+use super::lock::{chown_recursively, lock_file};
 use super::swap::{REPLACED, STAGED};
 use super::unusable;
 use crate::error::{QuorumError, Result};
@@ -8,7 +8,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// The name stays, so that older versions find the same lock.
+/// The lock file. Its name must not change, since older versions lock the same file.
 const LOCK: &str = ".workshop";
 const PREFIX: &str = ".staging-";
 
@@ -48,7 +48,7 @@ impl Staging {
         self.folder.join("new")
     }
 
-    /// A folder for a copy of the voter's present data.
+    /// A folder for a copy of the voter's current data.
     pub fn copy_dir(&self) -> PathBuf {
         self.folder.join("own")
     }
@@ -73,7 +73,7 @@ impl Staging {
         Ok(file)
     }
 
-    /// Makes the new data the staged data, in the place of earlier ones. [`super::activate`] activates
+    /// Marks the new data as staged, replacing any earlier staged data. [`super::activate`] activates
     /// them.
     ///
     /// # Errors
@@ -83,7 +83,7 @@ impl Staging {
         let move_to_staged = || {
             // The activation moves the old data there.
             fs::DirBuilder::new().mode(0o700).create(new.join(REPLACED))?;
-            give_all_to_owner(&self.data, &new)?;
+            chown_recursively(&self.data, &new)?;
             File::open(&new)?.sync_all()?;
             remove(&staged)?;
             fs::rename(&new, &staged)?;

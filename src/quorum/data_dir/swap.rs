@@ -1,7 +1,7 @@
-//! Replaces the data of a voter that does not run. Each step is durable before the next one, so that an
+//! Replaces the data of a stopped voter. Each step is durable before the next one, so that an
 //! interrupted swap is finished by the next process that locks the directory.
 
-use super::lock::{give_to_owner, lock};
+use super::lock::{chown_entries, lock};
 use super::record::never_joined;
 use super::{LOG, STATE, VOTER, unusable};
 use crate::error::{QuorumError, Result};
@@ -14,13 +14,13 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub(super) const STAGED: &str = ".staged";
 /// The staged data once their activation has begun.
 const ACTIVATED: &str = ".begun";
-/// A folder in the new data, which takes the old data until the swap is complete.
+/// A folder in the new data, which holds the old data until the swap is complete.
 pub(super) const REPLACED: &str = "replaced";
 
 /// Makes the staged data the voter's data. Returns the folder with the data that they replace.
 ///
 /// # Errors
-/// The voter runs, no data are staged, the voter has joined a cluster and `overwrite` is not set, or the
+/// The voter is running, no data are staged, the voter has joined a cluster and `overwrite` is not set, or the
 /// disk fails.
 pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
     let _lock = lock(data)?;
@@ -33,7 +33,7 @@ pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
     if !overwrite && has_data(data)? && !never_joined(data) {
         return Err(QuorumError::HasData { path: data.to_owned() });
     }
-    // With this rename the new data are the voter's, even if the process ends here.
+    // With this rename the new data are the voter's, even if the process dies here.
     let renamed = fs::rename(&staged, data.join(ACTIVATED));
     renamed.and_then(|()| sync(data)).map_err(unusable(data))?;
     finish_activation(data)
@@ -69,7 +69,7 @@ fn move_files(data: &Path, activated: &Path) -> io::Result<Option<PathBuf>> {
     }
     let kept = keep_replaced(data, &old)?;
     fs::remove_dir_all(activated)?;
-    give_to_owner(data)?;
+    chown_entries(data)?;
     sync(data)?;
     Ok(kept)
 }
@@ -88,7 +88,7 @@ fn keep_replaced(data: &Path, old: &Path) -> io::Result<Option<PathBuf>> {
 /// are no data. The voter then starts with an empty directory, under a new id.
 ///
 /// # Errors
-/// The voter runs, or the disk fails.
+/// The voter is running, or the disk fails.
 pub fn set_aside(data: &Path) -> Result<Option<PathBuf>> {
     if !data.try_exists().map_err(unusable(data))? {
         return Ok(None);
@@ -104,7 +104,7 @@ pub fn set_aside(data: &Path) -> Result<Option<PathBuf>> {
         for name in [VOTER, STATE, LOG] {
             move_if_exists(&data.join(name), &kept.join(name))?;
         }
-        give_to_owner(data)?;
+        chown_entries(data)?;
         sync(data)
     };
     moved().map_err(unusable(data))?;

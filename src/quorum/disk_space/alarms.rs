@@ -1,4 +1,4 @@
-use super::demand::Demand;
+use super::demand::SpaceDemand;
 use super::own_disk::OwnDisk;
 use super::problem;
 use super::{
@@ -14,8 +14,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How long another voter's report is valid. If that voter is gone, those with space may not be a
-/// majority.
+/// How long another voter's disk report is valid. Reports must expire: once that voter is down, the
+/// voters with space may not be a majority.
 const REPORT_LIFETIME: Duration = Duration::from_secs(2);
 
 /// The members whose disks are nearly full, and what that means for commands: see [`super`].
@@ -31,7 +31,7 @@ pub type VotersIfLeader = Box<dyn Fn() -> Option<Vec<BTreeSet<u64>>> + Send>;
 struct AlarmState {
     own_id: u64,
     disk: OwnDisk,
-    /// Whether this version can pause; tests pretend that it cannot.
+    /// Whether this version supports pausing; tests set it to false to simulate older versions.
     can_pause: bool,
     voters_if_leader: VotersIfLeader,
     /// What the other members reported to this voter as the leader.
@@ -124,7 +124,7 @@ impl Alarms {
         state.update_pause(Instant::now());
     }
 
-    /// Ends the pause of this voter if no leader has confirmed it lately.
+    /// Ends the pause of this voter if no leader has confirmed it recently.
     pub fn update_pause(&self) {
         self.state().update_pause(Instant::now());
     }
@@ -143,12 +143,12 @@ impl Alarms {
     }
 
     /// Whether this voter, which must lead, may send entries to the member `id`. `None`: the member has
-    /// not reported its space lately.
+    /// not reported its space recently.
     pub fn may_send_to(&self, id: u64) -> Option<bool> {
         let (mut state, now) = (self.state(), Instant::now());
         let (received, _) = state.others.get(&id)?;
-        let is_known = now.saturating_duration_since(*received) < REPORT_LIFETIME;
-        is_known.then(|| !state.full_disks(now).paused.contains_key(&id))
+        let is_recent = now.saturating_duration_since(*received) < REPORT_LIFETIME;
+        is_recent.then(|| !state.full_disks(now).paused.contains_key(&id))
     }
 
     /// Whether the leader, which may be this voter, has paused the member `id`.
@@ -181,8 +181,8 @@ impl Alarms {
         self.state().full_disks(Instant::now())
     }
 
-    /// The members for which this voter raises an alarm: those because of which writes are refused,
-    /// and itself while it is paused.
+    /// The members for which this voter raises an alarm: those whose full disks block writes, and this
+    /// voter while it is paused.
     pub fn all(&self) -> BTreeMap<u64, DiskSpace> {
         let (mut state, now) = (self.state(), Instant::now());
         let FullDisks { mut needed, paused } = state.full_disks(now);
@@ -200,14 +200,14 @@ impl Alarms {
         problem::disk_problem(&full, own_id, &folder, name)
     }
 
-    /// Whether a command may be proposed. The fullest disk among the needed members decides.
+    /// Whether a command may be proposed. The fullest disk among the members needed for a majority decides.
     pub fn may_propose(&self, command: &Command) -> bool {
         let mut state = self.state();
         let least = state.full_disks(Instant::now()).least();
-        let admitted = match Demand::of(command) {
-            Demand::NeedsSpace => least == DiskSpace::Plenty,
-            Demand::NeedsLittle => least != DiskSpace::None,
-            Demand::FreesSpace => true,
+        let admitted = match SpaceDemand::of(command) {
+            SpaceDemand::NeedsSpace => least == DiskSpace::Plenty,
+            SpaceDemand::NeedsLittle => least != DiskSpace::None,
+            SpaceDemand::FreesSpace => true,
         };
         if admitted {
             state.disk.count_admitted(command.encoded_len());
@@ -221,14 +221,14 @@ impl Alarms {
 }
 
 impl AlarmState {
-    /// What other members have lately reported to this voter as the leader.
+    /// The recent disk reports that this voter has received as the leader.
     fn others(&mut self, now: Instant) -> BTreeMap<u64, MemberSpace> {
         self.others
             .retain(|_, (received, _)| now.saturating_duration_since(*received) < REPORT_LIFETIME);
         self.others.iter().map(|(id, (_, member))| (*id, *member)).collect()
     }
 
-    /// What the leader has decided, if this voter heard of it lately.
+    /// The leader's last decision, unless it has expired.
     fn decision(&self, now: Instant) -> Option<&FullDisks> {
         let (received, decision) = self.decision.as_ref()?;
         (now.saturating_duration_since(*received) < REPORT_LIFETIME).then_some(decision)

@@ -3,9 +3,9 @@ use crate::commands::command::Kind;
 use mesoform_etcd::pb::request_op::Request;
 use mesoform_etcd::pb::{RequestOp, TxnRequest};
 
-/// What a command needs on the disks.
+/// How a command affects disk usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Demand {
+pub enum SpaceDemand {
     /// Takes space until its data are deleted.
     NeedsSpace,
     /// Takes a little space. Most of these commands delete keys, whose space a later compaction frees.
@@ -14,7 +14,7 @@ pub enum Demand {
     FreesSpace,
 }
 
-impl Demand {
+impl SpaceDemand {
     pub fn of(command: &Command) -> Self {
         match &command.kind {
             Some(Kind::Put(_) | Kind::LeaseGrant(_)) => Self::NeedsSpace,
@@ -51,7 +51,7 @@ mod tests {
         let delete = txn(Request::RequestDeleteRange(DeleteRangeRequest::default()));
         let put = txn(Request::RequestPut(PutRequest::default()));
         let nested = txn(Request::RequestTxn(put.clone()));
-        let demands = [delete, put, nested].map(|txn| Demand::of(&Kind::Txn(txn).into()));
-        assert_eq!(demands, [Demand::NeedsLittle, Demand::NeedsSpace, Demand::NeedsSpace]);
+        let demands = [delete, put, nested].map(|txn| SpaceDemand::of(&Kind::Txn(txn).into()));
+        assert_eq!(demands, [SpaceDemand::NeedsLittle, SpaceDemand::NeedsSpace, SpaceDemand::NeedsSpace]);
     }
 }

@@ -10,7 +10,7 @@ pub enum DiskSpace {
 }
 
 impl DiskSpace {
-    /// The number for messages between voters.
+    /// The encoding in messages between voters.
     pub fn as_number(self) -> u32 {
         match self {
             Self::Plenty => 0,
@@ -41,11 +41,11 @@ impl SpaceGauge {
         Self { reserve, space: DiskSpace::Plenty }
     }
 
-    /// The disk space with `free` bytes. It improves only when a quarter more than needed is free, so that it
-    /// does not change with each write.
+    /// The disk space with `free` bytes. Has hysteresis: it improves only at 25% above a threshold, so that it
+    /// does not flap with each write.
     pub fn update(&mut self, free: u64) -> DiskSpace {
         let half = self.reserve / 2;
-        // `quarters`: how many quarters of the needed bytes must be free in addition.
+        // `quarters` is the margin above each threshold, in units of 25%.
         let space_with_margin = |quarters: u64| {
             let enough = |needed: u64| free >= needed.saturating_add(needed / 4 * quarters);
             match (enough(self.reserve), enough(half)) {

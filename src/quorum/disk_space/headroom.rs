@@ -7,7 +7,7 @@ use thiserror::Error;
 
 const MIB: u64 = 1024 * 1024;
 
-/// Returns how many bytes of the state's file are unused. New data take these before the file grows.
+/// Returns how many bytes of the state's file are unused. Writes reuse these bytes before the file grows.
 #[derive(Clone)]
 pub struct ReusableBytes(Arc<dyn Fn() -> u64 + Send + Sync>);
 

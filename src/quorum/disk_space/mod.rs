@@ -7,7 +7,7 @@
 //! - If the voters with space are not a majority, all voters refuse writes that take space (etcd's
 //!   NOSPACE).
 //!
-//! The leader decides which case applies ([`FullDisks`]) and tells the others with each append. If a
+//! The leader decides which case applies ([`FullDisks`]) and tells the other voters with each append. If a
 //! voter's version cannot pause, its full disk always stops writes.
 //!
 //! A database file does not shrink by itself, but its free pages are reused before it grows. So many

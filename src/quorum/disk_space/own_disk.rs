@@ -133,7 +133,7 @@ impl OwnDisk {
         }
     }
 
-    /// Reusable bytes that count as free: none if they are few, and never more than are really
+    /// Reusable bytes that count as free: none if they are less than the reserve, and never more than are really
     /// free.
     fn reusable_space(&self, free: u64) -> u64 {
         let reusable = self.reusable.bytes();

@@ -7,13 +7,13 @@ use std::sync::Arc;
 /// Bytes that stay free on the disk: for writes in progress when the reserve is reached, and for a
 /// compaction.
 const RESERVE: u64 = 64 * 1024 * 1024;
-/// The reserve of a small disk is a sixth of it, but at least this: what the databases write at
-/// once.
-const SMALLEST_RESERVE: u64 = 16 * 1024 * 1024;
+/// A small disk reserves a sixth of its size, but at least this much, since the databases can write
+/// that much at once.
+const MIN_RESERVE: u64 = 16 * 1024 * 1024;
 
 type ReadSpace = dyn Fn(&Path) -> io::Result<Space> + Send + Sync;
 
-/// Reads the free space of a folder's file system. Tests replace it with their own numbers.
+/// Reads the free space of a folder's file system. Tests replace it with a fake.
 #[derive(Clone)]
 pub struct FreeSpace(Arc<ReadSpace>);
 
@@ -47,7 +47,7 @@ impl FreeSpace {
     /// # Errors
     /// The size of the file system cannot be read.
     pub fn reserve(&self, folder: &Path) -> io::Result<u64> {
-        (self.0)(folder).map(|space| (space.total / 6).clamp(SMALLEST_RESERVE, RESERVE))
+        (self.0)(folder).map(|space| (space.total / 6).clamp(MIN_RESERVE, RESERVE))
     }
 }
 

@@ -36,6 +36,6 @@ pub fn disk_problem(
     let own_disk = full.needed.contains_key(&own_id).then(|| format!("{folder} is nearly full"));
     let others = names(&full.needed);
     let other_disks = (!others.is_empty()).then(|| format!("the disk of {others} is nearly full"));
-    let why = [own_disk, other_disks].into_iter().flatten().collect::<Vec<_>>().join(", and ");
-    Some(format!("refuses {refused}, since {why}: free some space there, or {remedy}"))
+    let causes = [own_disk, other_disks].into_iter().flatten().collect::<Vec<_>>().join(", and ");
+    Some(format!("refuses {refused}, since {causes}: free some space there, or {remedy}"))
 }

@@ -9,7 +9,7 @@ use tokio::sync::mpsc;
 use tokio_rustls::TlsAcceptor;
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Largest number of simultaneous handshakes. A new one replaces one whose client sends nothing.
+/// Largest number of simultaneous handshakes. At the limit, a new handshake evicts one whose client is idle.
 pub const MAX_HANDSHAKES: usize = 256;
 /// Pause after `accept` has failed, for example because of too many open files.
 const ACCEPT_RETRY_INTERVAL: Duration = Duration::from_millis(100);
@@ -20,7 +20,6 @@ pub struct HandshakePolicy {
     pub tls: TlsAcceptor,
     pub cluster: String,
     pub roles: &'static [Role],
-    /// Time for the handshake.
     pub timeout: Duration,
 }
 

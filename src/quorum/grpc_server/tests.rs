@@ -12,7 +12,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector};
 use tokio_stream::StreamExt;
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
-/// So long that only a new handshake can end an idle one.
+/// Never expires, so an idle handshake ends only by eviction.
 const NO_TIMEOUT: Duration = Duration::from_secs(1 << 30);
 
 #[tokio::test]

@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Timeout of a connection attempt to the leader's address.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Number of attempts: a process that ends may close its connections before its port.
+/// Number of attempts: a dying process may close its connections before its port.
 const MAX_ATTEMPTS: usize = 6;
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);

@@ -7,7 +7,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Pause between two attempts to transfer the leadership.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a voter with a nearly full disk leaves elections to the others, after it last heard
+/// How long a voter with a nearly full disk leaves elections to the other voters, after it last heard
 /// from a leader. Then it may start an election too: perhaps no voter has disk space, and only a leader can
 /// compact.
 const MAX_LEADERLESS: Duration = Duration::from_secs(3);

@@ -1,7 +1,7 @@
 use crate::raft::{Member, Membership};
 use openraft::RaftMetrics;
 
-/// The next leader: of the voters for which `is_eligible` is true, the one with most of the log. If `requested` is
+/// The next leader: of the voters for which `is_eligible` is true, the one with the longest log. If `requested` is
 /// set, only that voter.
 pub fn successor(
     metrics: &RaftMetrics<u64, Member>,

@@ -38,7 +38,7 @@ pub struct LeaderTransfer {
 }
 
 impl LeaderTransfer {
-    /// Transfers the leadership to the voter `requested`, or to the one with most of the log, if possible one with
+    /// Transfers the leadership to the voter `requested`, or to the one with the longest log, if possible one with
     /// disk space. New proposals wait meanwhile. After an error this voter still leads, or an election
     /// decides.
     ///
@@ -76,7 +76,7 @@ impl LeaderTransfer {
     }
 
     /// Asks the other voters to promise their votes to the successor, since a voter that has just heard from its leader
-    /// votes for no other candidate. Then sends the successor the same request, at which it starts the election. A
+    /// votes for no other candidate. Then sends the successor the same request, which makes it start the election. A
     /// voter that does not answer in time may still vote for it.
     async fn start_election(&self, successor: u64) {
         let metrics = self.peers.leadership.metrics();

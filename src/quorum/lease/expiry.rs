@@ -7,16 +7,16 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The result of a renewal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Renewal {
-    /// The lease has this time again.
+    /// The lease was renewed with this TTL.
     Renewed(Duration),
-    /// The lease has expired, but was not revoked yet. It may get its time back if the leader changes first.
+    /// The lease has expired, but was not revoked yet. A leader change before the revocation restarts its TTL.
     Expired,
     NotFound,
 }
 
 /// Decides which leases have expired.
 ///
-/// It contains leases only while this voter leads. A new leader gives all leases their full time again, so
+/// It contains leases only while this voter leads. A new leader restarts the TTLs of all leases, so
 /// that no lease ends early because of a change of leaders.
 #[derive(Debug, Default)]
 pub struct LeaseExpiry {

@@ -15,7 +15,7 @@ use thiserror::Error;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
-/// Time for one renewal at the leader.
+/// Timeout for one renewal, including retries.
 const RENEWAL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Longest pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(30);
@@ -172,7 +172,7 @@ impl Leases {
         metrics.state.is_leader().then_some(metrics.current_term)
     }
 
-    /// Gives all leases their full time if this voter has just started to lead in `term`; without a term this voter
+    /// Restarts the TTLs of all leases if this voter has just started to lead in `term`; without a term this voter
     /// does not lead. Returns whether `expiry` is valid in the term. The caller holds the lock, so leases that are
     /// applied meanwhile are added afterwards.
     fn update_for_term(&self, expiry: &mut LeaseExpiry, term: Option<u64>) -> bool {

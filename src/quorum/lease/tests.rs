@@ -53,7 +53,7 @@ async fn expired_lease_exists_until_revoked() {
     let leases = leases_of_new_leader(&node).await;
     let grant = Kind::LeaseGrant(LeaseGrantRequest { id: 7, ttl: 60 });
     leases.proposer.propose_as_leader(vec![grant.into()]).await.unwrap();
-    // Starts the time of the new leader's leases, as `revoke_expired_leases` would.
+    // Starts the TTLs of the new leader's leases, as `revoke_expired_leases` would.
     leases.renew_as_leader(7, !PEEK).await;
     tokio::time::sleep(Duration::from_secs(61)).await;
     let expired = leases.renew_as_leader(7, PEEK).await;

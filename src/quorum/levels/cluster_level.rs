@@ -5,22 +5,22 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::watch;
 
 type Result<T, E = LevelError> = std::result::Result<T, E>;
-/// Stores, durably, the level that a version must know to read this voter's data.
+/// Stores, durably, the level that a version must support to read this voter's data.
 type StoreLevel = Box<dyn Fn(u32) -> std::result::Result<(), String> + Send + Sync>;
 
-/// The cluster's level (see [`super`]), and the levels that each member knows. Clones share the same data.
+/// The cluster's format level (see [`super`]), and the levels that each member supports. Clones share the same data.
 #[derive(Clone, Default)]
 pub struct ClusterLevel(Arc<Inner>);
 
 #[derive(Default)]
 struct Inner {
-    /// The levels that this voter's version knows.
+    /// The levels that this voter's version supports.
     own: LevelRange,
     store: OnceLock<StoreLevel>,
     stored: AtomicU32,
     /// The cluster's level according to the state; 0: the state is empty.
     cluster: AtomicU32,
-    /// The levels that other members know, by member id. Missing for members that do not answer.
+    /// The levels that other members support, by member id. Missing for members that do not answer.
     others: Mutex<BTreeMap<u64, LevelRange>>,
     /// Set once this version is too old for the cluster.
     outdated: watch::Sender<Option<LevelError>>,
@@ -31,7 +31,7 @@ struct Inner {
 pub struct SenderLevels {
     /// The level in which the message is encoded.
     pub protocol: u32,
-    /// The levels that the sender knows.
+    /// The levels that the sender supports.
     pub known: LevelRange,
     /// The cluster's level according to the sender.
     pub cluster: u32,
@@ -55,7 +55,7 @@ impl ClusterLevel {
         self.prepare_for(self.level())
     }
 
-    /// The levels that this voter's version knows.
+    /// The levels that this voter's version supports.
     pub fn own_levels(&self) -> LevelRange {
         self.0.own
     }
@@ -74,7 +74,7 @@ impl ClusterLevel {
     /// versions refuse the data.
     ///
     /// # Errors
-    /// This version does not know the level, so that the service must end; or the level cannot be stored.
+    /// This version does not support the level, so that the service must exit; or the level cannot be stored.
     pub fn prepare_for(&self, level: u32) -> Result<()> {
         let known = self.0.own;
         if level > known.newest() {
@@ -159,7 +159,7 @@ impl ClusterLevel {
         Err(LevelError::NoCommonLevel { who: SENDER.to_owned(), theirs, own })
     }
 
-    /// Checks that a voter that knows the levels `theirs` can be in the cluster.
+    /// Checks that a voter that supports the levels `theirs` can be in the cluster.
     ///
     /// # Errors
     /// The range does not contain the cluster's level.

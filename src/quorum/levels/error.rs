@@ -3,7 +3,7 @@ use thiserror::Error;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Why two voters, or a voter and a cluster, are not compatible.
+/// Why two voters, or a voter and a cluster, have incompatible format levels (see [`super`]).
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LevelError {
     #[error(
@@ -27,7 +27,7 @@ pub enum LevelError {
 }
 
 impl LevelError {
-    /// Checks that a version that knows the levels `known` can work in a cluster at `level`.
+    /// Checks that a version that supports the levels `known` can work in a cluster at `level`.
     ///
     /// # Errors
     /// The version is too old or too new.

@@ -1,9 +1,9 @@
-//! Levels: numbered versions of the messages between voters and of the stored data.
+//! Format levels: numbered versions of the messages between voters and of the stored data.
 //!
 //! During a rolling upgrade two versions of mesoform share one Raft log. So each encoding has a level, and
-//! voters use an encoding only when all members know its level. The *cluster's level* is part of the
+//! voters use an encoding only when all members support its level. The *cluster's level* is part of the
 //! replicated state. The leader raises it with a command in the log once all members, including learners,
-//! have announced that they know a higher level. It never decreases: a version that does not know it is
+//! have announced that they support a higher level. It never decreases: a version that does not support it is
 //! refused with an error that names the version to run.
 //!
 //! | level | change |
@@ -12,7 +12,7 @@
 //! | 2 | batches in the log have a checksum (`commands::batch_encoding`) |
 //! | 3 | a transaction that writes handles a negative revision like etcd (`mvcc::txn`) |
 //!
-//! The `format` of stored data is the level that a version must know to read them. It is stored in
+//! The `format` of stored data is the level that a version must support to read them. It is stored in
 //! `voter.json` (`data_dir`), at the start of a snapshot (`snapshot::records`), and in
 //! `backup::BackupInfo`.
 //!
@@ -39,9 +39,9 @@ pub use cluster_level::{ClusterLevel, SenderLevels};
 pub use error::LevelError;
 pub use range::{LevelRange, next_level};
 
-/// The oldest level that this version knows.
+/// The oldest level that this version supports.
 pub const OLDEST: u32 = 1;
-/// The newest level that this version knows.
+/// The newest level that this version supports.
 pub const NEWEST: u32 = 3;
 /// The level of data and messages that do not name one.
 pub const FIRST: u32 = 1;

@@ -1,7 +1,7 @@
 use super::{NEWEST, OLDEST};
 use std::fmt;
 
-/// The levels that a version of mesoform knows. The default is the range of this version; tests use
+/// The format levels that a version of mesoform supports. The default is the range of this version; tests use
 /// smaller ranges to simulate older versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LevelRange {
@@ -62,8 +62,8 @@ impl fmt::Display for LevelRange {
     }
 }
 
-/// The level to which the cluster's level can be raised: the highest that all members know. None if that
-/// is not above `level`, or if a member has not announced its range lately.
+/// The level to which the cluster's level can be raised: the highest that all members support. None if that
+/// is not above `level`, or if a member has not announced its range recently.
 pub fn next_level(
     level: u32,
     members: impl IntoIterator<Item = Option<LevelRange>>,

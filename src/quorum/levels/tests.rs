@@ -49,7 +49,7 @@ proptest! {
     }
 }
 
-/// The [`ClusterLevel`] of a voter that knows the levels `own`. It is stored in the returned data directory.
+/// The [`ClusterLevel`] of a voter that supports the levels `own`. It is stored in the returned data directory.
 fn cluster_level(own: LevelRange) -> (ClusterLevel, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let data_dir = Mutex::new(DataDir::open(dir.path(), "c").unwrap());
@@ -61,17 +61,17 @@ fn cluster_level(own: LevelRange) -> (ClusterLevel, tempfile::TempDir) {
 
 #[test]
 fn required_level_is_recorded_before_writing() {
-    const LATER: u32 = NEWEST + 1;
-    let (cluster_level, dir) = cluster_level(LevelRange::up_to(LATER));
-    cluster_level.prepare_for(LATER).unwrap();
+    const FUTURE_LEVEL: u32 = NEWEST + 1;
+    let (cluster_level, dir) = cluster_level(LevelRange::up_to(FUTURE_LEVEL));
+    cluster_level.prepare_for(FUTURE_LEVEL).unwrap();
     drop(cluster_level);
     let error = DataDir::open(dir.path(), "c").unwrap_err();
-    let expected = matches!(error, QuorumError::NewerFormat { found: LATER, known: NEWEST, .. });
+    let expected = matches!(error, QuorumError::NewerFormat { found: FUTURE_LEVEL, known: NEWEST, .. });
     assert!(expected, "{error}");
     let message = error.to_string();
-    let names_format = message.contains(&format!("format {LATER}"));
+    let names_format = message.contains(&format!("format {FUTURE_LEVEL}"));
     assert!(names_format && message.contains(env!("CARGO_PKG_VERSION")), "{message}");
-    DataDir::open_with_levels(dir.path(), "c", LevelRange::up_to(LATER)).unwrap();
+    DataDir::open_with_levels(dir.path(), "c", LevelRange::up_to(FUTURE_LEVEL)).unwrap();
 }
 
 #[test]

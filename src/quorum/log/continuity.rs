@@ -1,4 +1,4 @@
-//! The check at the start that no entry is missing between the state and the end of the log.
+//! Checks at startup that no entry is missing between the state and the end of the log.
 
 use super::LogStore;
 use super::store::{LOG, Shared, open};

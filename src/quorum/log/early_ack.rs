@@ -2,7 +2,7 @@
 //!
 //! openraft 0.9 sends an entry only after the leader's own log has acknowledged it. A write would then take
 //! two flushes, one after the other. So this log acknowledges entries at once if its voter has written them
-//! as the present leader. This halves the latency of writes, but openraft may count an entry as committed
+//! as the current leader. This halves the latency of writes, but openraft may count an entry as committed
 //! although the leader could still lose it. Three rules make up for that:
 //!
 //! - The leader neither applies such an entry nor tells other voters that it is committed before it has
@@ -30,12 +30,12 @@ pub struct Flushed {
 }
 
 impl LogStore {
-    /// From now on acknowledges the entries early that the voter `own_id` writes as the leader.
+    /// Enables early acknowledgement for the entries that the voter `own_id` writes as the leader.
     pub fn acknowledge_early(&mut self, own_id: u64) {
         self.early_author = Some(own_id);
     }
 
-    /// Whether this voter has written all `entries` as the present leader.
+    /// Whether this voter has written all `entries` as the current leader.
     pub(super) fn may_acknowledge_early(&self, entries: &[Entry]) -> bool {
         let Some(own_id) = self.early_author else { return false };
         let vote = self.shared().vote;

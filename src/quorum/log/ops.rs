@@ -19,7 +19,7 @@ pub enum LogOp {
         vote: Vote,
         done: ResultSender,
     },
-    /// The last committed entry. May be lost: it only shortens the next start.
+    /// The last committed entry. May be lost: it only speeds up the next startup.
     Committed(LogId),
     /// Removes the entries from this index on.
     Truncate {

@@ -9,10 +9,10 @@ use openraft::{AnyError, ErrorSubject, ErrorVerb, OptionalSend, RaftLogReader, S
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
 
-/// About the size of the entries in one message. A follower must receive and flush them within a heartbeat.
+/// Approximate limit for the entries in one append. A follower must receive and flush them within a heartbeat.
 const MESSAGE_BYTES: usize = 1024 * 1024;
 
-fn failed(verb: ErrorVerb) -> impl FnOnce(String) -> StorageError {
+fn storage_error(verb: ErrorVerb) -> impl FnOnce(String) -> StorageError {
     move |cause| StorageIOError::new(ErrorSubject::Logs, verb, AnyError::error(cause)).into()
 }
 
@@ -31,7 +31,7 @@ impl RaftLogReader<Config> for LogStore {
             Bound::Excluded(end) => *end,
             Bound::Unbounded => u64::MAX,
         };
-        self.entries(start..end, usize::MAX).map_err(failed(ErrorVerb::Read))
+        self.entries(start..end, usize::MAX).map_err(storage_error(ErrorVerb::Read))
     }
 
     async fn limited_get_log_entries(
@@ -39,7 +39,7 @@ impl RaftLogReader<Config> for LogStore {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, StorageError> {
-        self.entries(start..end, MESSAGE_BYTES).map_err(failed(ErrorVerb::Read))
+        self.entries(start..end, MESSAGE_BYTES).map_err(storage_error(ErrorVerb::Read))
     }
 }
 
@@ -57,24 +57,24 @@ impl RaftLogStorage<Config> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         let vote = *vote;
-        self.write(|done| LogOp::Vote { vote, done }).await.map_err(failed(ErrorVerb::Write))?;
+        self.write(|done| LogOp::Vote { vote, done }).await.map_err(storage_error(ErrorVerb::Write))?;
         self.shared().vote = Some(vote);
         Ok(())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
-        self.read_meta(VOTE).map_err(failed(ErrorVerb::Read))
+        self.read_meta(VOTE).map_err(storage_error(ErrorVerb::Read))
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), StorageError> {
         // Raft applies the entries when this function returns, so they must be on disk by then.
-        self.wait_until_flushed(committed).await.map_err(failed(ErrorVerb::Write))?;
+        self.wait_until_flushed(committed).await.map_err(storage_error(ErrorVerb::Write))?;
         let queued = committed.map_or(Ok(()), |committed| self.send(LogOp::Committed(committed)));
-        queued.map_err(failed(ErrorVerb::Write))
+        queued.map_err(storage_error(ErrorVerb::Write))
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, StorageError> {
-        self.read_meta(COMMITTED).map_err(failed(ErrorVerb::Read))
+        self.read_meta(COMMITTED).map_err(storage_error(ErrorVerb::Read))
     }
 
     async fn append<I>(
@@ -87,7 +87,7 @@ impl RaftLogStorage<Config> for LogStore {
         I::IntoIter: OptionalSend,
     {
         // The entries may follow a snapshot that the state is still installing.
-        self.await_snapshot().await.map_err(failed(ErrorVerb::Write))?;
+        self.await_snapshot().await.map_err(storage_error(ErrorVerb::Write))?;
         let entries: Vec<Entry> = entries.into_iter().collect();
         let last = entries.last().map(|entry| entry.log_id);
         let acknowledge_early = self.may_acknowledge_early(&entries);
@@ -102,7 +102,7 @@ impl RaftLogStorage<Config> for LogStore {
                 shared.early_acked = last;
             }
             for entry in entries {
-                let bytes = encode_entry(&entry).map_err(failed(ErrorVerb::Write))?;
+                let bytes = encode_entry(&entry).map_err(storage_error(ErrorVerb::Write))?;
                 shared.sizes.push(entry.log_id.index, bytes.len());
                 encoded.push((entry.log_id.index, bytes));
                 shared.last = Some(entry.log_id);
@@ -113,7 +113,7 @@ impl RaftLogStorage<Config> for LogStore {
         let (immediate, deferred) =
             if acknowledge_early { (Some(callback), None) } else { (None, Some(callback)) };
         let op = LogOp::Append { entries: encoded, last, done: deferred };
-        self.send(op).map_err(failed(ErrorVerb::Write))?;
+        self.send(op).map_err(storage_error(ErrorVerb::Write))?;
         if let Some(callback) = immediate {
             callback.log_io_completed(Ok(()));
         }
@@ -124,11 +124,11 @@ impl RaftLogStorage<Config> for LogStore {
         let from = log_id.index;
         self.write(|done| LogOp::Truncate { from, done })
             .await
-            .map_err(failed(ErrorVerb::Write))?;
+            .map_err(storage_error(ErrorVerb::Write))?;
         self.shared().cache.truncate(from);
         self.shared().sizes.truncate(from);
         self.publish_size();
-        let last = last_stored(&self.database).map_err(failed(ErrorVerb::Read))?;
+        let last = last_stored(&self.database).map_err(storage_error(ErrorVerb::Read))?;
         let mut shared = self.shared();
         shared.last = last.max(shared.purged);
         Ok(())
@@ -148,7 +148,7 @@ impl RaftLogStorage<Config> for LogStore {
         }
         self.publish_size();
         if applied {
-            return self.remove_up_to(log_id).await.map_err(failed(ErrorVerb::Write));
+            return self.remove_up_to(log_id).await.map_err(storage_error(ErrorVerb::Write));
         }
         // Raft purges the log while the state still installs a snapshot. The entries must stay on disk
         // until that is complete.

@@ -24,7 +24,7 @@ pub(super) const VOTE: &str = "vote";
 pub(super) const PURGED: &str = "purged";
 pub(super) const COMMITTED: &str = "committed";
 
-/// Operations that can wait for the writer. Far more than needed: Raft waits for each write except for a
+/// Maximum number of queued operations. Far more than needed: Raft waits for each write except for a
 /// leader's own entries, whose number the proposer limits.
 const QUEUE_CAPACITY: usize = 1024;
 
@@ -35,7 +35,7 @@ pub struct LogStore {
     shared: Arc<Mutex<Shared>>,
     op_sender: OpSender,
     fsyncs: Arc<Histogram>,
-    /// None: entries are removed without regard to the state.
+    /// The state machine's progress. If `None`, purged entries are removed from the disk at once.
     pub(super) watermark: Option<AppliedWatermark>,
     /// The size of all entries.
     byte_size: Arc<watch::Sender<u64>>,
@@ -121,7 +121,7 @@ impl LogStore {
         })
     }
 
-    /// From now on removes entries from the disk only when the state contains them.
+    /// Makes the log keep purged entries on disk until the state machine has applied them.
     pub fn set_watermark(&mut self, watermark: AppliedWatermark) {
         self.watermark = Some(watermark);
     }

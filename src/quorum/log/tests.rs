@@ -31,8 +31,8 @@ fn entries(indices: std::ops::Range<u64>) -> Vec<Entry> {
         .collect()
 }
 
-/// Lets the log follow a state. Returns the state's progress, and the token that makes it fail.
-fn follow(log: &mut LogStore) -> (watch::Sender<Progress>, CancellationToken) {
+/// Connects the log to a fake state machine. Returns the sender of its progress, and the token that makes it fail.
+fn attach_fake_state(log: &mut LogStore) -> (watch::Sender<Progress>, CancellationToken) {
     let (state, progress) = watch::channel(Progress::default());
     let state_failed = CancellationToken::new();
     log.set_watermark(AppliedWatermark { progress, state_failed: state_failed.clone() });
@@ -94,7 +94,7 @@ async fn uncommitted_vote_keeps_its_term() {
 async fn purged_entries_stay_until_the_state_has_them() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
-    let (state, _) = follow(&mut log);
+    let (state, _) = attach_fake_state(&mut log);
     log.blocking_append(entries(1..6)).await.unwrap();
     log.purge(log_id(5)).await.unwrap();
     tokio::task::yield_now().await;
@@ -114,7 +114,7 @@ async fn purged_entries_stay_until_the_state_has_them() {
 async fn entries_after_a_snapshot_wait_for_it() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
-    let (state, state_failed) = follow(&mut log);
+    let (state, state_failed) = attach_fake_state(&mut log);
     log.blocking_append(entries(1..6)).await.unwrap();
     log.purge(log_id(20)).await.unwrap();
     let mut appending_log = log.clone();
@@ -139,7 +139,7 @@ async fn entries_after_a_snapshot_wait_for_it() {
 async fn append_after_a_snapshot_fails_if_the_state_has_failed() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
-    let (_state, state_failed) = follow(&mut log);
+    let (_state, state_failed) = attach_fake_state(&mut log);
     log.purge(log_id(20)).await.unwrap();
     state_failed.cancel();
     log.blocking_append(entries(21..24)).await.unwrap_err();

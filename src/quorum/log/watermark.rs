@@ -2,7 +2,7 @@ use crate::raft::{LogId, Progress};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// The state's progress. The log keeps all entries that the state does not contain yet.
+/// The state machine's progress. The log keeps all entries that are not applied yet.
 #[derive(Debug, Clone)]
 pub struct AppliedWatermark {
     pub progress: watch::Receiver<Progress>,

@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How often the last committed entry is written. It only shortens the next start, but each write of it
-/// changes one more page.
+/// How often the id of the last committed entry is written. It only speeds up the next startup, and each
+/// write of it dirties one more page.
 const COMMITTED_HINT_INTERVAL: Duration = Duration::from_millis(500);
 
 type Log<'t> = Table<'t, u64, &'static [u8]>;
@@ -25,7 +25,7 @@ pub fn run(mut log_writer: LogWriter, ops: &Receiver<LogOp>) {
     }
 }
 
-/// Writes batches of operations. After an error it refuses all others, since the content of the disk is
+/// Writes batches of operations. After an error it refuses all later ones, since the content of the disk is
 /// then unknown until a restart.
 pub struct LogWriter {
     database: Arc<Database>,
@@ -71,7 +71,7 @@ impl LogWriter {
     }
 }
 
-/// The last committed entry, until it is written.
+/// Buffers the id of the last committed entry until it is written.
 #[derive(Default)]
 struct CommittedHint {
     committed: Option<LogId>,

@@ -11,9 +11,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
 
-/// Time for a change that another voter makes, including a change of the leader.
+/// Timeout for a change that is forwarded to the leader. Allows for a leader election.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(20);
-/// Time to wait for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a removed voter to receive the log entry with its removal.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(2);
@@ -21,7 +20,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Changes that an operator requests.
 impl MembershipManager {
-    /// Makes a change, or forwards it to the leader. Returns the members after it.
+    /// Applies a membership change, or forwards it to the leader. Returns the resulting members.
     ///
     /// # Errors
     /// See [`MemberError`].
@@ -35,7 +34,7 @@ impl MembershipManager {
         }
     }
 
-    /// Makes a change. This voter must lead.
+    /// Applies a membership change. This voter must lead.
     ///
     /// # Errors
     /// See [`MemberError`].

@@ -3,7 +3,7 @@ use super::join_step::with_replacement;
 use crate::raft::Membership;
 use std::collections::BTreeSet;
 
-/// The present voters, or during a change those after it.
+/// The current voters. In a joint configuration, the new voters.
 fn voters(membership: &Membership) -> BTreeSet<u64> {
     membership.membership().get_joint_config().last().cloned().unwrap_or_default()
 }

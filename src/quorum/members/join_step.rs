@@ -1,13 +1,13 @@
 use crate::raft::{Member, Membership};
 use std::collections::BTreeSet;
 
-/// The next change that makes a voter a member with its present address.
+/// The next change that makes a voter a member with its current address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum JoinStep {
     UpToDate,
-    /// First finish an earlier change, which was interrupted, with these voters.
+    /// An interrupted membership change must be finished first. Contains its target set of voters.
     Finish(BTreeSet<u64>),
-    /// The voter is no member yet. As a learner it receives the log.
+    /// The voter is not a member yet. As a learner it receives the log.
     AddLearner,
     UpdateAddress,
     /// The voter replaces a member with the same name, which has lost its data. Contains the new set of

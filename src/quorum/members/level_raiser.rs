@@ -6,7 +6,7 @@ use std::time::Duration;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Raises the level of the cluster's messages and data (see [`crate::levels`]) while this voter leads.
+/// Raises the cluster's format level (see [`crate::levels`]) while this voter leads.
 #[derive(Clone)]
 pub struct LevelRaiser {
     pub members: MembershipManager,
@@ -21,7 +21,7 @@ impl LevelRaiser {
     }
 
     async fn raise_if_possible(&self) {
-        // The lock prevents that a member joins meanwhile that does not know the new level.
+        // The lock keeps a member that does not support the new level from joining meanwhile.
         let Ok(_lock) = self.members.change_lock.try_lock() else { return };
         let Some(level) = self.next_level() else { return };
         tracing::info!(
@@ -35,25 +35,25 @@ impl LevelRaiser {
         }
     }
 
-    /// The level that all members know, if it is higher. Considers the latest membership even before it is
+    /// The highest level that all members support, if above the cluster's. Uses the latest membership even before it is
     /// committed, so that a learner that is being added counts too.
     fn next_level(&self) -> Option<u32> {
         let peers = &self.members.peers;
         let cluster_level = peers.directory.cluster_level();
-        // A bug that the simulation must detect.
+        // An injected bug, which the simulation must detect.
         #[cfg(test)]
         if crate::simulation::raises_level_unconfirmed() {
             return next_level(cluster_level.level(), [Some(cluster_level.own_levels())]);
         }
         let metrics = peers.leadership.metrics();
         let members = metrics.membership_config.membership().nodes().map(|(id, _)| *id);
-        let known = members.map(|id| match id {
+        let supported = members.map(|id| match id {
             id if id == peers.own_id => Some(cluster_level.own_levels()),
             id if self.members.last_responses.is_alive(id, HEALTH_INTERVAL) => {
                 cluster_level.levels_of(id)
             }
             _ => None,
         });
-        next_level(cluster_level.level(), known)
+        next_level(cluster_level.level(), supported)
     }
 }

@@ -3,7 +3,7 @@ use crate::raft::{Member, Membership};
 use mesoform_etcd::pb;
 use std::collections::BTreeSet;
 
-/// The present members in the format of etcd's API.
+/// The current members in the format of etcd's API.
 pub fn member_list(leadership: &Leadership) -> Vec<pb::Member> {
     member_list_of(&leadership.metrics().membership_config)
 }

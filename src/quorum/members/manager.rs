@@ -13,7 +13,7 @@ use tonic::Status;
 
 /// A learner that lacks more log entries than this cannot become a voter, since it would delay commits.
 const MAX_LAG: u64 = 500;
-/// Time for one change.
+/// Timeout for one membership change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// A member that has not answered for this time does not count as alive, like etcd's `HealthInterval`.
 pub const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
@@ -35,13 +35,13 @@ pub struct MembershipManager {
 }
 
 impl MembershipManager {
-    /// Makes the next change for a voter that wants to join. The voter repeats the request until it is a
+    /// Applies the next membership change for a voter that wants to join. The voter repeats the request until it is a
     /// member.
     ///
     /// The request is trusted, since its sender has a voter's certificate and could send Raft messages too.
     ///
     /// # Errors
-    /// The slot is invalid, the voter's version does not know the cluster's level, or the voter has data of
+    /// The slot is invalid, the voter's version does not support the cluster's format level, or it has data of
     /// another cluster.
     pub async fn join(&self, request: JoinRequest) -> Result<JoinOutcome, Status> {
         let own_cluster_id = self.peers.directory.cluster_id();
@@ -116,7 +116,7 @@ impl MembershipManager {
         }
     }
 
-    /// Makes one change. The voters that it removes leave the cluster.
+    /// Applies one membership change. The voters that it removes leave the cluster.
     pub(super) async fn change(&self, change: ChangeMembers<u64, Member>) -> Result<(), Status> {
         self.change_with(change, RemovedVoters::LeaveCluster).await
     }

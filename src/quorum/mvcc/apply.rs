@@ -6,7 +6,7 @@ use mesoform_etcd::pb::{Event, KeyValue, ResponseHeader};
 use prost::Message;
 use redb::WriteTransaction;
 
-/// A change for watches and leases.
+/// A change of the state that watches or the lease expiry must be notified of.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Change {
     /// All events of one revision, each with the key's previous version.
@@ -89,7 +89,7 @@ impl<'t> Writer<'t> {
         Ok(reply.into())
     }
 
-    /// The revision for the next event of the present command.
+    /// The revision for the next event of the current command.
     pub(super) fn next_revision(&self) -> i64 {
         if self.events.is_empty() { self.tables.revision + 1 } else { self.tables.revision }
     }
@@ -98,7 +98,7 @@ impl<'t> Writer<'t> {
         Some(ResponseHeader { revision: self.tables.revision, ..Default::default() })
     }
 
-    /// Stores an event in the revision of the present command.
+    /// Stores an event in the revision of the current command.
     pub(super) fn record(&mut self, event: Event, previous: Option<KeyValue>) -> Result<()> {
         let revision = self.next_revision();
         let event_index = u32::try_from(self.events.len())

@@ -59,9 +59,9 @@ pub fn check_transaction(request: &TxnRequest) -> Result<(), InvalidRequest> {
 /// See [`InvalidRequest`].
 pub fn check_range(request: &RangeRequest) -> Result<(), InvalidRequest> {
     check_key(&request.key)?;
-    let known = SortOrder::try_from(request.sort_order).is_ok()
+    let is_valid_sort = SortOrder::try_from(request.sort_order).is_ok()
         && SortTarget::try_from(request.sort_target).is_ok();
-    known.then_some(()).ok_or(InvalidRequest::InvalidSortOption)
+    is_valid_sort.then_some(()).ok_or(InvalidRequest::InvalidSortOption)
 }
 
 fn check_put(request: &PutRequest) -> Result<(), InvalidRequest> {
@@ -83,15 +83,15 @@ fn check_key(key: &Bytes) -> Result<(), InvalidRequest> {
     (!key.is_empty()).then_some(()).ok_or(InvalidRequest::EmptyKey)
 }
 
-/// Nested transactions share the `allowance` of operations with the outer one.
+/// Nested transactions share the budget `max_ops` with the outer one.
 fn check_operations(
     request: &TxnRequest,
-    allowance: usize,
+    max_ops: usize,
     depth: usize,
 ) -> Result<(), InvalidRequest> {
     let inner_depth = depth.checked_sub(1).ok_or(InvalidRequest::TooManyOps)?;
     let ops = request.compare.len().max(request.success.len()).max(request.failure.len());
-    let remaining_ops = allowance.checked_sub(ops).ok_or(InvalidRequest::TooManyOps)?;
+    let remaining_ops = max_ops.checked_sub(ops).ok_or(InvalidRequest::TooManyOps)?;
     request.compare.iter().try_for_each(|compare| check_key(&compare.key))?;
     let mut operations = request.success.iter().chain(&request.failure);
     operations.try_for_each(|op| match &op.request {

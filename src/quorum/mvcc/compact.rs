@@ -57,7 +57,7 @@ impl Writer<'_> {
 }
 
 /// An event to remove.
-struct Obsolete {
+struct ObsoleteEvent {
     key: Bytes,
     revision: u64,
     event_index: u32,
@@ -65,7 +65,7 @@ struct Obsolete {
     superseded_in_revision: bool,
 }
 
-fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<Obsolete>> {
+fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<ObsoleteEvent>> {
     let since = tables.compacted.max(0).unsigned_abs();
     let upto = upto.unsigned_abs();
     let mut obsolete = Vec::new();
@@ -78,7 +78,7 @@ fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<Obsolete>> {
         let last_index_in_revision =
             tables.history.get((key.as_ref(), revision))?.map(|event_index| event_index.value());
         if last_index_in_revision != Some(event_index) {
-            obsolete.push(Obsolete { key, revision, event_index, superseded_in_revision: true });
+            obsolete.push(ObsoleteEvent { key, revision, event_index, superseded_in_revision: true });
             continue;
         }
         // The last compaction has removed the predecessors of events at its own revision.
@@ -86,14 +86,14 @@ fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<Obsolete>> {
             obsolete.extend(predecessor(tables, &key, revision)?);
         }
         if is_deletion && revision < upto {
-            obsolete.push(Obsolete { key, revision, event_index, superseded_in_revision: false });
+            obsolete.push(ObsoleteEvent { key, revision, event_index, superseded_in_revision: false });
         }
     }
     Ok(obsolete)
 }
 
 /// The event of `key` before `revision`.
-fn predecessor(tables: &WriteTables<'_>, key: &Bytes, revision: u64) -> Result<Option<Obsolete>> {
+fn predecessor(tables: &WriteTables<'_>, key: &Bytes, revision: u64) -> Result<Option<ObsoleteEvent>> {
     let range = (key.as_ref(), 0)..(key.as_ref(), revision);
     let Some(row) = tables.history().range::<(&[u8], u64)>(range)?.next_back() else {
         return Ok(None);
@@ -101,5 +101,5 @@ fn predecessor(tables: &WriteTables<'_>, key: &Bytes, revision: u64) -> Result<O
     let (position, event_index) = row?;
     let (_, revision) = position.value();
     let event_index = event_index.value();
-    Ok(Some(Obsolete { key: key.clone(), revision, event_index, superseded_in_revision: false }))
+    Ok(Some(ObsoleteEvent { key: key.clone(), revision, event_index, superseded_in_revision: false }))
 }

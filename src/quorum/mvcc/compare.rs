@@ -14,7 +14,7 @@ pub(super) fn all_hold(tables: &impl Tables, compares: &[Compare]) -> Result<boo
     Ok(true)
 }
 
-/// Like in etcd, a missing key compares as if all its numbers were 0; a comparison of its value is false.
+/// Like in etcd, a missing key compares as if its version, revisions and lease were 0; a value comparison is false.
 fn holds(tables: &impl Tables, compare: &Compare) -> Result<bool> {
     let kvs = range::read_interval(tables, &Interval::new(&compare.key, &compare.range_end))?;
     if kvs.is_empty() {
@@ -47,7 +47,7 @@ fn value_of(compare: &Compare) -> &[u8] {
     }
 }
 
-/// The number to compare with. Like in etcd, it is 0 if the request sets the number of another target.
+/// The number to compare with. Like in etcd, it is 0 if `target_union` does not match `target`.
 fn number_of(compare: &Compare) -> i64 {
     match (compare.target(), &compare.target_union) {
         (CompareTarget::Version, Some(TargetUnion::Version(number)))

@@ -7,12 +7,12 @@ use redb::{
     WriteTransaction,
 };
 
-/// Bytes that are copied in one transaction, which limits the data that wait for a flush.
-const CHUNK: usize = 4 * 1024 * 1024;
+/// Bytes that are copied in one transaction, which limits the amount of unflushed data.
+const CHUNK_BYTES: usize = 4 * 1024 * 1024;
 /// redb splits a full page into halves, so rows that are inserted in order leave all pages half empty.
 /// Therefore the first pass copies 5 of 9 rows, and the second pass fills the pages with the others.
 const FILL_PERIOD: usize = 9;
-const FIRST_PASS: usize = 5;
+const FIRST_PASS_ROWS: usize = 5;
 
 /// Bytes of the pages that contain data. Reads all pages.
 ///
@@ -75,7 +75,7 @@ fn copy_table<K: Key + 'static, V: Value + 'static, E: From<MvccError>>(
     for is_first_pass in [true, false] {
         let rows = from.iter().map_err(MvccError::from)?.enumerate();
         let mut rows = rows
-            .filter(|(n, _)| (n % FILL_PERIOD < FIRST_PASS) == is_first_pass)
+            .filter(|(n, _)| (n % FILL_PERIOD < FIRST_PASS_ROWS) == is_first_pass)
             .map(|(_, row)| row);
         check_running()?;
         while copy_chunk(&mut rows, definition, to)? {
@@ -100,7 +100,7 @@ fn copy_chunk<'r, K: Key + 'static, V: Value + 'static>(
     let mut bytes = 0;
     {
         let mut table = transaction.open_table(definition)?;
-        while bytes < CHUNK {
+        while bytes < CHUNK_BYTES {
             let Some(row) = rows.next() else { break };
             let (key, value) = row?;
             let (key, value) = (key.value(), value.value());
@@ -109,5 +109,5 @@ fn copy_chunk<'r, K: Key + 'static, V: Value + 'static>(
         }
     }
     transaction.commit()?;
-    Ok(bytes >= CHUNK)
+    Ok(bytes >= CHUNK_BYTES)
 }

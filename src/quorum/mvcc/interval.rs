@@ -4,11 +4,11 @@ use bytes::Bytes;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Interval {
     start: Bytes,
-    end: End,
+    end: UpperBound,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum End {
+enum UpperBound {
     /// The interval contains only its start.
     SingleKey,
     /// Exclusive.
@@ -20,15 +20,15 @@ impl Interval {
     /// Like in etcd, an empty `range_end` means one key, and `\0` means all keys from `key` on.
     pub fn new(key: &Bytes, range_end: &Bytes) -> Self {
         let end = match range_end.as_ref() {
-            [] => End::SingleKey,
-            [0] => End::Unbounded,
-            _ => End::Before(range_end.clone()),
+            [] => UpperBound::SingleKey,
+            [0] => UpperBound::Unbounded,
+            _ => UpperBound::Before(range_end.clone()),
         };
         Self { start: key.clone(), end }
     }
 
     pub fn single_key(&self) -> Option<&Bytes> {
-        matches!(self.end, End::SingleKey).then_some(&self.start)
+        matches!(self.end, UpperBound::SingleKey).then_some(&self.start)
     }
 
     pub fn start(&self) -> &[u8] {
@@ -38,21 +38,21 @@ impl Interval {
     /// The exclusive end of the interval. None for a single key, and if the interval is unbounded.
     pub fn end(&self) -> Option<&[u8]> {
         match &self.end {
-            End::Before(end) => Some(end),
-            End::Unbounded | End::SingleKey => None,
+            UpperBound::Before(end) => Some(end),
+            UpperBound::Unbounded | UpperBound::SingleKey => None,
         }
     }
 
     pub fn contains(&self, key: &[u8]) -> bool {
         match &self.end {
-            End::SingleKey => key == self.start,
-            End::Before(end) => key >= self.start && key < end,
-            End::Unbounded => key >= self.start,
+            UpperBound::SingleKey => key == self.start,
+            UpperBound::Before(end) => key >= self.start && key < end,
+            UpperBound::Unbounded => key >= self.start,
         }
     }
 
-    /// Whether the end is not after the start, so that no key is in between. redb panics at such a range.
+    /// Whether the end is not after the start, so that no key is in between. redb panics on such a range.
     pub fn is_empty(&self) -> bool {
-        matches!(&self.end, End::Before(end) if *end <= self.start)
+        matches!(&self.end, UpperBound::Before(end) if *end <= self.start)
     }
 }

@@ -8,7 +8,7 @@ use mesoform_etcd::pb::{
 };
 use redb::{ReadableTable, ReadableTableMetadata};
 
-/// Creates a lease. The proposing voter has chosen its id and TTL. The error for the id 0 is etcd's.
+/// Creates a lease. The proposing voter has chosen its id and TTL. Like etcd, refuses the id 0 as "lease not found".
 pub(super) fn grant(
     writer: &mut Writer<'_>,
     request: LeaseGrantRequest,

@@ -5,7 +5,7 @@
 //!
 //! | table | key | value |
 //! |---|---|---|
-//! | `current` | key | its present `KeyValue`, unless the key is deleted |
+//! | `current` | key | its current `KeyValue`, unless the key is deleted |
 //! | `revisions` | (revision, index of the event in it) | the `Event` |
 //! | `history` | (key, revision) | the index of the key's last event in the revision |
 //! | `leases` | id | TTL in seconds |
@@ -62,7 +62,7 @@ pub enum MvccError {
     /// Fatal: the stored data are damaged.
     #[error("the stored state is damaged: {0}")]
     Damaged(String),
-    /// Fatal: this version does not know the level of the state.
+    /// Fatal: this version does not support the state's format level.
     #[error(transparent)]
     Level(#[from] LevelError),
 }
@@ -82,7 +82,7 @@ impl From<prost::DecodeError> for MvccError {
 }
 
 impl MvccError {
-    /// The error for a batch that a version with the levels `known` cannot decode.
+    /// The error for a batch that a version that supports the format levels `known` cannot decode.
     pub fn undecodable(error: BatchError, known: LevelRange) -> Self {
         match error {
             BatchError::Newer(level) => LevelError::VersionTooOld { level, known }.into(),

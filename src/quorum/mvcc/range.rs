@@ -14,7 +14,7 @@ use std::ops::Bound;
 const NO_LIMIT: usize = 0;
 
 /// The result of a read at one revision.
-struct Found {
+struct RangeResult {
     kvs: Vec<KeyValue>,
     /// The number of keys in the interval, without the limit.
     count: i64,
@@ -52,13 +52,13 @@ pub(super) fn check_revision(tables: &impl Tables, revision: i64) -> Result<()> 
     Ok(())
 }
 
-/// The present version of `key`.
+/// The current version of `key`.
 pub(super) fn get(tables: &impl Tables, key: &[u8]) -> Result<Option<KeyValue>> {
     let value = tables.current().get(key)?;
     value.map(|value| KeyValue::decode(value.value())).transpose().map_err(Into::into)
 }
 
-/// The present keys in `interval`, in order.
+/// The current keys in `interval`, in order.
 pub(super) fn read_interval(tables: &impl Tables, interval: &Interval) -> Result<Vec<KeyValue>> {
     let count_only = false;
     Ok(read(tables, interval, tables.revision(), NO_LIMIT, count_only)?.kvs)
@@ -85,12 +85,12 @@ fn read(
     at: i64,
     limit: usize,
     count_only: bool,
-) -> Result<Found> {
-    let mut found = Found { kvs: Vec::new(), count: 0 };
+) -> Result<RangeResult> {
+    let mut found = RangeResult { kvs: Vec::new(), count: 0 };
     if interval.is_empty() {
         return Ok(found);
     }
-    let needs_more = |found: &Found| !count_only && (limit == NO_LIMIT || found.kvs.len() < limit);
+    let needs_more = |found: &RangeResult| !count_only && (limit == NO_LIMIT || found.kvs.len() < limit);
     if at == tables.revision() {
         read_newest(tables, interval, &mut found, needs_more)?;
     } else {
@@ -102,8 +102,8 @@ fn read(
 fn read_newest(
     tables: &impl Tables,
     interval: &Interval,
-    found: &mut Found,
-    needs_more: impl Fn(&Found) -> bool,
+    found: &mut RangeResult,
+    needs_more: impl Fn(&RangeResult) -> bool,
 ) -> Result<()> {
     if let Some(key) = interval.single_key() {
         if let Some(kv) = get(tables, key)? {
@@ -130,8 +130,8 @@ fn read_past_revision(
     tables: &impl Tables,
     interval: &Interval,
     at: i64,
-    found: &mut Found,
-    needs_more: impl Fn(&Found) -> bool,
+    found: &mut RangeResult,
+    needs_more: impl Fn(&RangeResult) -> bool,
 ) -> Result<()> {
     let at = at.unsigned_abs();
     let lower = Bound::Included((interval.start(), 0));
@@ -140,10 +140,10 @@ fn read_past_revision(
         (None, Some(end)) => Bound::Excluded((end, 0)),
         (None, None) => Bound::Unbounded,
     };
-    // The last event up to `at` of the key that the loop reads: the key, the revision and the index. It is added when
-    // the next key begins.
+    // The current key's last event up to `at`, as (key, revision, event index). It is added to the result when the
+    // loop reaches the next key.
     let mut last: Option<(Vec<u8>, u64, u32)> = None;
-    let add_event = |last: Option<(Vec<u8>, u64, u32)>, found: &mut Found| -> Result<()> {
+    let add_event = |last: Option<(Vec<u8>, u64, u32)>, found: &mut RangeResult| -> Result<()> {
         let Some((_, revision, event_index)) = last else { return Ok(()) };
         let event = event_at(tables, revision, event_index)?;
         if event.r#type() == EventType::Put {

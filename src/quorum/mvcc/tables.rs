@@ -118,7 +118,7 @@ impl ReadTables {
         Self::open_in(transaction)
     }
 
-    /// Opens a view of the present state.
+    /// Opens a view of the current state.
     pub fn from_database(database: Arc<Database>) -> Result<Self> {
         let tables = Self::open(&database.begin_read()?)?;
         Ok(Self { _database: Some(database), ..tables })

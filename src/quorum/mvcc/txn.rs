@@ -7,7 +7,7 @@ use mesoform_etcd::pb::{
     RangeRequest, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
 };
 
-/// The first level of the cluster (see [`crate::levels`]) at which a transaction that writes handles a negative
+/// The first format level (see [`crate::levels`]) at which a transaction that writes handles a negative
 /// revision like etcd.
 const NEGATIVE_REVISION_LEVEL: u32 = 3;
 
@@ -108,7 +108,7 @@ fn check_ranges(branch: &ChosenBranch<'_>, check: &impl Fn(i64) -> Result<()>) -
 }
 
 /// Like in etcd, a transaction refuses a negative revision below the compacted one (-1 if there was no compaction),
-/// although a single range request would read the present state.
+/// although a single range request would read the current state.
 fn check_revision(tables: &impl Tables, revision: i64) -> Result<()> {
     if revision < 0 && revision < tables.compacted() {
         return Err(Refusal::Compacted.into());

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code, Status};
 
-/// How long a voter whose version does not support streams gets single calls. Then a stream is tried again,
+/// How long a voter whose version does not support streams gets unary calls. Then a stream is tried again,
 /// since the voter may have been upgraded.
 const UNARY_PERIOD: Duration = Duration::from_secs(10);
 
@@ -21,7 +21,7 @@ type StreamKey = (String, u64);
 
 enum AppendPath {
     Stream(Arc<AppendStream>),
-    /// Single calls until this time.
+    /// Unary calls until this time.
     UnaryUntil(Instant),
 }
 

@@ -13,7 +13,7 @@ use tokio_rustls::client::TlsStream;
 use tonic::Status;
 use tonic::transport::{Endpoint, Uri};
 
-/// For TCP and TLS together.
+/// Timeout for the TCP connection and the TLS handshake together.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
@@ -25,7 +25,7 @@ const MAX_RESPONSE_BYTES: usize = 512 * 1024 * 1024;
 
 #[cfg(not(test))]
 pub type Transport = tonic::transport::Channel;
-/// In tests also the simulated network.
+/// In tests, the transport can also be the simulated network.
 #[cfg(test)]
 pub type Transport = mesoform_checks::GrpcChannel;
 
@@ -71,7 +71,7 @@ impl Connections {
         Self { dialler, channels, failures, streams }
     }
 
-    /// The simulated network supports only single calls.
+    /// The simulated network supports only unary calls.
     pub(super) fn has_streams(&self) -> bool {
         matches!(self.dialler, Dialler::Tls(_))
     }

@@ -16,7 +16,7 @@ pub enum IfNotLeader {
     Refuse,
 }
 
-/// Everything that a voter needs to send messages to the others: its Raft, the current leader, and their
+/// Everything that a voter needs to send messages to the other voters: its Raft, the current leader, and their
 /// addresses.
 #[derive(Clone)]
 pub struct Peers {

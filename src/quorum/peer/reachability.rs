@@ -7,7 +7,7 @@ const MIN_LOGGED_OUTAGE: Duration = Duration::from_secs(2);
 #[derive(Debug, Default)]
 pub struct Reachability {
     unanswered_since: Option<Instant>,
-    /// Whether the present outage was logged.
+    /// Whether the current outage was logged.
     logged: bool,
 }
 

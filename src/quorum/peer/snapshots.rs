@@ -14,7 +14,7 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
 
-/// Chunks that can wait to be sent. In a simulation all chunks must fit; see `send_chunk`.
+/// Maximum number of queued chunks. In a simulation all chunks must fit; see `send_chunk`.
 const QUEUE_CAPACITY: usize = if cfg!(test) { 1024 } else { 4 };
 /// Longest wait for the next chunk.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);

@@ -11,7 +11,7 @@ const MAX_BATCH_COMMANDS: usize = 1024;
 const MAX_BATCH_BYTES: usize = 1024 * 1024;
 /// With two batches, the leader writes one while the other is being replicated.
 const MAX_BATCHES_IN_FLIGHT: usize = 2;
-/// If fewer commands wait, they wait until the batch in flight is complete. Raft sends entries one after
+/// A smaller batch is held back until the batch in flight is complete. Raft sends entries one after
 /// the other, so one larger batch is faster than two small ones.
 pub(super) const MIN_BATCH_COMMANDS: usize = 32;
 
@@ -34,7 +34,7 @@ pub async fn run(
 ) {
     let in_flight = Arc::new(Semaphore::new(MAX_BATCHES_IN_FLIGHT));
     let mut next_proposal = None;
-    // The permit comes first, so that all commands that arrive before it are in one batch.
+    // Acquire the permit first, so that all commands that arrive before it are in one batch.
     while let Ok(permit) = in_flight.clone().acquire_owned().await {
         let previous_was_full = next_proposal.is_some();
         let Some(first) = (match next_proposal.take() {
@@ -56,7 +56,7 @@ pub async fn run(
     }
 }
 
-/// Waits until no other batch is in flight, or many commands wait.
+/// Waits until no other batch is in flight, or the queue holds [`MIN_BATCH_COMMANDS`].
 async fn wait_for_batch(
     queue: &mpsc::Receiver<QueuedProposal>,
     in_flight: &Semaphore,

@@ -17,7 +17,7 @@ use thiserror::Error;
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Largest number of waiting commands. More are refused.
+/// Maximum number of queued commands. More are refused.
 const QUEUE_CAPACITY: usize = 8192;
 /// Largest total size of commands without a response, in KiB.
 const QUEUE_KIB: usize = 32 * 1024;
@@ -59,7 +59,7 @@ pub struct Proposer {
     queue: mpsc::Sender<QueuedProposal>,
     /// One permit per KiB of commands.
     capacity: Arc<Semaphore>,
-    /// Notified when many commands wait.
+    /// Notified when the queue holds enough commands for a batch.
     batch_ready: Arc<Notify>,
     request_counts: Arc<RequestCounts>,
 }

@@ -13,9 +13,8 @@ use std::time::Duration;
 use tokio::sync::OwnedRwLockReadGuard;
 use tokio::time::{Instant, timeout};
 
-/// Time for a proposal, like in etcd.
+/// The same as etcd's.
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time to wait for a leader.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A proposal fails if its leader has not led for this time.
 const LEADER_LOST_AFTER: Duration = Duration::from_millis(500);
@@ -49,12 +48,12 @@ impl ProposalSender {
         if !self.leads() {
             return Err(ProposeError::NoLeader);
         }
-        // Before the permit, since this wait must not delay a transfer of the leadership.
+        // Wait before taking the permit, since this wait must not delay a transfer of the leadership.
         if !self.backpressure.has_space() {
             self.wait_for_log_space(queued_at + LOG_SPACE_TIMEOUT).await?;
         }
         let permit = self.peers.proposal_gate.clone().read_owned().await;
-        // The wait may have been for a transfer of the leadership.
+        // The leadership may have been transferred during the wait.
         self.leads().then_some(permit).ok_or(ProposeError::NoLeader)
     }
 

@@ -20,7 +20,7 @@ pub async fn support_candidate(raft: &Raft, own_id: u64, vote: Vote) -> Result<(
     record_vote(raft, vote).await
 }
 
-/// Makes this voter ignore all lower votes, and stop waiting for its present leader. This is always safe: a
+/// Makes this voter ignore all lower votes, and stop waiting for its current leader. This is always safe: a
 /// voter does the same when it learns of a later term. Whether it then grants its vote still depends on the
 /// candidate's log.
 ///
@@ -55,7 +55,7 @@ pub async fn follow_higher_votes(mut higher_votes: Receiver<Vote>, raft: Raft, o
 /// Marks the stored vote as uncommitted, before Raft starts. The term and the voter stay, so this voter
 /// cannot vote twice in a term.
 ///
-/// With a committed vote for itself, openraft would lead on in the old term, and answer reads before it
+/// With a committed vote for itself, openraft would keep leading in the old term, and answer reads before it
 /// knows which entries of that term are committed. With a committed vote for another voter, openraft refuses
 /// to vote for some time after the start, which delays elections after a restart of all voters.
 ///

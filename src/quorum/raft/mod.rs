@@ -1,13 +1,13 @@
 //! The types for openraft, and the code that relies on its internal behaviour.
 //!
-//! Each line must be checked before an update of openraft:
+//! Check each row before upgrading openraft:
 //!
 //! | code | behaviour of openraft 0.9 that it relies on |
 //! |---|---|
 //! | [`support_candidate`] | an empty snapshot with a higher vote changes only the vote |
 //! | [`follow_higher_votes`] | a higher vote in a response can end Raft, so it is reported separately |
-//! | [`uncommit_vote`] | a leader that restarts with a committed vote leads on without an election |
-//! | [`election_timeouts`] | a voter refuses votes for the longer time after it has heard its leader |
+//! | [`uncommit_vote`] | a leader that restarts with a committed vote keeps leading without an election |
+//! | [`election_timeouts`] | a voter refuses votes for the maximum timeout after it has heard from its leader |
 //! | `log::early_ack` | the leader replicates entries only after its own log has acknowledged them |
 //! | `log::purge` | the log is purged before the state machine has installed a snapshot |
 //! | `peer::inflight_append` | an append that takes longer than a heartbeat is sent again |
@@ -37,7 +37,7 @@ openraft::declare_raft_types!(
 pub type Raft = openraft::Raft<Config>;
 pub type Entry = openraft::Entry<Config>;
 pub type LogId = openraft::LogId<u64>;
-/// A term with the voter that leads in it, or wants to. It is committed once a majority has granted it. A voter refuses
+/// A term and its leader or candidate. It is committed once a majority has granted it. A voter refuses
 /// requests with a lower vote than its own.
 pub type Vote = openraft::Vote<u64>;
 pub type Membership = openraft::StoredMembership<u64, Member>;

@@ -25,17 +25,17 @@ use tokio_util::sync::CancellationToken;
 use voter_server::Listeners;
 pub use voter_server::VoterServer;
 
-/// Free disk space for a start, since both databases write when they are opened.
+/// Free disk space that is required to start, since both databases write when they are opened.
 const MIN_FREE_BYTES: u64 = 4 * 1024 * 1024;
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Time for pending requests when the service ends.
+/// Grace period for pending requests at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs one voter until `shutdown`.
 ///
 /// # Errors
-/// The voter could not start, or its storage failed. The process must then end. After a restart all
-/// acknowledged data are there.
+/// The voter could not start, or its storage failed. The process must then exit. All acknowledged
+/// writes survive the restart.
 pub async fn run(settings: QuorumSettings, shutdown: CancellationToken) -> Result<()> {
     let peer_port = listen(settings.listen_peer)?;
     let client_port = listen(settings.listen_client)?;

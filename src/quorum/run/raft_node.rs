@@ -55,7 +55,7 @@ impl RaftNode {
         let mut log = open_log(&data_dir, &tuning, &state).await?;
         // Before Raft starts: once a voter may have voted, it must not start again with an empty database.
         data_dir.remember_databases()?;
-        // Otherwise a restarted leader would lead on without an election.
+        // Otherwise a restarted leader would keep leading without an election.
         uncommit_vote(&mut log).await.map_err(raft_error)?;
         let directory =
             MemberDirectory::new(&settings, data_dir.cluster_id(), cluster_level.clone());
@@ -72,8 +72,8 @@ impl RaftNode {
         };
         let folder = data_dir.path().to_owned();
         let data_dir = Arc::new(Mutex::new(data_dir));
-        // A new level is stored in the data directory before data of that level are written, which Raft may do as
-        // soon as it starts.
+        // A new format level is stored in the data directory before data of that level are written, which Raft may do
+        // as soon as it starts.
         let shared_data_dir = data_dir.clone();
         cluster_level.store_with(move |level| {
             let mut data_dir = shared_data_dir.lock().unwrap_or_else(PoisonError::into_inner);

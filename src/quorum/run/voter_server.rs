@@ -142,7 +142,7 @@ impl VoterServer {
     }
 }
 
-/// Gives a task that cannot fail the type of the others.
+/// Wraps a task that cannot fail, so that it returns a `Result` like the other tasks.
 async fn infallible(task: impl Future<Output = ()>) -> Result<()> {
     task.await;
     Ok(())

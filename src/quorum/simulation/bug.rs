@@ -5,21 +5,21 @@ use prost::Message;
 use tonic::body::Body;
 use tonic::codegen::http;
 
-/// A bug that the simulation adds on purpose, to test that the checks detect it.
+/// A bug that the simulation injects, to test that the checks detect it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum SimulatedBug {
     #[default]
     Nothing,
-    /// Disks report a flush without making it.
+    /// Disks report a flush without performing it.
     IgnoredFlushes,
     /// Voters answer linearizable reads from their own state.
     StaleReads,
-    /// Leaders raise the cluster's level (see [`crate::levels`]) although not all members know the new one.
+    /// Leaders raise the cluster's level (see [`crate::levels`]) although not all members support it.
     UnconfirmedLevel,
 }
 
 impl SimulatedBug {
-    pub fn named(name: &str) -> Option<Self> {
+    pub fn from_name(name: &str) -> Option<Self> {
         match name {
             "flushes" => Some(Self::IgnoredFlushes),
             "reads" => Some(Self::StaleReads),
@@ -39,7 +39,7 @@ impl SimulatedBug {
     }
 }
 
-/// Changes a gRPC message: a flag, the length in four bytes, the request.
+/// Sets `serializable` in a framed gRPC message: a compression flag, a 4-byte length, and the request.
 fn make_serializable(message: Bytes) -> Bytes {
     let mut request = RangeRequest::decode(message.slice(5..)).unwrap();
     request.serializable = true;

@@ -20,7 +20,7 @@ pub struct Simulation {
     pub bug: SimulatedBug,
     rng: Mutex<SeededRng>,
     files: Mutex<BTreeMap<PathBuf, Arc<Mutex<FileContent>>>>,
-    /// The power of each voter since its last start, by its folder.
+    /// The power switch of each voter's current run, by data folder.
     power_switches: Mutex<BTreeMap<PathBuf, PowerSwitch>>,
     /// Free bytes on the voters' disks, by folder. Disks that are not listed have plenty.
     free_bytes: Mutex<BTreeMap<PathBuf, u64>>,
@@ -33,8 +33,8 @@ pub struct Simulation {
 struct Renamed {
     from: PathBuf,
     to: PathBuf,
-    /// The file that had the name before.
-    before: Option<Arc<Mutex<FileContent>>>,
+    /// The file that the rename has overwritten.
+    overwritten: Option<Arc<Mutex<FileContent>>>,
 }
 
 impl Simulation {
@@ -101,9 +101,9 @@ impl Simulation {
         self.check_power(from)?;
         let mut files = self.files.lock().unwrap();
         let content = files.remove(from).ok_or(io::ErrorKind::NotFound)?;
-        let before = files.insert(to.to_owned(), content);
+        let overwritten = files.insert(to.to_owned(), content);
         let (from, to) = (from.to_owned(), to.to_owned());
-        self.renamed.lock().unwrap().push(Renamed { from, to, before });
+        self.renamed.lock().unwrap().push(Renamed { from, to, overwritten });
         self.rename_counts.lock().unwrap().0 += 1;
         Ok(())
     }
@@ -162,11 +162,11 @@ impl Simulation {
             .unwrap()
             .extract_if(.., |renamed| renamed.to.starts_with(folder))
             .collect::<Vec<_>>();
-        for Renamed { from, to, before } in undone.into_iter().rev() {
+        for Renamed { from, to, overwritten } in undone.into_iter().rev() {
             if self.percent(50) {
                 self.rename_counts.lock().unwrap().1 += 1;
                 files.remove(&to).map(|content| files.insert(from, content));
-                before.map(|content| files.insert(to, content));
+                overwritten.map(|content| files.insert(to, content));
             }
         }
         for (_, content) in files.iter().filter(|(path, _)| path.starts_with(folder)) {

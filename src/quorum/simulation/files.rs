@@ -41,7 +41,7 @@ impl Write {
 }
 
 impl FileContent {
-    /// A power cut: applies a random part of the unflushed writes.
+    /// A power cut: applies a random subset of the unflushed writes.
     pub fn lose_unflushed(&mut self, rng: &mut SeededRng) {
         let kept_percent = match rng.between(0, 4) {
             0 | 1 => 0,

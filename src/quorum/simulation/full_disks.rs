@@ -28,7 +28,7 @@ fn leader(scenario: &Scenario) -> Option<usize> {
 /// one catches up by itself once it has space.
 #[test]
 fn majority_continues_without_a_full_disk() {
-    // Slightly less than the reserve, which is 16 MiB, and nothing.
+    // Free MiB: slightly less than the reserve of 16 MiB, and none at all.
     for free in [15, 0] {
         let report = run_with_seed(3, async move |mut scenario: Scenario| {
             scenario.repair_and_start_all().await?;

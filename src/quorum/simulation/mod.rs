@@ -46,7 +46,7 @@ pub fn without_random_timeouts(config: openraft::Config) -> openraft::Config {
     openraft::Config { election_timeout_min: config.election_timeout_max - 1, ..config }
 }
 
-/// See [`crate::files::rename`]. None without a simulation, also in the following functions.
+/// See [`crate::files::rename`]. Like the following functions, returns `None` outside a simulation.
 pub fn rename(from: &Path, to: &Path) -> Option<std::io::Result<()>> {
     Simulation::current().map(|simulation| simulation.rename(from, to))
 }

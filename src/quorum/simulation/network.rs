@@ -93,7 +93,7 @@ impl Network {
     }
 }
 
-/// Opens a voter's connections to the others. Stops with the voter's power.
+/// Opens a voter's connections to the other voters. Its calls hang once the voter's power is off.
 #[derive(Clone)]
 pub struct Dialler {
     simulation: Arc<Simulation>,

@@ -89,7 +89,7 @@ fn power_cut_in_any_flush_of_a_member_change_is_safe() {
 }
 
 /// Cuts a voter's power in one of the flushes during and after a defragmentation. It must start
-/// again, whichever flush it is and whichever of the two files has the name afterwards.
+/// again, whichever flush it is and whether or not the new file has replaced the old one.
 #[test]
 fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
     let run_with_cut_after = |seed, flushes| {

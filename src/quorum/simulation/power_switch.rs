@@ -6,7 +6,7 @@ use tokio_util::sync::CancellationToken;
 /// For [`PowerSwitch::fail_after`]: no flush makes the power fail.
 pub const NEVER: i64 = -1;
 
-/// The power of a voter since its last start. When it is off, the voter's disks and connections fail.
+/// The power switch of a voter; each start gets a new one. When it is off, the voter's disks and connections fail.
 #[derive(Debug, Clone, Default)]
 pub struct PowerSwitch(Arc<Inner>);
 

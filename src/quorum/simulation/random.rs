@@ -1,4 +1,4 @@
-//! Replaces the system's random numbers by repeatable ones. `std` seeds its hash maps with them, and tokio uses such a
+//! Replaces `getrandom` with a seeded generator. `std` seeds its hash maps with `getrandom`, and tokio uses such a
 //! seed to choose the branches of `select!`.
 
 use mesoform_checks::SeededRng;

@@ -7,11 +7,11 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-const SEED: &str = "MESOFORM_SEED";
-const BUG: &str = "MESOFORM_SIMULATED_BUG";
+const SEED_VAR: &str = "MESOFORM_SEED";
+const BUG_VAR: &str = "MESOFORM_SIMULATED_BUG";
 const ONE_SEED_TEST: &str = "simulation::seeds::one_seed";
 
-/// Time for random runs, on all cores.
+/// How long to run random seeds, on all cores.
 fn budget() -> Duration {
     Duration::from_secs(if is_long() { 300 } else { 12 })
 }
@@ -19,29 +19,29 @@ fn budget() -> Duration {
 /// Runs the seed in `MESOFORM_SEED`. Does nothing without it.
 #[test]
 fn one_seed() {
-    let Some(seed) = std::env::var(SEED).ok().and_then(|seed| seed.parse().ok()) else { return };
+    let Some(seed) = std::env::var(SEED_VAR).ok().and_then(|seed| seed.parse().ok()) else { return };
     let filter = tracing_subscriber::EnvFilter::try_from_default_env();
     tracing_subscriber::fmt()
         .with_env_filter(filter.unwrap_or_else(|_| "off".into()))
         .with_writer(std::io::stderr)
         .init();
-    let bug = std::env::var(BUG).ok().and_then(|name| SimulatedBug::named(&name));
+    let bug = std::env::var(BUG_VAR).ok().and_then(|name| SimulatedBug::from_name(&name));
     match run_seed(seed, bug.unwrap_or_default()) {
         Ok(report) => {
             let faults = report.faults.join(", ");
             eprintln!("seed {seed}: {}; {faults}\ntrace {:x}", report.summary, report.trace);
         }
-        Err(failure) => panic!("{SEED}={seed}: {failure}"),
+        Err(failure) => panic!("{SEED_VAR}={seed}: {failure}"),
     }
 }
 
 /// Runs [`one_seed`] in a new process, and returns its output. In the same process the runs would not be
 /// repeatable, since tokio seeds each runtime with a counter.
-fn run_in_process(seed: u64, bug: &str) -> Result<String, String> {
+fn run_in_subprocess(seed: u64, bug: &str) -> Result<String, String> {
     let output = Command::new(std::env::current_exe().unwrap())
         .args([ONE_SEED_TEST, "--exact", "--nocapture"])
-        .env(SEED, seed.to_string())
-        .env(BUG, bug)
+        .env(SEED_VAR, seed.to_string())
+        .env(BUG_VAR, bug)
         .env("RUST_BACKTRACE", "0")
         .stdin(Stdio::null())
         .output()
@@ -53,7 +53,7 @@ fn run_in_process(seed: u64, bug: &str) -> Result<String, String> {
 #[test]
 fn random_seeds_pass_all_checks() {
     // `one_seed` runs the given seed instead.
-    if std::env::var_os(SEED).is_some() {
+    if std::env::var_os(SEED_VAR).is_some() {
         return;
     }
     let first = SeededRng::seed();
@@ -65,8 +65,8 @@ fn random_seeds_pass_all_checks() {
             scope.spawn(|| {
                 while Instant::now() < end && failures.lock().unwrap().is_empty() {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if let Err(failure) = run_in_process(seed, "") {
-                        let failure = format!("{SEED}={seed} repeats this failure: {failure}");
+                    if let Err(failure) = run_in_subprocess(seed, "") {
+                        let failure = format!("{SEED_VAR}={seed} repeats this failure: {failure}");
                         failures.lock().unwrap().push(failure);
                     }
                 }
@@ -81,7 +81,7 @@ fn random_seeds_pass_all_checks() {
 #[test]
 fn same_seed_gives_the_same_run() {
     for seed in 1..=3 {
-        assert_eq!(run_in_process(seed, "").unwrap(), run_in_process(seed, "").unwrap());
+        assert_eq!(run_in_subprocess(seed, "").unwrap(), run_in_subprocess(seed, "").unwrap());
     }
 }
 
@@ -89,7 +89,7 @@ fn same_seed_gives_the_same_run() {
 fn expect_detected(bug: &str, messages: &[&str]) {
     let mut passed = Vec::new();
     for seed in 1..=40 {
-        if let Err(failure) = run_in_process(seed, bug) {
+        if let Err(failure) = run_in_subprocess(seed, bug) {
             let detected = messages.iter().any(|message| failure.contains(message));
             assert!(detected, "the bug `{bug}` caused another error: {failure}");
             eprintln!("the bug `{bug}` was detected with seed {seed}");

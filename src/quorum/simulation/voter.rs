@@ -48,11 +48,11 @@ pub struct SimulatedVoter {
 }
 
 impl SimulatedVoter {
-    /// Starts a voter with the data on its disk, and with a version that knows `levels`. `can_pause` tells whether
+    /// Starts a voter with the data on its disk, and with a version that supports `levels`. `can_pause` tells whether
     /// that version can pause while its disk is nearly full.
     ///
     /// # Errors
-    /// The version does not know the level of the data.
+    /// The version does not support the format level of the data.
     pub async fn start(
         simulation: &Arc<Simulation>,
         home: &Path,
@@ -152,14 +152,14 @@ impl SimulatedVoter {
         simulation.wipe(&folder(home, index));
     }
 
-    /// Whether it is one of exactly `count` voting members.
+    /// Whether this voter is one of exactly `count` voting members.
     pub fn is_one_of(&self, count: usize) -> bool {
         let metrics = self.raft.metrics().borrow().clone();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         voters.contains(&metrics.id) && voters.len() == count
     }
 
-    /// Its present state, for failure messages.
+    /// Describes this voter's state, for failure messages.
     pub fn describe(&self) -> String {
         let metrics = self.raft.metrics().borrow().clone();
         let (now, read) = (self.state.current(), self.state.read().err());
@@ -167,7 +167,7 @@ impl SimulatedVoter {
         format!("voter {}: {metrics}; its state: {now:?}, locked: {locked}, {read:?}", self.index)
     }
 
-    /// The error of its Raft, unless the power is off.
+    /// The fatal error of this voter's Raft, unless the power is off.
     pub fn failure(&self) -> Option<String> {
         let metrics = self.raft.metrics().borrow().clone();
         let ended = metrics.running_state.err().filter(|_| !self.power.is_off());

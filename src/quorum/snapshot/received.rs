@@ -8,12 +8,12 @@ const CHECK_EVERY_BYTES: u64 = 1024 * 1024;
 /// The size of the installed state per received byte: most of the data is stored in two tables.
 const STATE_SIZE_FACTOR: u64 = 2;
 
-/// A snapshot that another voter sends, in a file without a name.
+/// A snapshot that another voter sends, in an unlinked temporary file.
 #[derive(Debug)]
 pub struct ReceivedSnapshot {
     file: File,
     headroom: Headroom,
-    /// The number of bytes.
+    /// The number of bytes received so far.
     received: u64,
     /// The value of `received` at the last check of the disk space.
     checked_at: u64,
@@ -31,7 +31,7 @@ impl ReceivedSnapshot {
     pub fn receive(&mut self, chunk: &Bytes) -> io::Result<()> {
         let size = chunk.len() as u64;
         if self.received == 0 || self.received + size >= self.checked_at + CHECK_EVERY_BYTES {
-            self.headroom.check(size).map_err(full)?;
+            self.headroom.check(size).map_err(storage_full_error)?;
             self.checked_at = self.received;
         }
         self.file.write_all(chunk)?;
@@ -53,6 +53,6 @@ impl ReceivedSnapshot {
     }
 }
 
-fn full(error: SpaceError) -> io::Error {
+fn storage_full_error(error: SpaceError) -> io::Error {
     io::Error::new(io::ErrorKind::StorageFull, error)
 }

@@ -9,10 +9,10 @@ use redb::ReadableTable;
 use std::fs::File;
 use std::io::{BufReader, Read};
 
-/// About the size of a chunk.
-const CHUNK: usize = 256 * 1024;
+/// Approximate size of a chunk.
+const CHUNK_BYTES: usize = 256 * 1024;
 /// Far above the size of any event. A larger record means that the file is damaged.
-const MAX_RECORD: usize = 64 * 1024 * 1024;
+const MAX_RECORD_BYTES: usize = 64 * 1024 * 1024;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct Record {
@@ -25,7 +25,7 @@ mod record {
 
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct Header {
-        /// The state's level (see [`crate::levels`]), which a version must know to read the records.
+        /// The state's format level (see [`crate::levels`]), which a version must support to read the records.
         #[prost(uint32, tag = "1")]
         pub format: u32,
         #[prost(int64, tag = "2")]
@@ -73,7 +73,7 @@ use record::{Header, Kind, Lease, RecordedEvent};
 /// # Errors
 /// The storage failed.
 pub fn write_records(tables: &ReadTables, send: impl FnMut(Bytes) -> bool) -> mvcc::Result<()> {
-    let mut out = Chunks { buffer: BytesMut::with_capacity(CHUNK * 2), records: 0, send };
+    let mut out = Chunks { buffer: BytesMut::with_capacity(CHUNK_BYTES * 2), records: 0, send };
     let (revision, compacted) = (tables.revision(), tables.compacted());
     let format = mvcc::level(tables)?;
     let mut connected = out.push(Kind::Header(Header { format, revision, compacted }));
@@ -113,7 +113,7 @@ impl<F: FnMut(Bytes) -> bool> Chunks<F> {
         self.buffer.reserve(record.encoded_len() + MAX_PREFIX);
         // This fails only without space in the buffer.
         let _ = record.encode_length_delimited(&mut self.buffer);
-        self.buffer.len() < CHUNK || self.flush()
+        self.buffer.len() < CHUNK_BYTES || self.flush()
     }
 
     fn flush(&mut self) -> bool {
@@ -121,28 +121,28 @@ impl<F: FnMut(Bytes) -> bool> Chunks<F> {
     }
 }
 
-/// Decodes records from the file's present position into empty tables, for a version that knows the levels
-/// `known`.
+/// Decodes records from the file's current position into empty tables, for a version with the format levels
+/// `supported`.
 ///
 /// # Errors
 /// The records are damaged or have a higher level, or the storage failed.
 pub fn read_records(
     tables: &mut WriteTables<'_>,
     file: &mut File,
-    known: LevelRange,
+    supported: LevelRange,
 ) -> mvcc::Result<()> {
-    let mut source = BufReader::with_capacity(CHUNK, file);
+    let mut source = BufReader::with_capacity(CHUNK_BYTES, file);
     let mut reader = Reader { records: 0, source: &mut source };
     while let Some(kind) = reader.next()? {
-        restore(tables, kind, known)?;
+        restore(tables, kind, supported)?;
     }
     Ok(())
 }
 
-fn restore(tables: &mut WriteTables<'_>, kind: Kind, known: LevelRange) -> mvcc::Result<()> {
+fn restore(tables: &mut WriteTables<'_>, kind: Kind, supported: LevelRange) -> mvcc::Result<()> {
     match kind {
         Kind::Header(header) => {
-            LevelError::check(header.format, known)?;
+            LevelError::check(header.format, supported)?;
             tables.set_level(header.format)?;
             tables.restore_revision(header.revision, header.compacted)
         }
@@ -164,7 +164,7 @@ impl<S: Read> Reader<'_, S> {
     /// The next record; none after the last one.
     fn next(&mut self) -> mvcc::Result<Option<Kind>> {
         let length = self.length()?;
-        if length > MAX_RECORD {
+        if length > MAX_RECORD_BYTES {
             return Err(damaged("a record is too long"));
         }
         let mut bytes = vec![0; length];
@@ -180,7 +180,7 @@ impl<S: Read> Reader<'_, S> {
         }
     }
 
-    /// Reads the length before a record: a protobuf varint, of which 28 bits are enough for [`MAX_RECORD`].
+    /// Reads the length before a record: a protobuf varint, of which 28 bits are enough for [`MAX_RECORD_BYTES`].
     fn length(&mut self) -> mvcc::Result<usize> {
         let mut length = 0;
         for shift in (0..28).step_by(7) {

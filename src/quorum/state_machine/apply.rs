@@ -15,7 +15,7 @@ impl State {
         let last = *last;
         let raised_level = decoded.raised_level();
         if let Some(level) = raised_level {
-            // Before any change, so that versions that do not know the new level refuse the data.
+            // Before any change, so that versions that do not support the new format level refuse the data.
             self.cluster_level.prepare_for(level)?;
         }
         let flush = self.must_flush();

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 type Result<T, E = DefragmentError> = std::result::Result<T, E>;
 
-/// A copy of the state in a new file, which replaces the state's file in the end. If it is dropped before,
+/// A copy of the state in a new file, which replaces the state's file in the end. If it is dropped earlier,
 /// the file is removed.
 pub struct DefragCopy {
     state: Arc<State>,
@@ -81,8 +81,8 @@ impl DefragCopy {
         // The copy has the file's name now, so all later writes must go to it, even after an error.
         let old = copy.state.replace_database(Arc::new(database));
         if let Err(error) = files::sync_folder(&copy.state.path) {
-            // After a power cut the old file may have the name again, without any later writes. So there
-            // must be none.
+            // After a power cut the rename may be undone, which would lose all later writes. So refuse
+            // them.
             copy.state.failure_token().cancel();
             return Err(error.into());
         }

@@ -2,7 +2,7 @@ use super::entries::DecodedEntries;
 use super::{DefragmentError, State};
 use std::sync::{MutexGuard, PoisonError};
 
-/// Limit for the recorded entries. A defragmentation fails if more is written while it copies.
+/// Memory limit for the recorded entries. A defragmentation fails if more is written while it copies.
 const MAX_BYTES: usize = 64 * 1024 * 1024;
 
 /// The log entries that were applied since a defragmentation has started its copy. Applied to the copy, they
@@ -11,12 +11,12 @@ const MAX_BYTES: usize = 64 * 1024 * 1024;
 pub struct DefragReplay {
     batches: Vec<DecodedEntries>,
     bytes: usize,
-    lost: Option<Lost>,
+    lost: Option<LossReason>,
 }
 
 /// Why the entries are not complete.
 #[derive(Clone, Copy)]
-enum Lost {
+enum LossReason {
     TooManyWrites,
     /// A snapshot has replaced the state.
     Replaced,
@@ -26,8 +26,8 @@ impl DefragReplay {
     fn check(&self) -> Result<(), DefragmentError> {
         match self.lost {
             None => Ok(()),
-            Some(Lost::TooManyWrites) => Err(DefragmentError::TooManyWrites),
-            Some(Lost::Replaced) => Err(DefragmentError::Replaced),
+            Some(LossReason::TooManyWrites) => Err(DefragmentError::TooManyWrites),
+            Some(LossReason::Replaced) => Err(DefragmentError::Replaced),
         }
     }
 }
@@ -53,14 +53,14 @@ impl State {
         replay.bytes += decoded.memory_size();
         replay.batches.push(decoded);
         if replay.bytes > MAX_BYTES {
-            *replay = DefragReplay { lost: Some(Lost::TooManyWrites), ..DefragReplay::default() };
+            *replay = DefragReplay { lost: Some(LossReason::TooManyWrites), ..DefragReplay::default() };
         }
     }
 
     /// Must be called when a snapshot has replaced the state.
     pub(super) fn mark_replaced(&self) {
         if let Some(replay) = self.replay_buffer().as_mut() {
-            *replay = DefragReplay { lost: Some(Lost::Replaced), ..DefragReplay::default() };
+            *replay = DefragReplay { lost: Some(LossReason::Replaced), ..DefragReplay::default() };
         }
     }
 

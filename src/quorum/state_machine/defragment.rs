@@ -105,7 +105,7 @@ impl Defragmentation {
         Ok(())
     }
 
-    /// Copies the present state, and starts to record the entries that are applied after it.
+    /// Copies the current state, and starts to record the entries that are applied after it.
     async fn copy_state(&self) -> Result<DefragCopy> {
         let (state, space) = (self.state.clone(), self.headroom.clone());
         let copy = self.run_blocking(move || {

@@ -7,11 +7,11 @@ use mesoform_etcd::pb::request_op::Request;
 use mesoform_etcd::pb::{RequestOp, TxnRequest};
 use openraft::EntryPayload;
 
-/// Largest number of operations in a transaction that is applied without another thread.
+/// Largest number of operations in a transaction that is applied inline, not on a blocking thread.
 const MAX_QUICK_OPS: usize = 16;
-/// Largest number of commands that are applied without another thread.
+/// Largest number of commands that are applied inline, not on a blocking thread.
 const MAX_QUICK_COMMANDS: usize = 64;
-/// About the memory that a decoded command needs in addition to its encoded size.
+/// Approximate memory that a decoded command needs in addition to its encoded size.
 const COMMAND_OVERHEAD: usize = 256;
 
 /// Decoded log entries.
@@ -28,7 +28,7 @@ pub enum EntryContent {
 }
 
 impl DecodedEntries {
-    /// Decodes entries for a version that knows the levels `known`.
+    /// Decodes entries for a version that supports the format levels `known`.
     ///
     /// # Errors
     /// An entry is damaged, or has a higher level. This voter must then stop.
@@ -60,7 +60,7 @@ impl DecodedEntries {
         self.commands().filter_map(level).max()
     }
 
-    /// About the memory that the entries need.
+    /// The approximate memory usage of the entries.
     pub fn memory_size(&self) -> usize {
         self.bytes + (self.entries.len() + self.commands().count()) * COMMAND_OVERHEAD
     }

@@ -54,7 +54,7 @@ impl StateMachine {
         done
     }
 
-    /// After a level error the service must end, since another start of this version would fail too.
+    /// After an unsupported format level the service must exit, since another start of this version would fail too.
     fn mark_outdated(&self, error: MvccError) -> MvccError {
         match error {
             MvccError::Level(error) => self.state.cluster_level.mark_outdated(error).into(),
@@ -70,7 +70,7 @@ impl StateMachine {
     }
 }
 
-fn failed(verb: ErrorVerb) -> impl FnOnce(MvccError) -> StorageError {
+fn storage_error(verb: ErrorVerb) -> impl FnOnce(MvccError) -> StorageError {
     move |error| StorageIOError::new(ErrorSubject::StateMachine, verb, AnyError::new(&error)).into()
 }
 
@@ -102,12 +102,12 @@ impl RaftStateMachine<Config> for StateMachine {
         I::IntoIter: OptionalSend,
     {
         let decoded = DecodedEntries::decode(entries, self.state.cluster_level.own_levels());
-        let decoded = decoded.map_err(|error| failed(ErrorVerb::Read)(self.mark_outdated(error)));
+        let decoded = decoded.map_err(|error| storage_error(ErrorVerb::Read)(self.mark_outdated(error)));
         self.mark_failed_on_error(&decoded);
         let decoded = decoded?;
         let write_lock = self.state.write_lock.clone().lock_owned().await;
         if decoded.is_quick() && !self.state.must_flush() {
-            let applied = self.state.apply(decoded).map_err(failed(ErrorVerb::Write));
+            let applied = self.state.apply(decoded).map_err(storage_error(ErrorVerb::Write));
             drop(write_lock);
             self.mark_failed_on_error(&applied);
             return applied;
@@ -164,7 +164,7 @@ impl RaftSnapshotBuilder<Config> for SnapshotBuilder {
     }
 }
 
-/// A file without a name, which disappears when it is closed or the process ends.
+/// Creates an unlinked file, which disappears when it is closed or the process ends.
 fn unnamed_file(path: &PathBuf) -> std::io::Result<File> {
     match std::fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),

@@ -11,7 +11,7 @@ use std::fs::File;
 use std::io::Seek;
 
 impl State {
-    /// A snapshot of the present state.
+    /// A snapshot of the current state.
     pub(super) fn snapshot(&self) -> mvcc::Result<(SnapshotMeta, SnapshotData)> {
         let tables = self.read()?;
         let applied: Option<LogId> = meta::get(tables.meta(), meta::APPLIED)?;
@@ -42,9 +42,9 @@ impl State {
         transaction.set_quick_repair(true);
         let owner: Option<Owner> = meta::get(&WriteTables::open(&transaction)?.meta, OWNER)?;
         clear(&transaction)?;
-        let known = self.cluster_level.own_levels();
-        let (revision, level) = restore(&transaction, snapshot_meta, data, owner, known)?;
-        // Before the commit, so that versions that do not know the level refuse the data.
+        let supported = self.cluster_level.own_levels();
+        let (revision, level) = restore(&transaction, snapshot_meta, data, owner, supported)?;
+        // Before the commit, so that versions that do not support the format level refuse the data.
         self.cluster_level.prepare_for(level)?;
         transaction.commit()?;
         self.raise_level(level);
@@ -63,11 +63,11 @@ fn restore(
     snapshot_meta: &SnapshotMeta,
     data: SnapshotData,
     owner: Option<Owner>,
-    known: LevelRange,
+    supported: LevelRange,
 ) -> mvcc::Result<(i64, u32)> {
     let mut tables = WriteTables::open(transaction)?;
     match data {
-        SnapshotData::Received(received) => read_file(&mut tables, received.into_file(), known)?,
+        SnapshotData::Received(received) => read_file(&mut tables, received.into_file(), supported)?,
         SnapshotData::View(view) => copy(&mut tables, &view)?,
     }
     store_position(&mut tables, snapshot_meta)?;
@@ -98,14 +98,14 @@ fn copy(tables: &mut WriteTables<'_>, view: &ReadTables) -> mvcc::Result<()> {
     Ok(())
 }
 
-fn read_file(tables: &mut WriteTables<'_>, mut file: File, known: LevelRange) -> mvcc::Result<()> {
+fn read_file(tables: &mut WriteTables<'_>, mut file: File, supported: LevelRange) -> mvcc::Result<()> {
     file.rewind()?;
-    read_records(tables, &mut file, known)
+    read_records(tables, &mut file, supported)
 }
 
 /// For a new quorum from a backup or old data, before any service uses the state.
 impl State {
-    /// Replaces the state with the records from the file's present position. Then adds `bump` to the
+    /// Replaces the state with the records from the file's current position. Then adds `bump` to the
     /// revision, and returns it.
     ///
     /// # Errors

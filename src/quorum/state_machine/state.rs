@@ -66,7 +66,7 @@ impl State {
     /// Like [`Self::open`], and sets the cluster's level (see [`crate::levels`]) from the state.
     ///
     /// # Errors
-    /// See [`Self::open`]; or this version does not know the state's level.
+    /// See [`Self::open`]; or this version does not support the state's level.
     pub fn open_with_level(
         path: &Path,
         cache_bytes: usize,
@@ -125,7 +125,7 @@ impl State {
         old
     }
 
-    /// A view of the present state.
+    /// A view of the current state.
     ///
     /// # Errors
     /// The storage failed.
@@ -250,11 +250,11 @@ fn create_tables(database: &Database) -> Result<(Progress, u32), MvccError> {
     Ok(prepared)
 }
 
-/// Refuses a state whose level this version does not know, unless the state is empty.
-fn check_level(path: &Path, found: u32, progress: Progress, known: LevelRange) -> Result<()> {
-    if progress.applied.is_none() || known.contains(found) {
+/// Refuses a state whose format level this version does not support, unless the state is empty.
+fn check_level(path: &Path, found: u32, progress: Progress, supported: LevelRange) -> Result<()> {
+    if progress.applied.is_none() || supported.contains(found) {
         return Ok(());
     }
     let unknown_version = "";
-    Err(QuorumError::unsupported_format(path, found, unknown_version, known))
+    Err(QuorumError::unsupported_format(path, found, unknown_version, supported))
 }

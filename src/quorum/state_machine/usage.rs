@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// A measurement reads all pages of the database. The pause after it is this many times its duration.
 const MEASURE_INTERVAL_FACTOR: u32 = 30;
-/// Upper limit for the bytes that a command adds to the file, per byte of the command: a value is stored in
+/// An upper bound for the bytes that a command adds to the file, per byte of the command: a value is stored in
 /// two tables, on pages whose sizes are powers of two.
 const WRITE_AMPLIFICATION: u64 = 4;
 /// The unit of `st_blocks`.
@@ -105,7 +105,7 @@ impl Usage {
 }
 
 impl State {
-    /// The disk space of the database. Its file can be longer, since it may have holes.
+    /// The disk space of the database. Its file can be longer, since it may be sparse.
     pub fn size(&self) -> u64 {
         size(&self.path)
     }
@@ -128,7 +128,7 @@ impl State {
         Ok(in_use)
     }
 
-    /// Lower limit for the bytes that can be written before the file grows; 0 before the first measurement.
+    /// A lower bound for the bytes that can be written before the file grows; 0 before the first measurement.
     pub fn reusable(&self) -> u64 {
         let Some(measured) = self.usage.last_measurement() else { return 0 };
         let written = self.usage.written.load(Ordering::Relaxed);

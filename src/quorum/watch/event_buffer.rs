@@ -48,7 +48,7 @@ impl EventBuffer {
     }
 
     /// Must be called after a compaction. Earlier events are not served any more even if they are in the
-    /// buffer, so that all voters answer alike.
+    /// buffer, so that all voters give the same response.
     pub fn record_compaction(&self, revision: i64) {
         let mut ring = self.ring();
         ring.complete_from = ring.complete_from.max(revision);

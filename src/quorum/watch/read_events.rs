@@ -12,7 +12,7 @@ use tonic::Status;
 
 /// Largest number of revisions that are read at once.
 const MAX_REVISIONS_READ: usize = 1024;
-/// About the size of the events in one response.
+/// Approximate limit for the events in one response.
 const MAX_BYTES: usize = 512 * 1024;
 
 /// The next update for a watcher.

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use tokio_stream::{Stream, StreamExt};
 use tonic::Status;
 
-/// If more responses wait to be sent, no more requests are read.
+/// The stream stops reading requests while this many responses are queued.
 const MAX_QUEUED_RESPONSES: usize = 1024;
 /// Larger responses are split if the client allows that.
 const MAX_FRAGMENT_BYTES: usize = 1024 * 1024;
@@ -46,7 +46,7 @@ pub struct WatchStream {
     newest: watch::Receiver<i64>,
 }
 
-type Out = mpsc::Sender<Batch>;
+type BatchSender = mpsc::Sender<Batch>;
 
 impl WatchStream {
     pub fn new(
@@ -69,11 +69,11 @@ impl WatchStream {
     }
 
     /// Serves the stream until the client disconnects, an error occurs, or `end` returns a status for the
-    /// client. One place in the queue `out` is kept for that status.
+    /// client. One slot in the queue `out` is reserved for that status.
     pub async fn run(
         mut self,
         mut requests: impl Stream<Item = Result<WatchRequest, Status>> + Unpin,
-        out: Out,
+        out: BatchSender,
         end: impl Future<Output = Status>,
     ) {
         // Reserved, so that the final status reaches a slow client, too: clients resume their watches only after some

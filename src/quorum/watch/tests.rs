@@ -102,7 +102,7 @@ fn memory_is_bounded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn client_with_a_full_queue_gets_the_reason_of_the_end() {
+async fn client_with_a_full_queue_gets_the_final_status() {
     let home = tempfile::tempdir().unwrap();
     let node = single_node(home.path()).await;
     let headers = Headers {

@@ -20,7 +20,7 @@ impl Watchers {
     /// Adds a watcher for the events from `next_revision` on, and returns its id.
     ///
     /// # Errors
-    /// The reason for the client, in etcd's words.
+    /// etcd's `cancel_reason` for the client.
     pub fn create(
         &mut self,
         request: &WatchCreateRequest,

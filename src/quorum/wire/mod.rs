@@ -1,7 +1,7 @@
 //! The messages between voters, and the entries of the log.
 //!
-//! The number of a removed field is never reused. Each request names the level of its encoding and the
-//! levels that its sender knows (see [`crate::levels`]), so that an incompatible voter can refuse it.
+//! The tag of a removed field is never reused. Each request names the format level of its encoding and the
+//! levels that its sender supports (see [`crate::levels`]), so that an incompatible voter can refuse it.
 
 mod convert;
 mod entries;

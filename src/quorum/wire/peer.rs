@@ -23,7 +23,7 @@ pub struct HelloResponse {
     pub from: Option<VoterInfo>,
 }
 
-/// Information of a voter about itself and its cluster. Levels are explained in [`crate::levels`].
+/// What a voter reports about itself and its cluster. Format levels are explained in [`crate::levels`].
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct VoterInfo {
     /// The cluster's name.
@@ -57,7 +57,7 @@ pub struct VoterInfo {
     /// The index of the log entry with that membership.
     #[prost(uint64, tag = "11")]
     pub membership_index: u64,
-    /// The oldest and the newest level that it knows.
+    /// The oldest and the newest level that it supports.
     #[prost(uint32, tag = "12")]
     pub oldest: u32,
     #[prost(uint32, tag = "13")]
@@ -97,7 +97,7 @@ pub struct JoinRequest {
     /// Whether a follower has forwarded the request.
     #[prost(bool, tag = "8")]
     pub forwarded: bool,
-    /// The oldest and the newest level that the voter knows.
+    /// The oldest and the newest format level that the voter supports.
     #[prost(uint32, tag = "9")]
     pub oldest: u32,
     #[prost(uint32, tag = "10")]
@@ -174,7 +174,7 @@ pub struct LogId {
     pub index: u64,
 }
 
-/// A term with the voter that leads in it, or wants to; see [`crate::raft::Vote`].
+/// A term and its leader or candidate; see [`crate::raft::Vote`].
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct WireVote {
     #[prost(uint64, tag = "1")]
@@ -198,7 +198,7 @@ pub struct Envelope {
     pub cluster_id: u64,
     #[prost(uint64, tag = "3")]
     pub target: u64,
-    /// The oldest and the newest level that the sender knows.
+    /// The oldest and the newest level that the sender supports.
     #[prost(uint32, tag = "4")]
     pub oldest: u32,
     #[prost(uint32, tag = "5")]
@@ -238,7 +238,7 @@ pub struct AppendRequest {
     /// The members whose full disks block all writes: the `DiskSpace` of each, by id.
     #[prost(btree_map = "uint64, uint32", tag = "6")]
     pub needed: BTreeMap<u64, u32>,
-    /// Repeated in the response, so that the leader does not match a late response to the next request.
+    /// A sequence number, echoed in the response so that the leader cannot match a late response to the next request.
     #[prost(uint64, tag = "7")]
     pub call: u64,
     /// The paused members, which receive no entries until their disks have space: the `DiskSpace` of each,
@@ -260,7 +260,7 @@ pub struct AppendResponse {
     /// The responder's `DiskSpace`; 0: plenty.
     #[prost(uint32, tag = "4")]
     pub space: u32,
-    /// The oldest and the newest level that the responder knows.
+    /// The oldest and the newest format level that the responder supports.
     #[prost(uint32, tag = "5")]
     pub oldest: u32,
     #[prost(uint32, tag = "6")]
@@ -401,7 +401,7 @@ pub struct RenewResponse {
     /// The remaining milliseconds; 0: the lease has expired, or does not exist if `granted` is 0 too.
     #[prost(uint64, tag = "2")]
     pub remaining_ms: u64,
-    /// The granted seconds.
+    /// The granted TTL in seconds.
     #[prost(int64, tag = "3")]
     pub granted: i64,
 }

@@ -77,7 +77,7 @@ impl<'a, M: Model> Search<'a, M> {
             |(at, op): (usize, &Operation<M::Action>)| Some((op.returned?, Boundary::Return(at)));
         let mut all: Vec<(u64, Boundary)> =
             calls.chain(operations.iter().enumerate().filter_map(returned)).collect();
-        // Operations that touch at the same time are concurrent, so calls come before returns.
+        // A call and a return with the same timestamp are concurrent, so calls come before returns.
         all.sort_by_key(|(time, boundary)| (*time, matches!(boundary, Boundary::Return(_))));
         let boundaries: Vec<Boundary> = all.into_iter().map(|(_, boundary)| boundary).collect();
         let mut returns = vec![END; operations.len()];

@@ -18,13 +18,13 @@ pub fn check_revisions(calls: &[Call], timeline: &Timeline) -> Result<(), Violat
         .iter()
         .map(|key_event| requests.sent_at(key_event, timeline))
         .collect::<Result<Vec<u64>, Violation>>()?;
-    check_future(calls, timeline, &sent_at)?;
-    check_past(calls)
+    check_no_future_revisions(calls, timeline, &sent_at)?;
+    check_no_stale_revisions(calls)
 }
 
 fn check_answer(call: &Call, timeline: &Timeline) -> Result<(), Violation> {
     let Some((_, response)) = call.response() else { return Ok(()) };
-    let wrong = |rule, why: String| Err(Violation::new(rule, format!("{call:?}: {why}")));
+    let wrong = |rule, reason: String| Err(Violation::new(rule, format!("{call:?}: {reason}")));
     match (&call.request, response) {
         (
             ClientRequest::Read { keys, revision: wanted, .. },
@@ -73,7 +73,7 @@ fn check_written(
     deleted: &[i64],
     timeline: &Timeline,
 ) -> Result<(), Violation> {
-    let lost = |why: &str| Err(Violation::new(Rule::Durable, format!("{call:?}: {why}")));
+    let lost = |reason: &str| Err(Violation::new(Rule::Durable, format!("{call:?}: {reason}")));
     let key_events = timeline.of(revision);
     let mut counts = deleted.iter();
     let mut effects = 0;
@@ -154,7 +154,7 @@ impl<'c> Requests<'c> {
     /// The time of the earliest call that can have requested this change.
     fn sent_at(&self, key_event: &KeyEvent, timeline: &Timeline) -> Result<u64, Violation> {
         let unrequested =
-            |why: &str| Violation::new(Rule::RequestedOnce, format!("{key_event:?}: {why}"));
+            |reason: &str| Violation::new(Rule::RequestedOnce, format!("{key_event:?}: {reason}"));
         let Some(state) = &key_event.state else {
             return self
                 .deletion_sent_at(key_event, timeline)
@@ -238,7 +238,7 @@ fn is_put_of(change: &Change, state: &FoundKey) -> bool {
 }
 
 /// Checks that no response has a revision whose changes were requested only later.
-fn check_future(calls: &[Call], timeline: &Timeline, sent_at: &[u64]) -> Result<(), Violation> {
+fn check_no_future_revisions(calls: &[Call], timeline: &Timeline, sent_at: &[u64]) -> Result<(), Violation> {
     let mut responses: Vec<(i64, u64, &Call)> = calls
         .iter()
         .filter_map(|call| call.response().map(|(at, response)| (response.revision(), at, call)))
@@ -262,7 +262,7 @@ fn check_future(calls: &[Call], timeline: &Timeline, sent_at: &[u64]) -> Result<
 
 /// Checks that each response has at least the revision of all responses that were received before the request, and
 /// that writes have a higher one.
-fn check_past(calls: &[Call]) -> Result<(), Violation> {
+fn check_no_stale_revisions(calls: &[Call]) -> Result<(), Violation> {
     let mut answered: Vec<(u64, i64)> = calls
         .iter()
         .filter_map(|call| call.response().map(|(at, response)| (at, response.revision())))

@@ -99,7 +99,7 @@ fn is_repeated(session: &Session, event: &KeyEvent) -> bool {
 fn check_events(watch: &Watch, session: &Session, timeline: &Timeline) -> Result<(), Violation> {
     for (event, previous) in session.received.iter().flat_map(|received| &received.events) {
         let wrong =
-            |why: String| Err(Violation::new(Rule::WatchCorrect, format!("{event:?}: {why}")));
+            |reason: String| Err(Violation::new(Rule::WatchCorrect, format!("{event:?}: {reason}")));
         if !timeline.of(event.revision).contains(event) {
             return wrong(format!("{:?} happened instead", timeline.of(event.revision)));
         }
@@ -137,7 +137,7 @@ fn check_complete(
     // The last response may contain only a part of a revision.
     let cut = session.received.last().is_some_and(|received| received.fragment);
     let bound = if cut { upto - 1 } else { upto };
-    let expected = wanted(watch, timeline, from, bound);
+    let expected = expected_events(watch, timeline, from, bound);
     let received: Vec<&KeyEvent> = received.filter(|event| event.revision <= bound).collect();
     if let Some(lost) = expected.iter().find(|event| !received.contains(event)) {
         let details = format!("{lost:?} is missing in a watch that received {from} to {bound}");
@@ -153,7 +153,7 @@ fn check_none_missing(
     received_upto: i64,
     upto: i64,
 ) -> Result<(), Violation> {
-    match wanted(watch, timeline, received_upto + 1, upto).first() {
+    match expected_events(watch, timeline, received_upto + 1, upto).first() {
         Some(lost) => {
             let details = format!("{lost:?} was not received, but all up to {received_upto} were");
             Err(Violation::new(Rule::WatchComplete, details))
@@ -163,7 +163,7 @@ fn check_none_missing(
 }
 
 /// The events of the watched keys from the revision `from` to `upto`.
-fn wanted<'t>(watch: &Watch, timeline: &'t Timeline, from: i64, upto: i64) -> Vec<&'t KeyEvent> {
+fn expected_events<'t>(watch: &Watch, timeline: &'t Timeline, from: i64, upto: i64) -> Vec<&'t KeyEvent> {
     let all = timeline.all().iter();
     all.filter(|event| (from..=upto).contains(&event.revision) && watch.keys.contain(&event.key))
         .collect()

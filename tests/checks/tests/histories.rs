@@ -12,7 +12,7 @@ struct Step {
     kind: u8,
     key: u8,
     /// The revision for the guard: one of those that earlier responses had for the key, counted from the latest.
-    guess: usize,
+    guard_age: usize,
     /// Ticks between sending the request and its execution.
     before: u64,
     /// Ticks between the execution and the response.
@@ -23,10 +23,10 @@ struct Step {
 
 fn step() -> impl Strategy<Value = Step> {
     (0_u8..7, 0_u8..3, 0_usize..3, 0_u64..40, 0_u64..40, 0_u8..12).prop_map(
-        |(kind, key, guess, before, after, result)| Step {
+        |(kind, key, guard_age, before, after, result)| Step {
             kind,
             key,
-            guess,
+            guard_age,
             before,
             after,
             result,
@@ -38,10 +38,10 @@ fn step() -> impl Strategy<Value = Step> {
 fn apply_steps(steps: &[Step]) -> Store {
     let mut store = Store::default();
     // The keys in responses with their last revisions, for guards.
-    let mut known: Vec<(String, i64)> = Vec::new();
+    let mut seen_revisions: Vec<(String, i64)> = Vec::new();
     for (number, step) in steps.iter().enumerate() {
         let now = 100 + 10 * number as u64;
-        let request = request(step, number, &known);
+        let request = request(step, number, &seen_revisions);
         let outcome = match step.result {
             0 => Outcome::Unknown,
             1 => {
@@ -52,18 +52,18 @@ fn apply_steps(steps: &[Step]) -> Store {
             _ => Outcome::Done { at: now + step.after, response: store.apply(&request) },
         };
         if let Outcome::Done { response, .. } = &outcome {
-            known.extend(response.found().iter().map(|found| (found.key.clone(), found.modified)));
+            seen_revisions.extend(response.found().iter().map(|found| (found.key.clone(), found.modified)));
         }
         store.calls.push(Call { client: 0, sent_at: now - step.before, request, outcome });
     }
     store
 }
 
-fn request(step: &Step, number: usize, known: &[(String, i64)]) -> ClientRequest {
+fn request(step: &Step, number: usize, seen_revisions: &[(String, i64)]) -> ClientRequest {
     let key = format!("k{}", step.key);
     let put =
         |key: &str| Change::Put { key: key.to_owned(), value: format!("v{number}"), lease: 0 };
-    let guard = known.iter().rev().filter(|(guarded, _)| *guarded == key).nth(step.guess);
+    let guard = seen_revisions.iter().rev().filter(|(guarded, _)| *guarded == key).nth(step.guard_age);
     let guard = Some(guard.cloned().unwrap_or((key.clone(), 0)));
     match step.kind {
         0 => ClientRequest::Read { keys: Keys::One(key), serializable: false, revision: 0 },

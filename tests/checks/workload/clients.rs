@@ -1,6 +1,6 @@
 use super::channel::GrpcChannel;
 use super::requests::send_and_classify;
-use super::test_run::{KEYS, TestRun};
+use super::test_run::{CLIENT_KEY_PREFIX, TestRun};
 use crate::{Call, Change, ClientRequest, ClientResponse, Keys, Outcome, SeededRng};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -86,7 +86,7 @@ fn random_request(
     revisions: &HashMap<String, i64>,
 ) -> ClientRequest {
     let generation = test_run.done() / CALLS_PER_KEY_SET;
-    let key = |index: u64| format!("{KEYS}{generation}/{index}");
+    let key = |index: u64| format!("{CLIENT_KEY_PREFIX}{generation}/{index}");
     let index = rng.between(0, KEY_COUNT);
     let put = |key: String| Change::Put {
         key,
@@ -96,12 +96,12 @@ fn random_request(
     let write = |changes: Vec<Change>| ClientRequest::Write { guard: None, changes };
     match rng.between(0, 100) {
         0..35 => read(Keys::One(key(index)), LINEARIZABLE),
-        35..40 => read(Keys::Prefix(format!("{KEYS}{generation}/")), LINEARIZABLE),
-        40..43 => read(Keys::Prefix(format!("{KEYS}{generation}/")), SERIALIZABLE),
+        35..40 => read(Keys::Prefix(format!("{CLIENT_KEY_PREFIX}{generation}/")), LINEARIZABLE),
+        40..43 => read(Keys::Prefix(format!("{CLIENT_KEY_PREFIX}{generation}/")), SERIALIZABLE),
         43..45 => {
             let newest = revisions.get(NEWEST).copied().unwrap_or(1).max(1);
             let revision = newest - i64::try_from(rng.between(0, 50)).unwrap().min(newest - 1);
-            ClientRequest::Read { keys: Keys::Prefix(KEYS.into()), serializable: false, revision }
+            ClientRequest::Read { keys: Keys::Prefix(CLIENT_KEY_PREFIX.into()), serializable: false, revision }
         }
         45..70 => write(vec![put(key(index))]),
         70..78 => write(vec![Change::Delete { key: key(index) }]),

@@ -1,7 +1,7 @@
 use super::channel::GrpcChannel;
 use super::lease_clients::lease_key;
 use super::requests::{key_event, range_of, send_and_classify, send_request};
-use super::test_run::{ELECTION_KEYS, FENCED_KEY, KEYS, LAST, LEASED, TestRun};
+use super::test_run::{ELECTION_KEYS, FENCED_KEY, CLIENT_KEY_PREFIX, LAST_KEY, LEASED_KEY_PREFIX, TestRun};
 use crate::{
     Call, Change, ClientRequest, ClientResponse, KeyEvent, Keys, LeaseHistory, Outcome,
     TEST_TIMEOUT, Timeline, Violation, Watch, check_fence, check_keys, check_lease,
@@ -18,9 +18,9 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-/// The longest time by which a lease may expire too late: each new leader restarts the time of all leases.
+/// The longest time by which a lease may expire too late: each new leader restarts the TTLs of all leases.
 const MAX_LATE_EXPIRY: Duration = Duration::from_secs(45);
-/// Limit for the end of all leases after the cluster was repaired. Their time to live is a few seconds.
+/// Timeout for all leases to expire after the cluster was repaired. Their time to live is a few seconds.
 const LEASE_EXPIRY_TIMEOUT: Duration = Duration::from_secs(45);
 
 #[derive(Debug, Error)]
@@ -86,11 +86,11 @@ pub async fn check(
     let all = common_history(grpc_channels, last).await?;
     let calls = std::mem::take(&mut *test_run.calls.lock().unwrap());
     let lease_histories: Vec<LeaseHistory> =
-        lease_histories.into_iter().map(|lease| with_end(test_run, lease)).collect();
+        lease_histories.into_iter().map(|lease| with_end_time(test_run, lease)).collect();
     check_keys(&calls)?;
     let timeline = Timeline::new(all)?;
     // Only requests for these keys were recorded.
-    check_revisions(&calls, &of_prefix(&timeline, KEYS)?)?;
+    check_revisions(&calls, &filter_by_prefix(&timeline, CLIENT_KEY_PREFIX)?)?;
     for watch in &watches {
         check_watch(watch, &timeline, last)?;
     }
@@ -107,11 +107,11 @@ fn summarize(
     leases: usize,
     fenced: usize,
 ) -> RunSummary {
-    let of = |wanted: fn(&Outcome) -> bool| calls.iter().filter(|c| wanted(&c.outcome)).count();
+    let count_calls = |wanted: fn(&Outcome) -> bool| calls.iter().filter(|c| wanted(&c.outcome)).count();
     RunSummary {
-        done: of(|outcome| matches!(outcome, Outcome::Done { .. })),
-        failed: of(|outcome| *outcome == Outcome::Failed),
-        unknown: of(|outcome| *outcome == Outcome::Unknown),
+        done: count_calls(|outcome| matches!(outcome, Outcome::Done { .. })),
+        failed: count_calls(|outcome| *outcome == Outcome::Failed),
+        unknown: count_calls(|outcome| *outcome == Outcome::Unknown),
         events: timeline.all().len(),
         sessions: watches.iter().map(|watch| watch.sessions.len()).sum(),
         leases,
@@ -119,13 +119,13 @@ fn summarize(
     }
 }
 
-fn of_prefix(timeline: &Timeline, prefix: &str) -> Result<Timeline, Violation> {
+fn filter_by_prefix(timeline: &Timeline, prefix: &str) -> Result<Timeline, Violation> {
     let all = timeline.all().iter().filter(|key_event| key_event.key.starts_with(prefix));
     Timeline::new(all.cloned().collect())
 }
 
 /// Adds the time at which a watcher received the deletion of the lease's key.
-fn with_end(test_run: &TestRun, lease: LeaseHistory) -> LeaseHistory {
+fn with_end_time(test_run: &TestRun, lease: LeaseHistory) -> LeaseHistory {
     let ended_at = test_run.lease_ends.lock().unwrap().get(&lease_key(lease.id)).copied();
     LeaseHistory { ended_at, ..lease }
 }
@@ -133,7 +133,7 @@ fn with_end(test_run: &TestRun, lease: LeaseHistory) -> LeaseHistory {
 /// Waits until all leased keys are deleted.
 async fn wait_for_lease_expiry(grpc_channel: &GrpcChannel) -> Result<(), Failure> {
     let read =
-        ClientRequest::Read { keys: Keys::Prefix(LEASED.into()), serializable: false, revision: 0 };
+        ClientRequest::Read { keys: Keys::Prefix(LEASED_KEY_PREFIX.into()), serializable: false, revision: 0 };
     let all_deleted = async {
         while !send_request(grpc_channel, &read).await.is_ok_and(|found| found.found().is_empty()) {
             sleep(Duration::from_millis(50)).await;
@@ -142,11 +142,11 @@ async fn wait_for_lease_expiry(grpc_channel: &GrpcChannel) -> Result<(), Failure
     timeout(LEASE_EXPIRY_TIMEOUT, all_deleted).await.map_err(|_| Failure::LeasesNeverExpire)
 }
 
-/// Writes [`LAST`]. Returns its revision.
+/// Writes [`LAST_KEY`]. Returns its revision.
 async fn put_last(test_run: &TestRun, grpc_channel: &GrpcChannel) -> Result<i64, Failure> {
     for _ in 0..20 {
         let value = format!("v{}", test_run.unique_number());
-        let change = Change::Put { key: LAST.to_owned(), value, lease: 0 };
+        let change = Change::Put { key: LAST_KEY.to_owned(), value, lease: 0 };
         let request = ClientRequest::Write { guard: None, changes: vec![change] };
         let sent_at = test_run.clock.tick();
         let outcome =

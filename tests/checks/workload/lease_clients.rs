@@ -1,5 +1,5 @@
 use super::channel::GrpcChannel;
-use super::test_run::{LEASED, TestRun};
+use super::test_run::{LEASED_KEY_PREFIX, TestRun};
 use crate::{LeaseHistory, Renewal, SeededRng};
 use mesoform_etcd::client::{KvClient, LeaseClient};
 use mesoform_etcd::pb::request_op::Request;
@@ -114,7 +114,7 @@ async fn attach_keys(grpc_channel: &GrpcChannel, lease: i64) -> Result<(), Statu
 
 /// The key whose deletion shows when a lease ends.
 pub fn lease_key(lease: i64) -> String {
-    format!("{LEASED}{lease:x}")
+    format!("{LEASED_KEY_PREFIX}{lease:x}")
 }
 
 /// Renews a lease. Returns its time to live in seconds, or 0 if it does not exist.

@@ -2,7 +2,7 @@ use super::channel::GrpcChannel;
 use super::clients::client;
 use super::evaluate::{Failure, RunSummary, check};
 use super::lease_clients::lease_client;
-use super::test_run::{KEYS, LAST, TestRun};
+use super::test_run::{CLIENT_KEY_PREFIX, LAST_KEY, TestRun};
 use super::watchers::watcher;
 use crate::{Keys, LeaseHistory, SeededRng, Watch};
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl Workload {
         }
         for index in 0..config.watchers {
             // All keys, those of the clients, and a single one.
-            let prefix = ["", KEYS, LAST][index % 3].to_owned();
+            let prefix = ["", CLIENT_KEY_PREFIX, LAST_KEY][index % 3].to_owned();
             let watch = Watch { keys: Keys::Prefix(prefix), previous: true, sessions: Vec::new() };
             let work = watcher(
                 test_run.clone(),

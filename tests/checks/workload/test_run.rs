@@ -7,11 +7,11 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 /// Prefix for the keys of clients.
-pub const KEYS: &str = "k/";
+pub const CLIENT_KEY_PREFIX: &str = "k/";
 /// Prefix for the keys of lease clients.
-pub const LEASED: &str = "l/";
+pub const LEASED_KEY_PREFIX: &str = "l/";
 /// The last written key. A watcher that has received it has received everything.
-pub const LAST: &str = "k/last";
+pub const LAST_KEY: &str = "k/last";
 /// The name of the election.
 pub const ELECTION: &str = "trial";
 /// The key that elected leaders write, with values like `<fencing token>:<anything>`.
@@ -30,7 +30,7 @@ pub struct TestRun {
     pub lease_ends: Mutex<HashMap<String, Duration>>,
     /// The number of calls with a response.
     pub done: AtomicU64,
-    numbers: AtomicU64,
+    next_number: AtomicU64,
 }
 
 impl TestRun {
@@ -42,12 +42,12 @@ impl TestRun {
             calls: Mutex::default(),
             lease_ends: Mutex::default(),
             done: AtomicU64::new(0),
-            numbers: AtomicU64::new(0),
+            next_number: AtomicU64::new(0),
         })
     }
 
     pub fn unique_number(&self) -> u64 {
-        self.numbers.fetch_add(1, Ordering::Relaxed)
+        self.next_number.fetch_add(1, Ordering::Relaxed)
     }
 
     /// The time since the start of the test.

@@ -1,6 +1,6 @@
 use super::channel::GrpcChannel;
 use super::requests::{key_event, range_of};
-use super::test_run::{LAST, LEASED, TestRun};
+use super::test_run::{LAST_KEY, LEASED_KEY_PREFIX, TestRun};
 use crate::{ReceivedResponse, SeededRng, Session, Watch};
 use mesoform_etcd::client::WatchClient;
 use mesoform_etcd::pb::watch_request::RequestUnion;
@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 
-/// Limit for the creation of a watch.
+/// Timeout for creating a watch.
 const CREATION_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Watches until it has received the key [`LAST`]. It resumes the watch on another member when the connection fails, and
-/// also after a random time.
+/// Watches until it receives the key [`LAST_KEY`]. It resumes the watch on another member when the connection fails,
+/// and also after a random time.
 pub async fn watcher(
     test_run: Arc<TestRun>,
     grpc_channels: Vec<GrpcChannel>,
@@ -51,7 +51,7 @@ fn next_revision(session: &Session) -> i64 {
     received.map_or(session.from, |received| session.from.max(received + 1))
 }
 
-/// Watches over one connection. Returns true when it has received [`LAST`].
+/// Watches over one connection. Returns true when it has received [`LAST_KEY`].
 async fn watch_once(
     test_run: &TestRun,
     grpc_channel: &GrpcChannel,
@@ -103,7 +103,7 @@ async fn receive(
         let revision = response.header.map_or(0, |header| header.revision);
         let events = response.events.into_iter().map(key_event).collect();
         let received = ReceivedResponse { revision, events, fragment: response.fragment };
-        let last = received.events.iter().any(|(event, _)| event.key == LAST);
+        let last = received.events.iter().any(|(event, _)| event.key == LAST_KEY);
         record_lease_ends(test_run, &received);
         session.received.push(received);
         if last {
@@ -115,7 +115,7 @@ async fn receive(
 /// Records the time of deletions of leased keys.
 fn record_lease_ends(test_run: &TestRun, received: &ReceivedResponse) {
     let deletions = received.events.iter().filter(|(event, _)| event.state.is_none());
-    for (event, _) in deletions.filter(|(event, _)| event.key.starts_with(LEASED)) {
+    for (event, _) in deletions.filter(|(event, _)| event.key.starts_with(LEASED_KEY_PREFIX)) {
         let elapsed = test_run.elapsed();
         test_run.lease_ends.lock().unwrap().entry(event.key.clone()).or_insert(elapsed);
     }

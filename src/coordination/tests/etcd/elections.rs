@@ -1,4 +1,4 @@
-use crate::support::{Etcd, MINUTE, SECOND, become_leader, put, value_of, within_limit};
+use crate::support::{Etcd, MINUTE, SECOND, become_leader, put, value_of, with_timeout};
 use mesoform_coordination::{Coordination, Leader, WriteError};
 use mesoform_identity::Role;
 use std::time::Duration;
@@ -11,7 +11,7 @@ async fn the_next_candidate_leads_after_the_leader_has_resigned() {
     let client = etcd.client(Role::Master);
     let mut observer = etcd.client(Role::Agent).observe("master");
     let first = become_leader(&client, "master", "one", MINUTE).await;
-    let observed = within_limit(observer.wait_for(Option::is_some)).await.unwrap().clone();
+    let observed = with_timeout(observer.wait_for(Option::is_some)).await.unwrap().clone();
     assert_eq!(observed, Some(Leader { revision: first.revision(), value: b"one".to_vec() }));
     let (other_client, lost) = (etcd.client(Role::Master), first.lost());
     let second =
@@ -22,17 +22,17 @@ async fn the_next_candidate_leads_after_the_leader_has_resigned() {
         }
     });
     assert!(too_early.await.is_err(), "only one candidate leads at a time");
-    within_limit(first.resign()).await;
+    with_timeout(first.resign()).await;
     assert!(lost.is_cancelled());
-    let second = within_limit(second).await.unwrap();
+    let second = with_timeout(second).await.unwrap();
     let revision = second.revision();
     let follows =
         |leader: &Option<Leader>| leader.as_ref().is_some_and(|one| one.revision == revision);
-    let leader = within_limit(observer.wait_for(follows)).await.unwrap().clone();
+    let leader = with_timeout(observer.wait_for(follows)).await.unwrap().clone();
     assert_eq!(leader.unwrap().value, b"two");
     put(&second, "/k", "2").await;
     drop(second);
-    within_limit(observer.wait_for(Option::is_none)).await.unwrap();
+    with_timeout(observer.wait_for(Option::is_none)).await.unwrap();
 }
 
 #[tokio::test]
@@ -46,10 +46,10 @@ async fn stopped_candidate_leaves_no_key() {
         async move { become_leader(&other_client, "master", "two", MINUTE).await }
     });
     let candidates = async || client.list("/mesoform/election/master/").await.unwrap().0.len();
-    within_limit(async { while candidates().await < 2 {} }).await;
+    with_timeout(async { while candidates().await < 2 {} }).await;
     second.abort();
     assert!(second.await.is_err());
-    within_limit(other_client.wait_until_withdrawn()).await;
+    with_timeout(other_client.wait_until_withdrawn()).await;
     assert_eq!(candidates().await, 1);
     assert!(leader.is_current());
 }
@@ -94,7 +94,7 @@ async fn leader_without_lease_cannot_write() {
     let refused = leader.write(vec![mesoform_coordination::Op::put("/k", "late")]).await;
     assert!(matches!(refused, Err(WriteError::Deposed)), "{refused:?}");
     assert_eq!(value_of(&client, "/k").await.unwrap(), None);
-    within_limit(leader.lost().cancelled()).await;
+    with_timeout(leader.lost().cancelled()).await;
     assert!(!leader.is_current());
     let next = become_leader(&client, "master", "two", MINUTE).await;
     assert!(next.revision() > leader.revision());
@@ -105,7 +105,7 @@ async fn deleted_key_deposes_the_leader() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "one", MINUTE).await;
     etcd.ctl(&["del", "--prefix", "/mesoform/election/master/"]);
-    within_limit(leader.lost().cancelled()).await;
+    with_timeout(leader.lost().cancelled()).await;
 }
 
 #[tokio::test]
@@ -121,7 +121,7 @@ async fn leader_rewrites_its_key_and_stays_leader() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
     let leader = become_leader(&client, "master", "one", MINUTE).await;
-    within_limit(leader.confirm()).await.unwrap();
+    with_timeout(leader.confirm()).await.unwrap();
     put(&leader, "/k", "1").await;
     // Change the key as a put whose response was lost would.
     let key = etcd.ctl(&["get", "--prefix", "/mesoform/election/master/", "--keys-only"]);
@@ -129,11 +129,11 @@ async fn leader_rewrites_its_key_and_stays_leader() {
     put(&leader, "/k", "2").await;
     let revision = leader.revision();
     let observer = client.observe("master");
-    let observed = within_limit(observer.clone().wait_for(Option::is_some)).await.unwrap().clone();
+    let observed = with_timeout(observer.clone().wait_for(Option::is_some)).await.unwrap().clone();
     assert_eq!(observed, Some(Leader { revision, value: b"one".to_vec() }));
-    // The key still ends with the lease.
+    // The key is still attached to the lease.
     leader.resign().await;
-    within_limit(observer.clone().wait_for(Option::is_none)).await.unwrap();
+    with_timeout(observer.clone().wait_for(Option::is_none)).await.unwrap();
 }
 
 #[tokio::test]
@@ -148,7 +148,7 @@ async fn leader_with_closed_port_is_replaced_before_its_lease_ends() {
         never = client.end_dead_leaders("master", address) => match never {},
         _ = async {
             // The process ends once the other candidate has connected to it.
-            drop(within_limit(listener.accept()).await.unwrap());
+            drop(with_timeout(listener.accept()).await.unwrap());
             drop(listener);
             become_leader(&client, "master", "two", MINUTE).await
         } => {}

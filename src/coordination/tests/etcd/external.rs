@@ -1,7 +1,7 @@
 //! Using an external etcd instead of the quorum. Its certificates need not contain the role of the quorum, other
 //! programs may use it too, and its version may be too old.
 
-use crate::support::{Etcd, MINUTE, Pki, SECOND, become_leader, put, value_of, within_limit};
+use crate::support::{Etcd, MINUTE, Pki, SECOND, become_leader, put, value_of, with_timeout};
 use mesoform_coordination::{Coordination, CoordinationError, Position, WatchEvent};
 use mesoform_identity::Role;
 use mesoform_settings::{EtcdClient, EtcdSettings, EtcdTls, QuorumClientSettings};
@@ -25,7 +25,7 @@ fn service_client(pki: &Pki, settings: &QuorumClientSettings) -> Coordination {
 }
 
 async fn wait_for_consensus(client: Coordination) -> Coordination {
-    within_limit(async { while client.check_consensus().await.is_err() {} }).await;
+    with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
     client
 }
 
@@ -36,20 +36,20 @@ async fn external_etcd_keeps_keys_below_the_prefix() {
     let client = wait_for_consensus(service_client(&cluster, &settings(&etcd, "/demo"))).await;
     let leader = become_leader(&client, "master", "h1", 30 * SECOND).await;
     let mut observer = client.observe("master");
-    let observed = within_limit(observer.wait_for(Option::is_some)).await.unwrap().clone().unwrap();
+    let observed = with_timeout(observer.wait_for(Option::is_some)).await.unwrap().clone().unwrap();
     assert_eq!(observed.revision, leader.revision());
     let first = put(&leader, "/mesoform/master/a", "1").await;
     assert_eq!(value_of(&client, "/mesoform/master/a").await.unwrap().as_deref(), Some("1"));
     let (entries, at) = client.list("/mesoform/master/").await.unwrap();
     assert_eq!(entries.iter().map(|e| e.key.as_str()).collect::<Vec<_>>(), ["/mesoform/master/a"]);
     let mut watch = client.watch("/mesoform/master/", Position { revision: first, ..at });
-    let created = within_limit(watch.next()).await.unwrap();
+    let created = with_timeout(watch.next()).await.unwrap();
     assert!(matches!(created, WatchEvent::Put(entry) if entry.key == "/mesoform/master/a"));
     let prefix = "/mesoform/master/".to_owned();
     let removed =
         leader.write(vec![mesoform_coordination::Op::DeletePrefix { prefix }]).await.unwrap();
     let removed = WatchEvent::Delete { key: "/mesoform/master/a".into(), revision: removed };
-    assert_eq!(within_limit(watch.next()).await.unwrap(), removed);
+    assert_eq!(with_timeout(watch.next()).await.unwrap(), removed);
     let keys = etcd.ctl(&["get", "--prefix", "--keys-only", ""]);
     let keys: Vec<&str> = keys.lines().filter(|line| !line.is_empty()).collect();
     assert!(
@@ -59,7 +59,7 @@ async fn external_etcd_keeps_keys_below_the_prefix() {
 
     // New clients use another member of the etcd. So does the leader, unless its lease has expired meanwhile.
     etcd.kill(0);
-    within_limit(async { while leader.write(vec![]).await.is_err() && leader.is_current() {} })
+    with_timeout(async { while leader.write(vec![]).await.is_err() && leader.is_current() {} })
         .await;
     let next = wait_for_consensus(service_client(&cluster, &settings(&etcd, "/demo"))).await;
     assert_eq!(value_of(&next, "/mesoform/master/a").await.unwrap(), None);
@@ -88,7 +88,7 @@ async fn keys_of_another_cluster_with_the_same_name_are_refused() {
     let other_cluster = service_client(&second, &settings(&etcd, "/demo"));
     for refused in [
         other_cluster.check_consensus().await.unwrap_err(),
-        within_limit(other_cluster.campaign("master", b"x".to_vec(), TTL)).await.unwrap_err(),
+        with_timeout(other_cluster.campaign("master", b"x".to_vec(), TTL)).await.unwrap_err(),
     ] {
         assert!(matches!(refused, CoordinationError::OwnedByOther { .. }), "{refused}");
         let message = refused.to_string();
@@ -105,7 +105,7 @@ async fn keys_of_another_cluster_with_the_same_name_are_refused() {
 #[tokio::test]
 async fn external_etcd_requires_the_client_certificate() {
     let Some(etcd) = Etcd::start_without_quorum_role(1).await else { return };
-    within_limit(async { while etcd.try_ctl(&["endpoint", "health"]).is_err() {} }).await;
+    with_timeout(async { while etcd.try_ctl(&["endpoint", "health"]).is_err() {} }).await;
     let mut settings = settings(&etcd, "/demo");
     if let Some(tls) = settings.etcd.as_mut().and_then(|etcd| etcd.tls.as_mut()) {
         tls.client = None;
@@ -135,7 +135,7 @@ async fn an_etcd_that_is_too_old_is_refused() {
     let client = service_client(&Pki::new(), &settings);
     for refused in [
         client.check_consensus().await.unwrap_err(),
-        within_limit(client.campaign("master", b"x".to_vec(), TTL)).await.unwrap_err(),
+        with_timeout(client.campaign("master", b"x".to_vec(), TTL)).await.unwrap_err(),
     ] {
         let message = format!("{endpoint} is an etcd 3.3.27, and mesoform needs 3.4 or later");
         assert!(refused.to_string().starts_with(&message), "{refused}");

@@ -1,4 +1,4 @@
-use crate::support::{Etcd, MINUTE, SECOND, become_leader, put, value_of, within_limit};
+use crate::support::{Etcd, MINUTE, SECOND, become_leader, put, value_of, with_timeout};
 use mesoform_coordination::{CoordinationError, Leadership, Op, Position, WatchEvent, WriteError};
 use mesoform_identity::Role;
 use std::time::Instant;
@@ -13,14 +13,14 @@ async fn leader_without_quorum_steps_down_in_time() {
     etcd.pause(0);
     let unknown = leader.write(vec![Op::put("/k", "1")]).await;
     assert!(matches!(unknown, Err(WriteError::Unknown { .. })), "{unknown:?}");
-    within_limit(leader.lost().cancelled()).await;
+    with_timeout(leader.lost().cancelled()).await;
     assert!(frozen.elapsed() < 30 * SECOND, "the leader steps down before its lease expires");
     let deposed = leader.write(vec![Op::put("/k", "2")]).await;
     assert!(matches!(deposed, Err(WriteError::Deposed)), "{deposed:?}");
     let error = client.check_consensus().await.unwrap_err();
     assert!(matches!(error, CoordinationError::Unavailable { .. }), "{error}");
     etcd.resume(0);
-    within_limit(async { while client.check_consensus().await.is_err() {} }).await;
+    with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
     become_leader(&client, "master", "two", 30 * SECOND).await;
 }
 
@@ -36,7 +36,7 @@ async fn write_with_unknown_outcome_cannot_apply_after_the_next() {
     let refused = leader.write(vec![Op::put("/k", "2")]).await;
     assert!(matches!(refused, Err(WriteError::Unavailable { .. })), "{refused:?}");
     etcd.resume(0);
-    within_limit(async { while leader.write(vec![Op::put("/k", "3")]).await.is_err() {} }).await;
+    with_timeout(async { while leader.write(vec![Op::put("/k", "3")]).await.is_err() {} }).await;
     for _ in 0..20 {
         assert_eq!(value_of(&client, "/k").await.unwrap().as_deref(), Some("3"));
     }
@@ -58,10 +58,10 @@ async fn unsent_write_is_known_to_have_failed() {
             }
         }
     };
-    let cause = within_limit(unavailable).await;
+    let cause = with_timeout(unavailable).await;
     assert!(cause.contains("refused"), "{cause}");
     etcd.restart(0).await;
-    within_limit(async { while write().await.is_err() {} }).await;
+    with_timeout(async { while write().await.is_err() {} }).await;
 }
 
 #[tokio::test]
@@ -69,10 +69,10 @@ async fn client_switches_from_a_hanging_voter_to_another_one() {
     let Some(etcd) = Etcd::start(3).await else { return };
     let client = etcd.client(Role::Master);
     for index in 0..3 {
-        within_limit(async { while client.check_consensus().await.is_err() {} }).await;
+        with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
         etcd.pause(index);
         let start = Instant::now();
-        within_limit(async { while client.check_consensus().await.is_err() {} }).await;
+        with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
         println!("voter {index} frozen: read again after {:?}", start.elapsed());
         etcd.resume(index);
     }
@@ -96,11 +96,11 @@ async fn a_watch_misses_nothing_while_voters_die() {
         wait_for_more_writes(&mut counted).await;
     }
     drop(counted);
-    let written = within_limit(writing).await.unwrap();
+    let written = with_timeout(writing).await.unwrap();
     let last = written.last().unwrap().0;
     let mut received = Vec::new();
     while received.last().is_none_or(|(revision, _)| *revision < last) {
-        match within_limit(watch.next()).await.unwrap() {
+        match with_timeout(watch.next()).await.unwrap() {
             WatchEvent::Put(entry) => {
                 received.push((entry.mod_revision, String::from_utf8(entry.value).unwrap()));
             }
@@ -116,7 +116,7 @@ async fn a_watch_misses_nothing_while_voters_die() {
 /// Waits until 30 more numbers were written.
 async fn wait_for_more_writes(counted: &mut tokio::sync::watch::Receiver<u32>) {
     let goal = *counted.borrow() + 30;
-    within_limit(counted.wait_for(|count| *count >= goal)).await.unwrap();
+    with_timeout(counted.wait_for(|count| *count >= goal)).await.unwrap();
 }
 
 /// Writes increasing numbers until the receiver of `count` is dropped. Returns the acknowledged numbers with their
@@ -154,7 +154,7 @@ async fn a_leader_survives_the_loss_of_a_voter() {
                 assert!(!matches!(error, WriteError::Deposed), "{error}");
             }
         };
-        within_limit(write).await;
+        with_timeout(write).await;
         assert_eq!(value_of(&client, "/k").await.unwrap(), Some(index.to_string()));
         etcd.restart(index).await;
     }

@@ -1,4 +1,4 @@
-use crate::support::{Etcd, MINUTE, become_leader, put, value_of, within_limit};
+use crate::support::{Etcd, MINUTE, become_leader, put, value_of, with_timeout};
 use mesoform_coordination::{ClaimResult, Op, Position, WatchEvent, WriteError};
 use mesoform_identity::Role;
 use tokio_stream::StreamExt;
@@ -50,14 +50,14 @@ async fn a_watch_shows_changes_in_order_from_a_revision_on() {
     let deleted = leader.write(vec![Op::delete("/w/a")]).await.unwrap();
     put(&leader, "/other", "unseen").await;
     put(&leader, "/w/b", "2").await;
-    let created = within_limit(past.next()).await.unwrap();
+    let created = with_timeout(past.next()).await.unwrap();
     assert!(matches!(created, WatchEvent::Put(entry) if entry.key == "/w/a"));
     let removed = WatchEvent::Delete { key: "/w/a".into(), revision: deleted };
-    assert_eq!(within_limit(past.next()).await.unwrap(), removed);
-    let last = within_limit(past.next()).await.unwrap();
+    assert_eq!(with_timeout(past.next()).await.unwrap(), removed);
+    let last = with_timeout(past.next()).await.unwrap();
     assert!(matches!(&last, WatchEvent::Put(entry) if entry.value == b"2"), "{last:?}");
     // The watch starts some time after the call, so it may miss all events but the last.
-    while within_limit(now.next()).await.unwrap() != last {}
+    while with_timeout(now.next()).await.unwrap() != last {}
 }
 
 #[tokio::test]
@@ -70,8 +70,8 @@ async fn watch_from_compacted_revision_ends() {
     etcd.ctl(&["compact", &last.to_string()]);
     let mut watch =
         client.watch("/w/", Position { quorum_id: leader.quorum_id(), revision: first });
-    assert_eq!(within_limit(watch.next()).await, Some(WatchEvent::Compacted { revision: last }));
-    assert_eq!(within_limit(watch.next()).await, None);
+    assert_eq!(with_timeout(watch.next()).await, Some(WatchEvent::Compacted { revision: last }));
+    assert_eq!(with_timeout(watch.next()).await, None);
     assert!(leader.is_current() && !leader.lost().is_cancelled());
 }
 
@@ -90,7 +90,7 @@ async fn invalid_writes_are_refused() {
 async fn server_without_quorum_role_is_not_trusted() {
     let Some(etcd) = Etcd::start_without_quorum_role(1).await else { return };
     // Other clients can connect to this etcd.
-    within_limit(async { while etcd.try_ctl(&["endpoint", "health"]).is_err() {} }).await;
+    with_timeout(async { while etcd.try_ctl(&["endpoint", "health"]).is_err() {} }).await;
     let error = etcd.client(Role::Master).check_consensus().await.unwrap_err().to_string();
     assert!(error.contains("certificate"), "{error}");
 }

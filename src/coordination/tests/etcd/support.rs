@@ -14,11 +14,11 @@ use tokio::time::timeout;
 pub const SECOND: Duration = Duration::from_secs(1);
 pub const MINUTE: Duration = Duration::from_secs(60);
 
-/// Limit for steps that should always succeed.
+/// Timeout for steps that should always succeed.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Runs `future`, which must end within [`TEST_TIMEOUT`].
-pub async fn within_limit<T>(future: impl Future<Output = T>) -> T {
+pub async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     timeout(TEST_TIMEOUT, future).await.expect("timed out")
 }
 
@@ -91,7 +91,7 @@ impl Etcd {
         let etcd = Self::launch(members, role);
         if role == Some(Role::Quorum) {
             let client = etcd.client(Role::Master);
-            within_limit(async { while client.check_consensus().await.is_err() {} }).await;
+            with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
         }
         Some(etcd)
     }
@@ -166,7 +166,7 @@ impl Etcd {
     pub async fn restart(&mut self, index: usize) {
         self.spawn(index);
         let client = self.client_of(index);
-        within_limit(async { while client.check_consensus().await.is_err() {} }).await;
+        with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
     }
 
     /// Runs `etcdctl` as the operator and returns its output.
@@ -214,7 +214,7 @@ pub async fn become_leader(
     name: &str,
     ttl: Duration,
 ) -> Leadership {
-    within_limit(client.campaign(election, name.into(), ttl)).await.unwrap()
+    with_timeout(client.campaign(election, name.into(), ttl)).await.unwrap()
 }
 
 pub async fn put(leader: &Leadership, key: &str, value: &str) -> i64 {

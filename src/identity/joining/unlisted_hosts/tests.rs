@@ -86,11 +86,11 @@ fn host_changes_address_or_is_replaced() {
     let taken = VerifiedJoin { address: "10.0.0.2".parse().ok(), ..moved };
     assert!(matches!(fixture.join(&taken, 5), Err(JoinRefusal::SameAddress { .. })));
 
-    let namesake = fixture.verified("N1", "10.0.0.8");
-    let refusal = fixture.join(&namesake, 6).unwrap_err();
+    let same_name = fixture.verified("N1", "10.0.0.8");
+    let refusal = fixture.join(&same_name, 6).unwrap_err();
     assert!(refusal.to_string().contains("from 10.0.0.7, with another key"), "{refusal}");
     assert!(fixture.tokens.forget("n1") && !fixture.tokens.forget("n1"));
-    fixture.join(&namesake, 7).unwrap();
+    fixture.join(&same_name, 7).unwrap();
     let last = fixture.verified("n3", "10.0.0.3");
     fixture.join(&last, 8).unwrap();
     assert_eq!(fixture.joined_hosts(), "n2@10.0.0.2 N1@10.0.0.8 n3@10.0.0.3");

@@ -41,9 +41,9 @@ impl Exposition {
         self.lines(name, "gauge", help, lines)
     }
 
-    /// A histogram of times, in seconds.
-    pub fn histogram(self, name: &str, help: &str, times: &Histogram) -> Self {
-        let counts = times.cumulative_counts();
+    /// A histogram of durations, in seconds.
+    pub fn histogram(self, name: &str, help: &str, durations: &Histogram) -> Self {
+        let counts = durations.cumulative_counts();
         let bound = |bucket: usize| match bucket {
             BUCKETS => "+Inf".to_owned(),
             bucket => Histogram::upper_bound(bucket).as_secs_f64().to_string(),
@@ -52,7 +52,7 @@ impl Exposition {
             (format!("_bucket{{le=\"{}\"}}", bound(bucket)), count.to_string())
         };
         let mut lines: Vec<(String, String)> = counts.iter().enumerate().map(line).collect();
-        lines.push(("_sum".to_owned(), times.sum().as_secs_f64().to_string()));
+        lines.push(("_sum".to_owned(), durations.sum().as_secs_f64().to_string()));
         lines.push(("_count".to_owned(), counts.last().copied().unwrap_or(0).to_string()));
         self.lines(name, "histogram", help, lines)
     }
@@ -88,12 +88,12 @@ mod tests {
 
     #[test]
     fn output_is_in_prometheus_text_format() {
-        let times = Histogram::default();
-        times.observe(Duration::from_millis(2));
+        let durations = Histogram::default();
+        durations.observe(Duration::from_millis(2));
         let text = Exposition::default()
             .gauge("a", "What a is.", 1)
             .gauges("b", "What b is.", "to", [("x".to_owned(), 2)])
-            .histogram("c_seconds", "What c is.", &times)
+            .histogram("c_seconds", "What c is.", &durations)
             .text();
         let begin = "# HELP a What a is.\n# TYPE a gauge\na 1\n\
                      # HELP b What b is.\n# TYPE b gauge\nb{to=\"x\"} 2\n\

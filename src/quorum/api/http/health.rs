@@ -15,7 +15,7 @@ const NOSPACE: &str = "NOSPACE";
 struct HealthQuery(Vec<(String, String)>);
 
 impl HealthQuery {
-    /// Whether it is enough that this voter can read its own state, even without a leader.
+    /// Whether a local read counts as healthy, even without a leader.
     fn serializable(&self) -> bool {
         self.has("serializable", "true")
     }

@@ -45,14 +45,14 @@ async fn refuse_cross_origin_and_reword_errors(request: Request, next: Next) -> 
     let response = next.run(request).await;
     match Status::from_header_map(response.headers()) {
         Some(status) if status.code() != Code::Ok => {
-            name_method(&path, reword_decode_error(status)).into_http::<Body>().into_response()
+            describe_unknown_method(&path, reword_decode_error(status)).into_http::<Body>().into_response()
         }
         _ => response,
     }
 }
 
 /// Adds the name of an unknown method to tonic's error, which has no message.
-fn name_method(path: &str, status: Status) -> Status {
+fn describe_unknown_method(path: &str, status: Status) -> Status {
     let is_unnamed = status.code() == Code::Unimplemented && status.message().is_empty();
     match path.trim_start_matches('/').split_once('/') {
         Some((service, method)) if is_unnamed => {
@@ -77,7 +77,7 @@ async fn unknown_path(request: Request) -> Response {
     }
     let status = match path.trim_start_matches('/').split_once('/') {
         Some((service, _)) => Status::unimplemented(format!("unknown service {service}")),
-        // The code of grpc-go in etcd 3.5.0.
+        // The status code that grpc-go returns in etcd 3.5.0.
         None => Status::resource_exhausted(format!("malformed method name: \"{path}\"")),
     };
     status.into_http::<Body>().into_response()

@@ -3,7 +3,7 @@ use crate::commands::command::RaiseLevel;
 use crate::levels::{LevelRange, NEWEST};
 use sha2::{Digest, Sha256};
 
-/// A backup of a quorum at the newest level that this version knows.
+/// A backup of a quorum at the newest format level that this version supports.
 fn backup_at_newest_level(dir: &Path) -> File {
     let state = open_state(&dir.join("newest.redb"));
     let put = PutRequest { key: "k".into(), value: "v".into(), ..Default::default() };

@@ -79,8 +79,8 @@ fn key_can_be_created_and_deleted_in_one_revision() {
     assert_eq!(store.all(3).unwrap(), Vec::<String>::new());
 }
 
-/// A log entry must have the same result on all voters. So it depends on the cluster's level (see [`crate::levels`]),
-/// which the state contains, and not on the version of mesoform that applies the entry.
+/// A log entry must have the same result on all voters. So it depends on the cluster's format level (see
+/// [`crate::levels`]), which the state contains, and not on the version of mesoform that applies the entry.
 #[test]
 fn negative_revision_reads_newest_below_level_3() {
     let negative = RangeRequest { key: b("a"), revision: -1, ..Default::default() };

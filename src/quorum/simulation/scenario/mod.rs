@@ -18,10 +18,10 @@ use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-/// Limit in simulated time for anything that should succeed.
+/// Timeout, in simulated time, for anything that should succeed.
 const TEST_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Like [`run_scenario`], for a test that makes its own choices and needs no simulated bug.
+/// Like [`run_scenario`], for a test that needs neither the random generator nor a simulated bug.
 ///
 /// # Errors
 /// See [`run_scenario`].
@@ -63,7 +63,7 @@ fn run_scenario<T: Send + 'static>(
     thread.unwrap().join().unwrap_or_else(|_| Err("the simulation has panicked".to_owned()))
 }
 
-/// A folder in memory for the few real files.
+/// A folder for the few real files, on tmpfs if possible.
 fn memory_folder() -> &'static Path {
     let shared = Path::new("/dev/shm");
     if shared.is_dir() { shared } else { Path::new("/tmp") }
@@ -73,13 +73,13 @@ pub struct Scenario {
     pub simulation: Arc<Simulation>,
     home: PathBuf,
     voters: Vec<Option<SimulatedVoter>>,
-    /// The levels of the version that each voter runs at its next start.
+    /// The version that each voter runs at its next start, as the format levels that it supports.
     versions: Vec<LevelRange>,
-    /// The newest level that each voter has ever known.
+    /// The newest level that each voter has ever supported.
     newest_known_levels: Vec<u32>,
     /// Whether each voter's version can pause while its disk is nearly full.
     can_pause: Vec<bool>,
-    /// Set when a voter met a level that none of its versions has known.
+    /// Set when a voter met a level that none of its versions has supported.
     unsupported_level: Option<String>,
     pub grpc_channels: Vec<GrpcChannel>,
     faults: Vec<String>,
@@ -138,7 +138,7 @@ impl Scenario {
         raised.map_err(|_| format!("the level is not raised\nfaults: {}", self.faults.join(", ")))
     }
 
-    /// Waits until the members are exactly the present voters.
+    /// Waits until the members are exactly the current voters.
     pub async fn await_voters(&self) -> Result<(), String> {
         let count = self.voters.len();
         let all_vote = async {
@@ -212,7 +212,7 @@ impl Scenario {
         self.versions[index] = version;
     }
 
-    /// The version that a voter runs. If its own one was refused, this is the newest one.
+    /// The version that a voter runs. If the version that was set was refused, this is the newest version.
     pub fn running_version(&mut self, index: usize) -> Result<LevelRange, String> {
         self.handle_stopped_voters()?;
         Ok(self.versions[index])
@@ -252,7 +252,7 @@ impl Scenario {
         let started = self.start(index).await;
         let voter = match started {
             Ok(voter) => voter,
-            // The version does not know the level of the voter's data.
+            // The version does not support the level of the voter's data.
             Err(LevelRefused) => {
                 self.faults.push(format!("{index} is refused"));
                 self.use_newest_version(index, NEWEST);
@@ -264,7 +264,7 @@ impl Scenario {
         self.voters[index] = Some(voter);
     }
 
-    /// Upgrades a voter that does not know `level`. It must have known that level before a downgrade.
+    /// Upgrades a voter that does not support `level`. It must have supported that level before a downgrade.
     fn use_newest_version(&mut self, index: usize, level: u32) {
         if self.newest_known_levels[index] < level {
             self.unsupported_level =
@@ -297,7 +297,7 @@ impl Scenario {
             .is_ok_and(|answer| answer.is_ok())
     }
 
-    /// Ends all faults, starts the voters that do not run, and waits until all answer.
+    /// Ends all faults, starts the stopped voters, and waits until all answer.
     pub async fn repair_and_start_all(&mut self) -> Result<(), String> {
         self.simulation.network.unblock_all();
         self.simulation.network.set_message_faults(MessageFaults::default());

@@ -1,5 +1,5 @@
 //! The state machine stores the cluster's level (see [`crate::levels`]), and refuses entries and snapshots of
-//! levels that its version does not know.
+//! levels that its version does not support.
 
 use super::*;
 use crate::commands::command::RaiseLevel;
@@ -8,7 +8,7 @@ use crate::error::QuorumError;
 use crate::levels::{ClusterLevel, LevelError, LevelRange};
 use crate::mvcc::level;
 
-/// The state machine of a version that knows these levels.
+/// The state machine of a version that supports these levels.
 fn machine_of_version(dir: &Path, known: LevelRange) -> (StateMachine, Arc<State>) {
     let state = open(dir, known).unwrap();
     (StateMachine::new(state.clone(), dir.to_owned(), headroom(|| u64::MAX / 4)), state)

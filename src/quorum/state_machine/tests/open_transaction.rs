@@ -53,7 +53,7 @@ async fn state_fails_after_a_failed_commit() {
     assert_eq!(state.current().applied, Some(log_id(1)));
 }
 
-/// The state fails, for example, if the new file of a defragmentation cannot be renamed.
+/// The state fails, for example, if a defragmentation cannot fsync the rename of its new file.
 #[tokio::test]
 async fn failed_state_applies_nothing() {
     let dir = tempfile::tempdir().unwrap();

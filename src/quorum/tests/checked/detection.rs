@@ -44,16 +44,16 @@ async fn run_and_check(
     config: WorkloadConfig,
     length: Duration,
 ) -> Result<RunSummary, Failure> {
-    let serving = serve(cluster, fault).await;
+    let server = serve(cluster, fault).await;
     let test_run = TestRun::new();
     let mut rng = SeededRng::new(SeededRng::seed());
     let workload =
-        Workload::start(&test_run, config, &mut rng, &[grpc_channel(serving.channel(cluster))]);
+        Workload::start(&test_run, config, &mut rng, &[grpc_channel(server.channel(cluster))]);
     let mut candidates = JoinSet::new();
     for index in 0..CANDIDATES {
         candidates.spawn(candidate(
             test_run.clone(),
-            serving.coordination(cluster),
+            server.coordination(cluster),
             rng.split(),
             index,
         ));

@@ -1,6 +1,6 @@
 //! Rolling upgrades to a version with new formats, while clients write. No acknowledged write is lost, the new formats
 //! are only written when all members can read them, and then older versions are refused. The formats have numbered
-//! versions, called levels. A mesoform version is simulated by the levels that it knows.
+//! versions, called levels. A mesoform version is simulated by the levels that it supports.
 
 use crate::support::{Cluster, TEST_TIMEOUT};
 use mesoform_checks::{SeededRng, TestRun, Workload, WorkloadConfig};
@@ -18,7 +18,7 @@ const WORKLOAD: WorkloadConfig = WorkloadConfig {
 /// The minimum number of calls between two steps.
 const MIN_CALLS: u64 = 60;
 /// Part of the log message of the member that raises the level.
-const RAISING: &str = "cluster's level is raised to it";
+const LEVEL_RAISE_MESSAGE: &str = "cluster's level is raised to it";
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_voters_are_upgraded_without_lost_writes() {
@@ -112,7 +112,7 @@ async fn reported_levels(cluster: &mut Cluster) -> Vec<u32> {
 async fn kill_member_that_raises_level(cluster: &mut Cluster) {
     let logged = async {
         loop {
-            let raising = (0..cluster.len()).find(|index| cluster.has_logged(*index, RAISING));
+            let raising = (0..cluster.len()).find(|index| cluster.has_logged(*index, LEVEL_RAISE_MESSAGE));
             if let Some(index) = raising {
                 return index;
             }

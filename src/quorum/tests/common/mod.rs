@@ -27,9 +27,9 @@ pub struct Cluster {
     voters: Vec<Voter>,
     /// Keeps the ports reserved, also while their members are stopped.
     _ports: Vec<Port>,
-    /// The slots of the voters that the settings of a starting member list.
+    /// The slots (numbers from 1) of the voters in the settings of members that start next.
     configured_slots: Vec<u8>,
-    running: Vec<Option<Running>>,
+    running: Vec<Option<RunningMember>>,
     tuning: Tuning,
     election_timeout: Duration,
     progress_interval: Duration,
@@ -40,13 +40,13 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// A single member can have a short timeout.
 const SINGLE_VOTER_ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
 
-struct Running {
+struct RunningMember {
     runtime: Option<Runtime>,
     shutdown: CancellationToken,
     voter: JoinHandle<()>,
 }
 
-impl Drop for Running {
+impl Drop for RunningMember {
     fn drop(&mut self) {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_background();
@@ -56,11 +56,11 @@ impl Drop for Running {
 
 impl Cluster {
     /// Creates a cluster without starting its members.
-    pub async fn of(count: u8) -> Self {
+    pub async fn new(count: u8) -> Self {
         Self::tuned(count, Tuning::default()).await
     }
 
-    /// Like [`Self::of`], with this tuning.
+    /// Like [`Self::new`], with this tuning.
     pub async fn tuned(count: u8, tuning: Tuning) -> Self {
         // Fails for the second cluster in a process, which is harmless.
         let _ = tracing_subscriber::fmt()
@@ -106,7 +106,7 @@ impl Cluster {
 
     /// Creates a cluster and starts all members.
     pub async fn up(count: u8) -> Self {
-        let mut cluster = Self::of(count).await;
+        let mut cluster = Self::new(count).await;
         for slot in 1..=count {
             cluster.start(slot).await;
         }
@@ -125,7 +125,7 @@ impl Cluster {
 
     /// Like [`Self::up`], with this election timeout.
     pub async fn up_with_election_timeout(count: u8, election_timeout: Duration) -> Self {
-        let mut cluster = Self::of(count).await;
+        let mut cluster = Self::new(count).await;
         cluster.set_election_timeout(election_timeout);
         for slot in 1..=count {
             cluster.start(slot).await;
@@ -167,7 +167,7 @@ impl Cluster {
             }
         });
         self.running[usize::from(slot) - 1] =
-            Some(Running { runtime: Some(runtime), shutdown, voter });
+            Some(RunningMember { runtime: Some(runtime), shutdown, voter });
     }
 
     /// Stops a member immediately, like SIGKILL.
@@ -175,7 +175,7 @@ impl Cluster {
         drop(self.running[usize::from(slot) - 1].take().expect("the member is not running"));
     }
 
-    /// Stops a member like systemd.
+    /// Stops a member gracefully, like SIGTERM.
     pub async fn stop(&mut self, slot: u8) {
         let mut running =
             self.running[usize::from(slot) - 1].take().expect("the member is not running");

@@ -29,14 +29,14 @@ const METRICS: &[(&str, &str)] = &[
     ("etcd_debugging_mvcc_compact_revision", "gauge"),
 ];
 
-pub struct Answer {
+pub struct HttpResponse {
     pub status: u16,
     head: String,
     pub body: String,
 }
 
 /// Sends a request over a new connection.
-pub async fn http_request(engine: &Engine, method: &str, path: &str) -> Answer {
+pub async fn http_request(engine: &Engine, method: &str, path: &str) -> HttpResponse {
     let (address, keys) = engine.http_endpoint();
     let identity = Identity::load(&keys).unwrap();
     let tls = identity.client_config_to(&[Role::Quorum], &[b"http/1.1"]).unwrap();
@@ -56,7 +56,7 @@ pub async fn http_request(engine: &Engine, method: &str, path: &str) -> Answer {
         true => unchunk(body),
         false => body.to_owned(),
     };
-    Answer { status, head: head.to_lowercase(), body }
+    HttpResponse { status, head: head.to_lowercase(), body }
 }
 
 fn unchunk(mut body: &str) -> String {
@@ -71,7 +71,7 @@ fn unchunk(mut body: &str) -> String {
 
 /// Waits until the metrics are those of an idle member with a leader, and report the role that the member has according
 /// to its status.
-async fn wait_until_idle(engine: &Engine) -> Answer {
+async fn wait_until_idle(engine: &Engine) -> HttpResponse {
     let start = Instant::now();
     loop {
         let status = engine.client().status().await;

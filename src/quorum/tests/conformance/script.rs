@@ -15,9 +15,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-const ETCD: &str = "etcd: ";
-const MESOFORM: &str = "mesoform: ";
-const BECAUSE: &str = "because: ";
+const ETCD_MARKER: &str = "etcd: ";
+const MESOFORM_MARKER: &str = "mesoform: ";
+const REASON_MARKER: &str = "because: ";
 
 /// The number of attempts with a follower, if there are elections.
 const ATTEMPTS: usize = 10;
@@ -30,7 +30,7 @@ const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
 const OWN_ID: &str = "ITSELF";
 
 /// If this variable is set, etcd's responses are written to the files.
-const RECORD: &str = "MESOFORM_RECORD_ANSWERS";
+const RECORD_VAR: &str = "MESOFORM_RECORD_ANSWERS";
 
 /// A part of a file.
 enum Line {
@@ -53,19 +53,19 @@ impl Request {
         if !self.has_intended_difference() {
             return self.answer.clone();
         }
-        let side = if is_etcd { ETCD } else { MESOFORM };
+        let side = if is_etcd { ETCD_MARKER } else { MESOFORM_MARKER };
         self.answer.iter().filter_map(|line| line.strip_prefix(side)).map(str::to_owned).collect()
     }
 
     fn has_intended_difference(&self) -> bool {
-        self.answer.iter().any(|line| line.starts_with(BECAUSE))
+        self.answer.iter().any(|line| line.starts_with(REASON_MARKER))
     }
 
     /// Records etcd's response.
     fn record(&mut self, answer: Vec<String>) {
         if self.has_intended_difference() {
-            self.answer.retain(|line| !line.starts_with(ETCD));
-            let answer: Vec<String> = answer.iter().map(|line| format!("{ETCD}{line}")).collect();
+            self.answer.retain(|line| !line.starts_with(ETCD_MARKER));
+            let answer: Vec<String> = answer.iter().map(|line| format!("{ETCD_MARKER}{line}")).collect();
             self.answer.splice(0..0, answer);
         } else {
             self.answer = answer;
@@ -98,8 +98,8 @@ pub async fn compare(subject: &str, engine: &Engine) {
         .join(format!("tests/conformance/answers/{subject}.txt"));
     let text = std::fs::read_to_string(&path).unwrap();
     let mut lines = parse(&text);
-    let recording = engine.is_etcd() && std::env::var_os(RECORD).is_some();
-    let mut wrong = String::new();
+    let recording = engine.is_etcd() && std::env::var_os(RECORD_VAR).is_some();
+    let mut mismatches = String::new();
     let (mut show, mut streams) = (engine.reset().await, Streams::default());
     let mut case = String::new();
     for line in &mut lines {
@@ -118,7 +118,7 @@ pub async fn compare(subject: &str, engine: &Engine) {
                 } else if answer != wanted {
                     let (wanted, answer) = (wanted.join("\n  "), answer.join("\n  "));
                     let text = &request.text;
-                    writeln!(wrong, "{case}: {text}\n wanted\n  {wanted}\n found\n  {answer}\n")
+                    writeln!(mismatches, "{case}: {text}\n wanted\n  {wanted}\n found\n  {answer}\n")
                         .unwrap();
                 }
             }
@@ -127,7 +127,7 @@ pub async fn compare(subject: &str, engine: &Engine) {
     if recording {
         std::fs::write(&path, to_text(&lines)).unwrap();
     }
-    assert!(wrong.is_empty(), "{subject} of {}:\n{wrong}", engine.name());
+    assert!(mismatches.is_empty(), "{subject} of {}:\n{mismatches}", engine.name());
 }
 
 async fn execute(text: &str, engine: &Engine, streams: &mut Streams, show: Show) -> Vec<String> {

@@ -116,7 +116,7 @@ impl Show {
         let left = if ttl >= 0 && ttl <= granted_ttl { "some".to_owned() } else { ttl.to_string() };
         let head = self.at(response.header);
         let mut lines = vec![format!("{head} lease {id} granted {granted_ttl} left {left}")];
-        // The order of etcd is random.
+        // etcd returns the keys in random order.
         let mut keys: Vec<String> = response.keys.iter().map(|key| bytes(key)).collect();
         keys.sort_unstable();
         lines.extend(keys.iter().map(|key| format!("  {key}")));

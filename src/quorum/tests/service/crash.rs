@@ -16,7 +16,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 const WRITERS: u64 = 8;
-const SETTINGS: &str = "MESOFORM_CRASH_SETTINGS";
+const SETTINGS_VAR: &str = "MESOFORM_CRASH_SETTINGS";
 
 /// With these settings, the log is truncated and the state flushed many times a second.
 fn low_limits() -> Tuning {
@@ -26,7 +26,7 @@ fn low_limits() -> Tuning {
 #[test]
 #[ignore = "not a test, but the process that is killed"]
 fn voter_process() {
-    let Some(file) = std::env::var_os(SETTINGS) else { return };
+    let Some(file) = std::env::var_os(SETTINGS_VAR) else { return };
     let settings: QuorumSettings = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
     let served: Result<(), mesoform_quorum::QuorumError> = runtime.block_on(async {
@@ -43,13 +43,13 @@ impl Voter {
     fn start(settings: &std::path::Path) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
         command.args(["--exact", "crash::voter_process", "--ignored", "--nocapture"]);
-        command.env(SETTINGS, settings).stdout(Stdio::null());
+        command.env(SETTINGS_VAR, settings).stdout(Stdio::null());
         Self(command.spawn().unwrap())
     }
 }
 
 impl Drop for Voter {
-    /// SIGKILL.
+    /// Sends SIGKILL.
     fn drop(&mut self) {
         self.0.kill().unwrap();
         self.0.wait().unwrap();
@@ -66,12 +66,12 @@ struct Key {
 struct Random(u64);
 
 impl Random {
-    fn up_to(&mut self, most: u64) -> u64 {
+    fn up_to(&mut self, max: u64) -> u64 {
         // Marsaglia's xorshift.
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        self.0 % (most + 1)
+        self.0 % (max + 1)
     }
 }
 
@@ -81,7 +81,7 @@ async fn acknowledged_writes_survive_sigkill() {
     let seed = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed: u64 = seed.unwrap_or_else(|| rand::random::<u64>().max(1));
     eprintln!("MESOFORM_SEED={seed}");
-    let cluster = Cluster::of(1).await;
+    let cluster = Cluster::new(1).await;
     let file = cluster.settings(1).data_dir.with_file_name("settings.json");
     std::fs::write(&file, serde_json::to_vec(&cluster.settings(1)).unwrap()).unwrap();
     let (mut random, begin) = (Random(seed), Instant::now());

@@ -1,6 +1,6 @@
 //! The data of all released formats can be read. `tests/fixtures/format-N` contains a member's compressed data in format
 //! N. These files must never be changed. A format is numbered after the cluster's level at which it was written, and a
-//! cluster raises its level once all members know a newer one.
+//! cluster raises its level once all members support a newer one.
 
 // Only tests use this code.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
@@ -45,7 +45,7 @@ async fn data_of_all_formats_is_read_and_upgraded() {
 }
 
 async fn check_format(format: u32) {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::new(1).await;
     let data = cluster.settings(1).data_dir;
     unpack(format, &data);
     cluster.start(1).await;
@@ -73,7 +73,7 @@ async fn check_format(format: u32) {
 
 #[tokio::test]
 async fn older_version_refuses_newest_format() {
-    let cluster = Cluster::of(1).await;
+    let cluster = Cluster::new(1).await;
     unpack(NEWEST_LEVEL, &cluster.settings(1).data_dir);
     let tuning = Tuning { levels: LevelRange::up_to(NEWEST_LEVEL - 1), ..Tuning::default() };
     let bind = || TcpListener::bind("127.0.0.1:0");

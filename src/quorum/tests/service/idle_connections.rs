@@ -16,18 +16,18 @@ const IDLE_CONNECTIONS: usize = 600;
 /// The delay before a closed connection is opened again.
 const RECONNECT_DELAY: Duration = Duration::from_secs(3);
 /// The address of clients and members.
-const LOCAL: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+const CLIENT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// Another local address, which no client or member uses.
-const OTHER: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 9));
+const OTHER_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 9));
 
 #[tokio::test]
 async fn idle_connections_from_another_address_do_not_block_clients() {
-    check_client_is_served(OTHER).await;
+    check_client_is_served(OTHER_ADDRESS).await;
 }
 
 #[tokio::test]
 async fn idle_connections_from_the_same_address_do_not_block_clients() {
-    check_client_is_served(LOCAL).await;
+    check_client_is_served(CLIENT_ADDRESS).await;
 }
 
 #[tokio::test]
@@ -35,7 +35,7 @@ async fn idle_connections_do_not_block_voters() {
     let mut cluster = Cluster::up(3).await;
     cluster.client(1).ready().await;
     let ports = cluster.slots().into_iter().map(|slot| cluster.settings(slot).listen_peer);
-    let _idle = connections(ports, OTHER).await;
+    let _idle = connections(ports, OTHER_ADDRESS).await;
     cluster.kill(3);
     cluster.start(3).await;
     // The third member connects to the others, and they connect to it.

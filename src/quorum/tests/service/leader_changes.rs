@@ -129,7 +129,7 @@ async fn leases_keep_their_time_when_the_leader_moves() {
     let mut client = cluster.client(leader);
     let lease = client.grant(600).await.unwrap();
     transfer_to(&cluster, follower).await;
-    // The new leader restarts the lease's time.
+    // The new leader restarts the lease's TTL.
     assert!(client.time_to_live(lease).await.unwrap() >= 540);
 }
 

@@ -10,19 +10,19 @@ const KIB: u64 = 1024;
 const MIB: u64 = 1024 * KIB;
 
 /// The size at which the log is purged.
-const LIMIT: u64 = 512 * KIB;
+const PURGE_THRESHOLD: u64 = 512 * KIB;
 const VALUE_BYTES: u64 = 128 * KIB;
-const VALUES: u64 = 80;
+const VALUE_COUNT: u64 = 80;
 
 /// The maximum size of the log file, also on a slow disk. No entries are added to a log of more than twice its limit,
 /// except for the 4 pending ones. An entry uses up to twice its size, since redb rounds up to a power of two. redb also
 /// doubles the file when it is full, and a new file already has 1 MiB.
-const LARGEST: u64 = 2 * 2 * (2 * LIMIT + 4 * VALUE_BYTES) + MIB;
+const MAX_FILE_BYTES: u64 = 2 * 2 * (2 * PURGE_THRESHOLD + 4 * VALUE_BYTES) + MIB;
 
 #[tokio::test]
 async fn log_file_is_limited() {
     let tuning =
-        Tuning { bytes_to_snapshot: LIMIT, bytes_to_keep: VALUE_BYTES, ..Tuning::default() };
+        Tuning { bytes_to_snapshot: PURGE_THRESHOLD, bytes_to_keep: VALUE_BYTES, ..Tuning::default() };
     let mut cluster = Cluster::tuned(1, tuning).await;
     cluster.start(1).await;
     let mut client = cluster.client(1);
@@ -30,14 +30,14 @@ async fn log_file_is_limited() {
     let value = "v".repeat(VALUE_BYTES.try_into().unwrap());
     let log = cluster.settings(1).data_dir.join("log.redb");
     let mut largest = 0;
-    for n in 0..VALUES {
+    for n in 0..VALUE_COUNT {
         // On a slow disk, puts may be refused at first.
         client.retry_put(&format!("k{}", n % 3), &value).await;
         largest = largest.max(std::fs::metadata(&log).unwrap().len());
     }
-    let written = VALUES * VALUE_BYTES;
+    let written = VALUE_COUNT * VALUE_BYTES;
     println!("{written} bytes were written, and the log's file had {largest} at most");
-    assert!(largest <= LARGEST, "{written} bytes were written, and the log's file has {largest}");
+    assert!(largest <= MAX_FILE_BYTES, "{written} bytes were written, and the log's file has {largest}");
     cluster.kill(1);
     cluster.start(1).await;
     let mut client = cluster.client(1);

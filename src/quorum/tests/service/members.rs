@@ -67,7 +67,7 @@ async fn add_voter(cluster: &Cluster, client: &mut Client, slot: u8) {
 
 #[tokio::test]
 async fn members_are_added_and_removed_while_serving() {
-    let mut cluster = Cluster::of(5).await;
+    let mut cluster = Cluster::new(5).await;
     cluster.set_voters(&[1]);
     cluster.start(1).await;
     let mut client = cluster.client(1);
@@ -143,7 +143,7 @@ async fn changes_that_lose_consensus_are_refused() {
 
 #[tokio::test]
 async fn member_errors_match_etcd() {
-    let mut cluster = Cluster::of(2).await;
+    let mut cluster = Cluster::new(2).await;
     cluster.set_voters(&[1]);
     cluster.start(1).await;
     let mut client = cluster.client(1);

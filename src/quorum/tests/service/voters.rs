@@ -35,7 +35,7 @@ async fn single_voter_keeps_its_data() {
 
 #[tokio::test]
 async fn certificates_are_renewed_while_voters_run() {
-    let mut cluster = Cluster::of(3).await;
+    let mut cluster = Cluster::new(3).await;
     // The short lifetime must be long enough for starting all members on a slow machine.
     let (short, long) = (Duration::from_secs(25), Duration::from_secs(3600));
     for slot in cluster.slots() {
@@ -123,7 +123,7 @@ async fn watches_start_at_any_revision_on_any_voter() {
 
 #[tokio::test]
 async fn progress_interval_of_zero_does_not_end_watches() {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::new(1).await;
     cluster.set_progress_interval(Duration::ZERO);
     cluster.start(1).await;
     let mut client = cluster.client(1);

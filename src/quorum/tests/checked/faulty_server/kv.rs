@@ -10,7 +10,7 @@ use tonic::{Request, Response, Status, async_trait};
 
 /// One in this number of requests is affected.
 const FAULT_INTERVAL: u64 = 15;
-/// A response is old after this number of requests.
+/// A saved response is replayed once it is this many requests old.
 const MIN_AGE: u64 = 40;
 
 impl FaultyServer {
@@ -21,7 +21,7 @@ impl FaultyServer {
     /// Returns an old response for this key, if the key has changed since.
     fn old_response(&self, key: &bytes::Bytes, fresh: &RangeResponse) -> Option<RangeResponse> {
         let count = self.count_request();
-        let mut reads = self.memory.reads.lock().unwrap();
+        let mut reads = self.shared.reads.lock().unwrap();
         let (read_at, old) = reads.entry(key.clone()).or_insert_with(|| (count, fresh.clone()));
         let is_old = count > *read_at + MIN_AGE && old.kvs != fresh.kvs;
         if !is_old {

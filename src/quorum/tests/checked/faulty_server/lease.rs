@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
 /// A time to live in seconds, longer than any test run.
-const LONGER_THAN_ANY_TEST: i64 = 3600;
+const NO_EXPIRY_TTL: i64 = 3600;
 /// In seconds. On a busy machine, leases expire late, which could hide an early expiry with a shorter time to live.
 const EARLY_EXPIRY_TTL: i64 = 12;
 
@@ -33,7 +33,7 @@ impl Lease for FaultyServer {
         let mut request = request.into_inner();
         let requested_ttl = request.ttl;
         match self.fault {
-            ServerFault::NoExpiry => request.ttl = LONGER_THAN_ANY_TEST,
+            ServerFault::NoExpiry => request.ttl = NO_EXPIRY_TTL,
             ServerFault::EarlyExpiry => request.ttl = EARLY_EXPIRY_TTL,
             _ => {}
         }

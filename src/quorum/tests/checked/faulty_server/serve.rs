@@ -21,12 +21,12 @@ use tonic::transport::{Channel, Server};
 pub struct FaultyServer {
     pub fault: ServerFault,
     pub voter: Channel,
-    pub memory: Arc<Memory>,
+    pub shared: Arc<SharedState>,
 }
 
 /// What the clones of a [`FaultyServer`] share.
 #[derive(Default)]
-pub struct Memory {
+pub struct SharedState {
     request_count: AtomicU64,
     /// Earlier responses by key, with the number of requests at that time.
     pub reads: Mutex<HashMap<bytes::Bytes, (u64, RangeResponse)>>,
@@ -40,23 +40,23 @@ impl FaultyServer {
 
     /// Counts a request. Returns the number of earlier ones.
     pub fn count_request(&self) -> u64 {
-        self.memory.request_count.fetch_add(1, Ordering::Relaxed)
+        self.shared.request_count.fetch_add(1, Ordering::Relaxed)
     }
 }
 
 /// A running [`FaultyServer`], which stops on drop.
-pub struct Serving {
+pub struct RunningServer {
     address: SocketAddr,
     task: AbortHandle,
 }
 
-impl Drop for Serving {
+impl Drop for RunningServer {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Serving {
+impl RunningServer {
     pub fn channel(&self, cluster: &Cluster) -> Channel {
         dial(&self.address.to_string(), &cluster.identity(Role::Operator)).unwrap()
     }
@@ -68,8 +68,8 @@ impl Serving {
 }
 
 /// Starts a faulty server in front of a cluster's first member.
-pub async fn serve(cluster: &Cluster, fault: ServerFault) -> Serving {
-    let faulty_server = FaultyServer { fault, voter: cluster.channel(0), memory: Arc::default() };
+pub async fn serve(cluster: &Cluster, fault: ServerFault) -> RunningServer {
+    let faulty_server = FaultyServer { fault, voter: cluster.channel(0), shared: Arc::default() };
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let config = cluster
@@ -94,5 +94,5 @@ pub async fn serve(cluster: &Cluster, fault: ServerFault) -> Serving {
         .add_service(MaintenanceServer::new(faulty_server))
         .serve_with_incoming(ReceiverStream::new(incoming));
     let task = tokio::spawn(async move { drop(server.await) });
-    Serving { address, task: task.abort_handle() }
+    RunningServer { address, task: task.abort_handle() }
 }

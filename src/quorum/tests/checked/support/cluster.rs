@@ -56,7 +56,7 @@ impl Cluster {
         Some(Self::start_all(kind, count, LevelRange::default()).await)
     }
 
-    /// Starts a cluster that simulates the mesoform version with these message and data levels.
+    /// Starts a cluster that simulates the mesoform version that supports these format levels.
     pub async fn up_as(count: usize, levels: LevelRange) -> Self {
         Self::start_all(Kind::Mesoform, count, levels).await
     }
@@ -199,7 +199,7 @@ impl Cluster {
     pub fn unblock_all(&self, close_connections: bool) {
         for link in self.members.iter().flat_map(|member| &member.links) {
             link.set(|state| {
-                state.breaks += u64::from(close_connections && !(state.outgoing && state.incoming));
+                state.reset_count += u64::from(close_connections && !(state.outgoing && state.incoming));
                 (state.outgoing, state.incoming) = (true, true);
             });
         }

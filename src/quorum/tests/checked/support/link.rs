@@ -14,7 +14,7 @@ pub struct LinkState {
     pub outgoing: bool,
     pub incoming: bool,
     /// All connections are closed when this number changes.
-    pub breaks: u64,
+    pub reset_count: u64,
     /// Limit for each connection in bytes per millisecond.
     pub bytes_per_ms: Option<usize>,
 }
@@ -33,7 +33,7 @@ impl Link {
         let (state, state_receiver) = watch::channel(LinkState {
             outgoing: true,
             incoming: true,
-            breaks: 0,
+            reset_count: 0,
             bytes_per_ms: None,
         });
         let task = tokio::spawn(async move {
@@ -61,7 +61,7 @@ impl Drop for Link {
 }
 
 async fn forward(client: TcpStream, target: SocketAddr, state: watch::Receiver<LinkState>) {
-    let breaks = state.borrow().breaks;
+    let reset_count = state.borrow().reset_count;
     let Ok(server) = TcpStream::connect(target).await else { return };
     let _ = (client.set_nodelay(true), server.set_nodelay(true));
     let ((client_in, client_out), (server_in, server_out)) =
@@ -71,7 +71,7 @@ async fn forward(client: TcpStream, target: SocketAddr, state: watch::Receiver<L
     tokio::select! {
         () = copy(client_in, server_out, state.clone(), |state| state.outgoing) => {}
         () = copy(server_in, client_out, state, |state| state.incoming) => {}
-        _ = state_changes.wait_for(|state| state.breaks != breaks) => {}
+        _ = state_changes.wait_for(|state| state.reset_count != reset_count) => {}
     }
 }
 

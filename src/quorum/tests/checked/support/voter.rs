@@ -11,17 +11,17 @@ use std::process::{Child, Command, Stdio};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-/// The variable with the path of the settings.
-const SETTINGS: &str = "MESOFORM_CHECKED_VOTER";
-/// The variable with the newest level that the simulated mesoform version supports.
-const NEWEST_LEVEL: &str = "MESOFORM_CHECKED_LEVEL";
+/// The environment variable with the path of the settings.
+const SETTINGS_VAR: &str = "MESOFORM_CHECKED_VOTER";
+/// The environment variable with the newest format level that the simulated mesoform version supports.
+const NEWEST_LEVEL_VAR: &str = "MESOFORM_CHECKED_LEVEL";
 /// The path of [`voter_process`].
 const VOTER_PROCESS: &str = "support::voter::voter_process";
 
 /// Not a test: this runs in a member's process.
 #[test]
 fn voter_process() {
-    let Some(path) = std::env::var_os(SETTINGS) else { return };
+    let Some(path) = std::env::var_os(SETTINGS_VAR) else { return };
     // The process exits when the test that has started it ends, which closes stdin.
     std::thread::spawn(|| {
         let _ = std::io::stdin().read_to_end(&mut Vec::new());
@@ -42,18 +42,18 @@ fn voter_process() {
 async fn serve(settings: QuorumSettings) -> Result<(), QuorumError> {
     let peer = TcpListener::bind(settings.listen_peer).await.unwrap();
     let client = TcpListener::bind(settings.listen_client).await.unwrap();
-    let newest = std::env::var(NEWEST_LEVEL).unwrap().parse().unwrap();
+    let newest = std::env::var(NEWEST_LEVEL_VAR).unwrap().parse().unwrap();
     let tuning = Tuning { levels: LevelRange::up_to(newest), ..Tuning::default() };
     mesoform_quorum::serve(settings, tuning, peer, client, CancellationToken::new()).await
 }
 
-/// The command that starts a member. It simulates the mesoform version with these message and data levels.
+/// The command that starts a member. It simulates the mesoform version that supports these format levels.
 pub fn command(settings: &QuorumSettings, levels: LevelRange) -> Command {
     let path = settings.data_dir.with_extension("json");
     std::fs::write(&path, serde_json::to_vec(settings).unwrap()).unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args([VOTER_PROCESS, "--exact", "--nocapture", "--test-threads=1"]).env(SETTINGS, path);
-    command.env(NEWEST_LEVEL, levels.newest().to_string());
+    command.args([VOTER_PROCESS, "--exact", "--nocapture", "--test-threads=1"]).env(SETTINGS_VAR, path);
+    command.env(NEWEST_LEVEL_VAR, levels.newest().to_string());
     command
 }
 

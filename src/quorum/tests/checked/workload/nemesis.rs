@@ -3,7 +3,7 @@ use mesoform_checks::{SeededRng, TestRun};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-/// Limit for the recovery between two faults.
+/// Longest wait for the cluster to recover before the next fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// The minimum number of calls. On a slow machine, the run is extended.

@@ -40,12 +40,12 @@ impl Engine {
 
     /// Like [`Self::etcd`], with this database quota in bytes.
     pub async fn etcd_with(quota: u64) -> Option<Self> {
-        let cluster = Cluster::of(1).await;
+        let cluster = Cluster::new(1).await;
         let etcd = Etcd::start(&cluster, quota)?;
         Some(Self::when_ready(cluster, 1, Some(etcd), "etcd").await)
     }
 
-    /// A quorum with one member: the program in [`program::VARIABLE`], if set, or else in this process.
+    /// A quorum with one member: the program in [`program::COMMAND_VAR`], if set, or else in this process.
     pub async fn one_voter() -> Self {
         let cluster = Self::create_cluster(1, Tuning::default(), ELECTION_TIMEOUT).await;
         let Some(program) = Program::start(&cluster) else {
@@ -108,8 +108,8 @@ impl Engine {
         };
         let mut client = Client::connect(&cluster.operator_keys(), &address);
         client.ready().await;
-        // The results of some requests depend on the cluster's level, the version of its formats, which a new cluster
-        // raises after its start.
+        // The results of some requests depend on the cluster's format level, which a new cluster raises after it has
+        // started.
         while etcd.is_none() && client.status().await.level != NEWEST_LEVEL {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }

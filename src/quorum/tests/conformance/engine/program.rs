@@ -1,8 +1,9 @@
 use super::super::common::Cluster;
 use std::process::{Child, Command, Stdio};
 
-/// The variable with the command that runs a member, for example `qemu-aarch64-static dist/mesoform-…-linux-musl`.
-pub const VARIABLE: &str = "MESOFORM_VOTER";
+/// The environment variable with the command that runs a member, for example
+/// `qemu-aarch64-static dist/mesoform-…-linux-musl`.
+pub const COMMAND_VAR: &str = "MESOFORM_VOTER";
 
 /// A member as a separate program, for example for another architecture. It is killed on drop.
 pub struct Program(Child);
@@ -15,9 +16,9 @@ impl Drop for Program {
 }
 
 impl Program {
-    /// Starts the first member of `cluster`. Returns `None` if [`VARIABLE`] is not set.
+    /// Starts the first member of `cluster`. Returns `None` if [`COMMAND_VAR`] is not set.
     pub fn start(cluster: &Cluster) -> Option<Self> {
-        let words = std::env::var(VARIABLE).ok()?;
+        let words = std::env::var(COMMAND_VAR).ok()?;
         let (mut words, settings) = (words.split_whitespace(), cluster.settings(1));
         let file = settings.data_dir.with_file_name("quorum.yml");
         // JSON is also valid YAML.

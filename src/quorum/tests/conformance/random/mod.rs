@@ -118,7 +118,7 @@ impl Side {
         self.receive_until(|events| events.contains_key(&id)).await;
     }
 
-    /// Changes all keys, and waits until all watches have received that.
+    /// Puts and deletes all keys, and waits until all watches have received these events.
     async fn events(mut self) -> BTreeMap<usize, Vec<String>> {
         for key in KEYS {
             let put = PutRequest { key: (*key).into(), ..Default::default() };

@@ -40,9 +40,9 @@ pub fn request(base: i64, compactions: bool) -> impl Strategy<Value = EtcdReques
 }
 
 /// A watch for new events.
-pub fn live_watch(previous: bool) -> impl Strategy<Value = WatchCreateRequest> {
+pub fn live_watch(allow_prev_kv: bool) -> impl Strategy<Value = WatchCreateRequest> {
     (watch(), any::<bool>()).prop_map(move |(watch, prev_kv)| WatchCreateRequest {
-        prev_kv: previous && prev_kv,
+        prev_kv: allow_prev_kv && prev_kv,
         ..watch
     })
 }
@@ -168,12 +168,12 @@ fn txn(base: i64) -> impl Strategy<Value = TxnRequest> {
         (prop::collection::vec(compare(base), 0..3), branch(op.clone()), branch(op))
             .prop_map(|(compare, success, failure)| TxnRequest { compare, success, failure })
     };
-    let within = |op: BoxedStrategy<RequestOp>| {
+    let add_nesting_level = |op: BoxedStrategy<RequestOp>| {
         let op =
             transaction(op).prop_map(|txn| RequestOp { request: Some(Request::RequestTxn(txn)) });
         prop_oneof![5 => flat.clone(), 1 => op].boxed()
     };
-    transaction(within(within(flat.clone()))).prop_map(|mut txn| {
+    transaction(add_nesting_level(add_nesting_level(flat.clone()))).prop_map(|mut txn| {
         if deletes(&txn) {
             clear_ignore_flags(&mut txn);
         }

@@ -33,7 +33,7 @@ async fn wait_until_mostly_free(client: &mut Client) -> StatusResponse {
 
 #[tokio::test]
 async fn defragmentation_frees_deleted_space() {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::new(1).await;
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;

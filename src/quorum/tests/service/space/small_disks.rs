@@ -57,7 +57,7 @@ impl Drop for SmallFileSystem {
 
 #[tokio::test]
 async fn full_disk_refuses_writes_and_recovers() {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::new(1).await;
     let Some(disk) = SmallFileSystem::mount_small(&cluster.settings(1).data_dir) else { return };
     let filler = disk.fill(40 * MIB);
     cluster.start(1).await;
@@ -97,7 +97,7 @@ async fn fill(client: &mut Client, prefix: &str) -> i64 {
 
 #[tokio::test]
 async fn compaction_frees_space_without_a_restart() {
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::new(1).await;
     let Some(_disk) = SmallFileSystem::mount_small(&cluster.settings(1).data_dir) else { return };
     cluster.start(1).await;
     let mut client = cluster.client(1);
@@ -163,7 +163,7 @@ async fn full_disk_ends_the_process_without_data_loss() {
     // The voter is told that the disk has space.
     let free_space = FreeSpace::from_fn(u64::MAX, |_| u64::MAX);
     let tuning = Tuning { free_space, ..Tuning::default() };
-    let mut cluster = Cluster::of(1).await;
+    let mut cluster = Cluster::new(1).await;
     let settings = cluster.settings(1);
     let Some(disk) = SmallFileSystem::mount_small(&settings.data_dir) else { return };
     let port = || TcpListener::bind("127.0.0.1:0");
