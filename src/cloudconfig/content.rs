@@ -4,7 +4,7 @@ use flate2::{Compress, Compression, Crc, FlushCompress, Status};
 use std::cell::RefCell;
 use std::io;
 
-/// Content in gzip and base64. Equal contents give equal results.
+/// Gzipped, base64-encoded content. The encoding is deterministic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CompressedContent(String);
 
@@ -18,7 +18,7 @@ impl CompressedContent {
     }
 }
 
-/// Gzip header without a time and a name, so that equal contents give equal results.
+/// Gzip header without a timestamp or file name, so that the output is deterministic.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 2, 255];
 
 thread_local! {

@@ -14,7 +14,7 @@ pub struct CloudConfig {
     pub write_files: Vec<WriteFile>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
-    /// Commands as lists of words, without a shell. They run last, and only at the first boot.
+    /// Commands as argument lists, run without a shell. They run last, and only at the first boot.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub runcmd: Vec<Vec<String>>,
 }

@@ -1,8 +1,8 @@
 //! The `#cloud-config` format: the data types that mesoform needs, merging with the operator's
 //! additions, and a YAML writer.
 //!
-//! The writer formats any value for readable diffs: texts with several lines as blocks, and
-//! ambiguous texts in quotes. Equal values give equal results.
+//! The writer formats any value for readable diffs: multi-line strings as block scalars, and
+//! ambiguous strings in quotes. The output is deterministic.
 
 mod content;
 mod document;

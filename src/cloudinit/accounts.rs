@@ -20,7 +20,7 @@ pub struct Group {
     pub members: Vec<String>,
 }
 
-/// Users and groups of a host at one moment.
+/// A snapshot of a host's users and groups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Accounts {
     users: Vec<User>,
@@ -66,8 +66,8 @@ impl Passwords {
     }
 
     fn password(&self, name: &str) -> Option<&str> {
-        let of_user = self.0.iter().find(|(user, _)| user == name);
-        of_user.map(|(_, password)| password.expose())
+        let entry = self.0.iter().find(|(user, _)| user == name);
+        entry.map(|(_, password)| password.expose())
     }
 }
 

@@ -5,9 +5,9 @@ use mesoform_plan::{Change, ChangeKind, Diff, ResourceKind, Secret};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Bytes; longer texts have no diff.
+/// Maximum file size in bytes for which a diff is shown.
 const MAX_TEXT: usize = 64 * 1024;
-/// Bytes; a [`HostReader`] reads no larger files.
+/// Maximum file size in bytes that a [`HostReader`] reads.
 const MAX_FILE: usize = 64 * 1024 * 1024;
 
 /// A change that a module requests. It is skipped if the host is already in this state.
@@ -52,7 +52,7 @@ pub struct FileAction {
     pub append_id: Option<String>,
 }
 
-/// Owner of a file. Parts without a name stay as they are.
+/// Owner of a file. An unspecified user or group is left unchanged.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Owner {
     Names {

@@ -29,7 +29,7 @@ impl Document {
             modules = modules::read(&mut fields);
             fields.finish();
         }
-        errors.conclude(file, Self { id, modules })
+        errors.into_result(file, Self { id, modules })
     }
 
     /// The requested modules in cloud-init's order.

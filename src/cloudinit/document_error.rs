@@ -1,13 +1,13 @@
 use std::cell::RefCell;
 use std::fmt;
 
-/// Errors to show.
+/// Maximum number of errors to report.
 const MAX_ERRORS: usize = 50;
 
 /// An error or an unsupported part in a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DocumentError {
-    /// From 1.
+    /// 1-based.
     pub line: usize,
     pub cause: String,
     pub cure: String,
@@ -55,7 +55,7 @@ impl ErrorCollector {
     ///
     /// # Errors
     /// All collected errors.
-    pub fn conclude<T>(self, file: &str, value: T) -> Result<T, DocumentErrors> {
+    pub fn into_result<T>(self, file: &str, value: T) -> Result<T, DocumentErrors> {
         let mut all = self.0.into_inner();
         all.sort_by_key(|error| error.line);
         if all.is_empty() { Ok(value) } else { Err(DocumentErrors { file: file.to_owned(), all }) }

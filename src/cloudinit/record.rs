@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// What was done on a host, so that it is not repeated.
+/// Records the completed modules and appends on a host, so that they are not repeated.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     #[serde(rename = "document")]
@@ -14,7 +14,7 @@ pub struct Record {
     /// Ids of the appended contents of all documents, so that the same line is appended only once.
     #[serde(default)]
     appended: BTreeSet<String>,
-    /// Whether the last applied document was another one.
+    /// Whether this document differs from the last one that was applied.
     #[serde(skip)]
     is_new: bool,
 }
@@ -24,7 +24,7 @@ impl Record {
         Path::new(STATE_DIR).join("record.json")
     }
 
-    /// Reads the record for the document with this hash. For another document than the last one, all
+    /// Reads the record for the document with this hash. If the document has changed, all
     /// modules run again, as for a new instance in cloud-init.
     ///
     /// # Errors

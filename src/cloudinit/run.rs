@@ -29,7 +29,7 @@ pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
         Ok(record) => record,
         Err(error) => return Outcome::Failed { changed: 0, step: None, failure: error.failure() },
     };
-    // Later boots run the `bootcmd` of the last document until the record names this one. So the record is saved even
+    // Later boots run the `bootcmd` of the last document until the record is replaced. So the record is saved even
     // if this document changes nothing or fails.
     let is_record_unsaved = record.is_new() && !context.options.check;
     let mut progress = Progress { changed: 0, failures: Vec::new(), is_record_unsaved };
@@ -59,8 +59,8 @@ pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
 struct Progress {
     changed: usize,
     failures: Vec<Failure>,
-    /// Whether the record has unsaved changes. It is saved right after actions that must not be repeated. Others are
-    /// compared with the host again before they are repeated, so the record is saved once at the end.
+    /// Whether the record has unsaved changes. It is saved right after actions that must not be repeated. Other actions
+    /// are idempotent, so for them the record is saved once at the end.
     is_record_unsaved: bool,
 }
 
@@ -78,13 +78,13 @@ impl Progress {
             record.mark_done(module.name());
             save(context, record)?;
         }
-        let done = module
+        let result = module
             .actions(context.reader)
             .and_then(|actions| self.apply_actions(module_index, &actions, context, record))
             .and_then(|needs_save| {
                 Ok(self.apply_deferred_steps(module_index, module, context, record)? || needs_save)
             });
-        match done {
+        match result {
             Err(error) if module.ends_run() && changes_host => {
                 record.mark_undone(module.name());
                 save(context, record)?;
@@ -117,7 +117,7 @@ impl Progress {
             match actions
                 .and_then(|actions| self.apply_actions(module_index, &actions, context, record))
             {
-                Ok(done) => needs_save |= done,
+                Ok(step_needs_save) => needs_save |= step_needs_save,
                 Err(error) => {
                     failed_resources.insert(step.resource_name());
                     failed = failed.or(Some(error));
@@ -144,7 +144,7 @@ impl Progress {
                 continue;
             }
             match self.apply_action(module_index, action, context, record) {
-                Ok(done) => has_changed |= done,
+                Ok(changed) => has_changed |= changed,
                 Err(error) if action.continues_on_error() => failed = failed.or(Some(error)),
                 Err(error) => return Err(error),
             }

@@ -29,7 +29,7 @@ pub trait Backend: Send + Sync {
     /// An ssh_config with a `Host` block for each machine. The machines must be running.
     fn ssh_config(&self) -> BackendFuture<'_, String>;
 
-    /// Shuts the machines down. Their disks stay.
+    /// Shuts the machines down, and keeps their disks.
     fn halt<'a>(&'a self, report: Report<'a>) -> BackendFuture<'a, ()>;
 
     /// Removes the machines with their disks, and everything that `start` created outside of the folder.

@@ -113,7 +113,7 @@ impl Folder {
         let options = serde_json::from_str(&text).map_err(|error| error.to_string());
         options.and_then(SavedOptions::validated).map_err(|cause| {
             let cure = match self.has_machines() {
-                // With the defaults, they could not be found and removed.
+                // With default options, the existing machines could not be found and removed.
                 true => "correct the file; it describes the existing machines",
                 false => "correct the file, or delete it to use the defaults",
             };
@@ -185,7 +185,7 @@ impl Folder {
         }
     }
 
-    /// Writes the Vagrantfile if it is missing, or if the user has not changed the one of an older version.
+    /// Writes the Vagrantfile if it is missing, or replaces an unmodified one from an older version.
     fn write_vagrantfile(&self) -> Result<(), MachineError> {
         let exists = self.path.join("Vagrantfile").exists();
         if exists && self.written_hash().is_none_or(|it| it != self.vagrantfile_hash()) {

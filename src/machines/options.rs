@@ -82,7 +82,7 @@ impl SavedOptions {
         }
     }
 
-    /// These options, replaced by those of `new`.
+    /// Overrides these options with the ones that are set in `new`.
     ///
     /// # Errors
     /// Machines exist that do not allow the change.

@@ -21,7 +21,7 @@ const LAST_LINES: usize = 12;
 const MAX_LINE: usize = 4096;
 
 impl Program {
-    /// The path of the program. Also searches the folders for root's programs, which may not be in `PATH`.
+    /// The path of the program. Also searches `/usr/sbin` and `/sbin`, which may not be in `PATH`.
     pub fn find(self) -> Option<PathBuf> {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let folders = std::env::split_paths(&path).chain(["/usr/sbin".into(), "/sbin".into()]);
@@ -45,12 +45,12 @@ fn is_executable(file: &Path) -> bool {
 
 /// Runs a command, and returns its standard output.
 pub(crate) async fn run(command: &mut Command) -> Result<String, MachineError> {
-    /// For programs that only change a setting or a file.
-    const LIMIT: Duration = Duration::from_secs(60);
+    /// Long enough for programs that only change a setting or a file.
+    const TIMEOUT: Duration = Duration::from_secs(60);
     let command_text = command_line(command);
     let failed = |cause: String| MachineError::Command { command: command_text.clone(), cause };
-    let output = match tokio::time::timeout(LIMIT, command.output()).await {
-        Err(_) => return Err(failed(format!("it took longer than {} s", LIMIT.as_secs()))),
+    let output = match tokio::time::timeout(TIMEOUT, command.output()).await {
+        Err(_) => return Err(failed(format!("it took longer than {} s", TIMEOUT.as_secs()))),
         Ok(output) => output.map_err(|error| failed(error.to_string()))?,
     };
     if !output.status.success() {

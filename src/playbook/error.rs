@@ -39,12 +39,12 @@ pub enum PlaybookError {
         expected: &'static str,
         found: &'static str,
     },
-    /// `of`: a play, block or task.
-    #[error("{location}: '{key}' is not an attribute of a {of}{}", suggest(closest_name.as_deref()))]
+    /// `parent_kind` is `play`, `block` or `task`.
+    #[error("{location}: '{key}' is not an attribute of a {parent_kind}{}", suggest(closest_name.as_deref()))]
     Keyword {
         location: SourceLocation,
         key: String,
-        of: &'static str,
+        parent_kind: &'static str,
         closest_name: Option<String>,
     },
     #[error("{location}: there is no module '{name}'{}", module_hint(name, closest_name.as_deref()))]

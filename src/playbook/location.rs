@@ -3,7 +3,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-/// A position in a playbook. Line and column count from 1.
+/// A position in a playbook. Line and column are 1-based.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct SourceLocation {
     pub file: Arc<Path>,

@@ -54,7 +54,7 @@ pub struct VarsPrompt {
     pub salt: Option<String>,
 }
 
-/// The tasks of a play. Blocks and tasks refer to each other by their number, so that files that are
+/// The tasks of a play. Blocks and tasks refer to each other by index, so that files that are
 /// included during the run can be added at the end.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Program {
@@ -69,7 +69,7 @@ pub struct Program {
     pub tasks: Vec<Arc<Task>>,
     pub blocks: Vec<Arc<Block>>,
     pub roles: Vec<Arc<Role>>,
-    /// The number of the outermost block.
+    /// The index of the outermost block.
     pub root: usize,
     /// Tasks that run when they are notified, in the order of their definition.
     pub handlers: Vec<usize>,
@@ -87,7 +87,7 @@ pub struct Block {
     pub always: Vec<Step>,
 }
 
-/// A task or an inner block, by its number in the program.
+/// A task or an inner block, by its index in the [`Program`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Step {
     Task(usize),
@@ -110,31 +110,32 @@ pub struct Role {
     pub dependencies: Vec<usize>,
     /// Path, parameters and keywords. Roles with the same ones are equal, and a host runs only one of them.
     pub identity: String,
-    /// Hosts run it also after an equal role.
+    /// Hosts run the role even if an equal role has run before (`allow_duplicates`).
     pub may_repeat: bool,
-    /// All hosts run it, since neither conditions nor tags leave it out.
-    pub is_certain: bool,
-    /// An equal role that has the variables of both. Hosts receive all roles, so each variable is stored once.
+    /// All hosts run the role, since no condition or tag can skip it.
+    pub always_runs: bool,
+    /// The first equal role, which stores the variables of both. Hosts receive all roles, so each variable is stored
+    /// once.
     pub original: Option<usize>,
     /// Whether other tasks see its variables. Those of `include_role` are private.
     pub is_public: bool,
 }
 
 impl Program {
-    /// The role with this number, or the equal one that has its variables.
+    /// The role at this index, or the equal one that has its variables.
     pub fn role_with_vars(&self, role: usize) -> Option<&Arc<Role>> {
         let role = self.roles.get(role)?;
         role.original.map_or(Some(role), |original| self.roles.get(original))
     }
 
     /// The handler that a notification starts. `same_name`: the positions of all handlers with the notified name.
-    pub fn started_handler(&self, same_name: &[usize]) -> Option<usize> {
+    pub fn select_handler(&self, same_name: &[usize]) -> Option<usize> {
         let role = |at: &usize| {
             let task = self.handlers.get(*at).and_then(|task| self.tasks.get(*task));
             task.and_then(|task| task.role)
         };
         // Each role has its own list of handlers, and so has the play. Within a list, the first handler with the name
-        // counts. Of several lists, old versions use the first one, and current versions the last one.
+        // wins. Of several lists, old versions use the first one, and current versions the last one.
         let any_of_list = match self.dialect {
             Dialect::Legacy => same_name.first(),
             Dialect::Modern => same_name.last(),
@@ -204,7 +205,7 @@ pub struct Context {
 /// The module or action of a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// A module, by its usual name.
+    /// A built-in module or action, by its short name.
     Module(String),
     /// A user's own module from `library/`.
     Own(String),

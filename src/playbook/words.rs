@@ -70,7 +70,7 @@ fn join(words: &[String]) -> String {
     line
 }
 
-/// Splits at blanks and line breaks, but neither within quotes nor within templates. Blanks after a word stay with it.
+/// Splits at spaces and line breaks, except within quotes and templates. Extra spaces stay with the preceding word.
 ///
 /// # Errors
 /// A quote or a template is not closed.
@@ -135,7 +135,7 @@ pub fn split(text: &str) -> Result<Vec<String>, String> {
     Ok(words)
 }
 
-/// The last word, which is new if there is none yet.
+/// Returns the last word. Adds an empty one if there is none.
 fn last_word(words: &mut Vec<String>) -> &mut String {
     if words.is_empty() {
         words.push(String::new());
@@ -144,7 +144,7 @@ fn last_word(words: &mut Vec<String>) -> &mut String {
     &mut words[at]
 }
 
-/// The quote that is open behind `token`. `quote`: the one that is open before it.
+/// Returns the quote character that is open after `token`, given the `quote` that is open before it.
 pub fn quote_after(token: &str, mut quote: Option<char>) -> Option<char> {
     let mut before = None;
     for c in token.chars() {

@@ -10,7 +10,7 @@ use mesoform_plan::{
 use serde::Serialize;
 use std::path::{Path, PathBuf};
 
-/// The configuration that a new machine needs at its first boot, in the order of the plan.
+/// The configuration that a new machine needs at its first boot, in the order of the steps in its [`Plan`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BootConfig {
     pub cluster: String,

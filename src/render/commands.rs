@@ -1,9 +1,9 @@
-//! Commands for what files cannot express: owners of folders, links, and enabled units.
+//! Commands for what files cannot express: owners of folders, symlinks, and enabled units.
 
 use crate::{BootConfig, Directory, Link};
 use mesoform_plan::Ownership;
 
-/// Returns the commands in order, as lists of words. They do not wait for services, since services
+/// Returns the commands in order, as argument lists. They do not wait for services, since services
 /// may wait for other hosts for a long time.
 pub(crate) fn commands(boot: &BootConfig) -> Vec<Vec<String>> {
     let mut all: Vec<Vec<String>> = boot.directories.iter().map(directory).collect();

@@ -8,7 +8,7 @@ use std::rc::Rc;
 #[derive(Debug, Default)]
 pub struct Compressor(RefCell<HashMap<Rc<str>, Rc<str>>>);
 
-/// Number of cached contents; a host has about twenty.
+/// Maximum number of cached files; a host has about twenty.
 const MAX_ENTRIES: usize = 256;
 
 impl Compressor {

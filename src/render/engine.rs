@@ -27,7 +27,7 @@ struct Context<'a> {
     update: Vec<String>,
     install: Vec<String>,
     environment: String,
-    /// Any of these files shows that the image has an engine.
+    /// Skip the installation if any of these files exists, since the image then has an engine.
     unless: &'a [PathBuf],
     engine: &'a str,
     unit_file: PathBuf,

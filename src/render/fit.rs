@@ -10,7 +10,7 @@ use std::rc::Rc;
 /// Compressed files, by their index in [`BootConfig::files`].
 pub(crate) type CompressedFiles = BTreeMap<usize, Rc<str>>;
 
-/// Number of parts in the error.
+/// Number of largest files that the error lists.
 const SHOWN_PARTS: usize = 3;
 
 /// Writes `boot` with as few compressed files as possible. `limit` is in bytes. `embedded_size`
@@ -61,8 +61,8 @@ struct Saving {
     bytes: usize,
 }
 
-/// The saving for each file, starting with the largest. For equal savings the order of the plan
-/// counts, so that equal plans give equal documents.
+/// The saving for each file, starting with the largest. Ties are broken by file order,
+/// so that the output is deterministic.
 fn savings(
     boot: &BootConfig,
     compressor: &Compressor,

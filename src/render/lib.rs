@@ -1,4 +1,4 @@
-//! Renders the plan of a host as a document with which a machine boots.
+//! Renders a host's plan (the steps that set it up) as user data for the machine's first boot.
 //!
 //! ```text
 //! Plan ──BootConfig::of──▶ BootConfig ──document──▶ #cloud-config | Ignition | CoreOS cloud-config

@@ -27,10 +27,10 @@ impl AddAssign for MissingParts {
 
 impl fmt::Display for MissingParts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = |number: usize, one: &str, more: &str| match number {
+        let count = |number: usize, singular: &str, plural: &str| match number {
             0 => None,
-            1 => Some(one.to_owned()),
-            _ => Some(format!("{number} {more}")),
+            1 => Some(singular.to_owned()),
+            _ => Some(format!("{number} {plural}")),
         };
         let all = [
             count(self.binaries, "the binary", "binaries"),

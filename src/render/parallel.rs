@@ -8,14 +8,14 @@ use std::thread::{available_parallelism, scope};
 /// Hosts that a thread renders in one batch, which limits the memory for finished documents.
 const HOSTS_PER_THREAD: usize = 64;
 
-/// Calls `work` for all items in parallel, and `take` with the results in the order of the items.
+/// Calls `work` for all items in parallel, and `on_result` with the results in the order of the items.
 ///
 /// # Errors
-/// The first error of `take`.
+/// The first error of `on_result`.
 pub fn render_in_parallel<I: Sync, T: Send, E>(
     items: &[I],
     work: impl Fn(&I, &Compressor) -> T + Sync,
-    mut take: impl FnMut(T) -> Result<(), E>,
+    mut on_result: impl FnMut(T) -> Result<(), E>,
 ) -> Result<(), E> {
     let thread_count = available_parallelism().map_or(1, NonZero::get);
     let work_on_all = |items: &[I]| {
@@ -30,7 +30,7 @@ pub fn render_in_parallel<I: Sync, T: Send, E>(
             let joined = threads.into_iter().map(|thread| thread.join());
             joined.map(|result| result.unwrap_or_else(|panic| resume_unwind(panic))).collect()
         });
-        results.into_iter().flatten().try_for_each(&mut take)?;
+        results.into_iter().flatten().try_for_each(&mut on_result)?;
     }
     Ok(())
 }

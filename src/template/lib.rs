@@ -82,7 +82,7 @@ fn environment() -> Environment<'static> {
     // By default, minijinja writes each value in a `.yml` template as JSON. The templates use `tojson` where needed.
     environment.set_auto_escape_callback(|_| minijinja::AutoEscape::None);
     environment.set_unknown_method_callback(minijinja_contrib::pycompat::unknown_method_callback);
-    // Adds the names of missing variables to errors, without a cost for valid templates.
+    // Adds the names of missing variables to errors, at no cost for valid templates.
     environment.set_debug(true);
     filters::add(&mut environment);
     environment

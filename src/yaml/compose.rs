@@ -18,7 +18,7 @@ const MAX_COPIED_BYTES: usize = 64 << 20;
 const MAX_DEPTH: usize = 100;
 const TOO_DEEP: &str = "the values are nested too deeply";
 
-/// Up to this number of keys, comparing all of them takes less time than their hashes.
+/// Up to this number of keys, comparing all pairs is faster than hashing them.
 const MAX_COMPARED_KEYS: usize = 8;
 
 /// A document that is not empty.
@@ -28,7 +28,7 @@ pub struct Document {
     pub duplicates: Vec<Duplicate>,
 }
 
-/// A key that a mapping has twice. The last one counts.
+/// A duplicate key in a mapping. The last one wins.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Duplicate {
     pub key: String,
@@ -36,7 +36,7 @@ pub struct Duplicate {
     pub second: Position,
 }
 
-/// What is wrong with a document, and where.
+/// A parse error and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct YamlError {
     pub at: Position,
@@ -228,13 +228,13 @@ impl<'a> Composer<'a> {
         }
     }
 
-    /// Returns a key, and its characters in the file if it is no text.
+    /// Returns a key, and its source text if it is not a string.
     fn key(
         &mut self,
         event: Event<'a>,
         span: &Span,
     ) -> Result<(String, Option<Box<str>>), YamlError> {
-        // Nearly all keys are words without an anchor (0) or a tag, for which a node would be a second copy.
+        // Fast path that avoids a copy: nearly all keys are plain strings without an anchor (0) or a tag.
         if let Event::Scalar(text, ScalarStyle::Plain, 0, None) = &event
             && let Value::String(key) = plain_scalar(text)
         {

@@ -1,6 +1,6 @@
 use serde_json::Value;
 
-/// Line and column, from 1. Line 0 means the whole file.
+/// Line and column, both 1-based. Line 0 means the whole file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Position {
     pub line: usize,
@@ -11,7 +11,7 @@ pub struct Position {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
     pub data: Data,
-    /// The characters in the file, for a value without quotes: `data` may be a number or a boolean.
+    /// The source text of an unquoted scalar: `data` may be a number or a boolean.
     pub source_text: Option<Box<str>>,
     pub at: Position,
 }
@@ -29,7 +29,7 @@ pub enum Data {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
     pub key: String,
-    /// The characters of the key in the file, if YAML reads them as another type than text: `no`, `010`.
+    /// The source text of the key, if YAML does not parse it as a string: `no`, `010`.
     pub non_text_source: Option<Box<str>>,
     pub at: Position,
     pub node: Node,

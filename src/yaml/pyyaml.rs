@@ -3,7 +3,7 @@
 
 use serde_saphyr::granit_parser::{ErrorKind, Marker, Options, Parser, ScanError, StrInput};
 
-/// Maximum number of bytes that are parsed for all corrections of a text: each of them parses it twice.
+/// Limit for the total number of bytes parsed while correcting a text. Each correction parses the text twice.
 const MAX_PARSED_BYTES: usize = 256 << 20;
 
 /// A parser without events for comments. With them, it would refuse more than 96 comment lines in a row.
@@ -13,8 +13,8 @@ pub(crate) fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
     Parser::new_from_str_with_options(text, options)
 }
 
-/// Returns a text with the same values in the same lines that has fewer errors. Returns `None` if PyYAML reports the
-/// first error, too, or if there is none.
+/// Rewrites syntax that only PyYAML accepts into standard YAML, preserving values and line numbers. Returns `None` if
+/// there is no error, or if PyYAML also rejects the first error.
 pub(crate) fn standardized(text: &str) -> Option<String> {
     let mut corrected: Option<String> = None;
     let mut parsed_bytes = 0;
@@ -65,7 +65,7 @@ fn without_error(text: &str, error: &ScanError) -> Option<String> {
     }
 }
 
-/// Indents all lines of the quoted text at `begin` like its quote. The blanks at their starts do not belong to the value.
+/// Indents all lines of the quoted text at `begin` like its quote. Leading whitespace is not part of the value.
 fn with_indented_quote(text: &str, begin: &Marker) -> Option<String> {
     let (before, rest) = text.split_at_checked(begin.byte_offset()?)?;
     let (quoted, after) = rest.split_at_checked(quoted_length(rest))?;

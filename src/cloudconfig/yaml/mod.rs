@@ -5,7 +5,7 @@ mod scalar;
 use scalar::{block, scalar};
 use serde_json::{Map, Value};
 
-/// Formats `value` as block-style YAML with a final newline. Equal values give equal results, and
+/// Formats `value` as block-style YAML with a final newline. The output is deterministic, and
 /// YAML 1.1 and 1.2 parsers read the same value.
 pub fn to_yaml(value: &Value) -> String {
     let mut text = String::new();

@@ -1,4 +1,4 @@
-//! Decides which texts need quotes, and which can be blocks.
+//! Decides which strings need quotes, and which can be block scalars.
 
 /// Formats a text on one line, with double quotes if any parser could misread it.
 pub(super) fn scalar(text: &str) -> String {
@@ -8,10 +8,10 @@ pub(super) fn scalar(text: &str) -> String {
 /// Whether the text has only letters, digits and some punctuation, does not begin like a number or date, and is no
 /// special word.
 fn is_plain(text: &str) -> bool {
-    let begins = text.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '/' | '_'))
+    let has_safe_start = text.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '/' | '_'))
         || is_option(text);
-    let inside = |c: char| c.is_ascii_alphanumeric() || "/._-+=@".contains(c);
-    begins && text.chars().all(inside) && !is_special_word(text)
+    let is_safe_char = |c: char| c.is_ascii_alphanumeric() || "/._-+=@".contains(c);
+    has_safe_start && text.chars().all(is_safe_char) && !is_special_word(text)
 }
 
 /// `-d` or `--no-block`: a dash before a letter does not start a list.
@@ -25,7 +25,7 @@ fn is_option(text: &str) -> bool {
 fn is_special_word(text: &str) -> bool {
     const WORDS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan"];
     let lower = text.to_ascii_lowercase();
-    // Also `-inf`. Quotes around other words with this end are harmless.
+    // Also `-inf`. Quoting other words with this suffix is harmless.
     WORDS.contains(&lower.as_str()) || lower.ends_with("inf")
 }
 
@@ -62,14 +62,14 @@ fn is_printable(c: char) -> bool {
         | '\u{ff00}'..='\u{fffd}' | '\u{10000}'..)
 }
 
-/// Formats a text with several lines as a block below its key at nesting level `depth`. Returns
+/// Formats a multi-line string as a block scalar below its key at nesting level `depth`. Returns
 /// `None` if a block cannot represent it.
 pub(super) fn block(text: &str, depth: usize) -> Option<String> {
     let body = text.trim_end_matches('\n');
     let fits = |c: char| matches!(c, '\n' | '\t') || is_printable(c);
     // Leading spaces in the first line would change the indentation of the block.
-    let begins = |c: char| !matches!(c, ' ' | '\t' | '\n');
-    if !text.contains('\n') || !body.starts_with(begins) || !text.chars().all(fits) {
+    let has_safe_start = |c: char| !matches!(c, ' ' | '\t' | '\n');
+    if !text.contains('\n') || !body.starts_with(has_safe_start) || !text.chars().all(fits) {
         return None;
     }
     let indicator = match text.len() - body.len() {

@@ -7,11 +7,11 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 
-/// Bytes; a larger log is replaced.
+/// Size in bytes above which the log is deleted and started again.
 const MAX_LOG: u64 = 8 * 1024 * 1024;
-/// Lines of output in the error of a failed command.
+/// Number of trailing output lines to include in the error of a failed command.
 const LAST_LINES: usize = 3;
-/// Bytes at the end of the log in which these lines are searched for.
+/// Number of bytes to read from the end of the log to find those lines.
 const LAST_BYTES: u64 = 4096;
 
 /// Runs commands with their output in a log file. Background processes may keep the file open.
@@ -60,18 +60,18 @@ impl CommandExecutor {
             return Ok(());
         }
         let output = last_lines(&mut log, old_length).unwrap_or_default();
-        let how = match status.code() {
+        let exit_reason = match status.code() {
             Some(code) => format!("exited with code {code}"),
             None => "was killed".to_owned(),
         };
-        Err(failed(if output.is_empty() { how } else { format!("{how}: {output}") }))
+        Err(failed(if output.is_empty() { exit_reason } else { format!("{exit_reason}: {output}") }))
     }
 
     fn notify_guard(&mut self, action: impl FnOnce(&mut CommandGuard)) {
         self.guard.as_mut().map(action);
     }
 
-    /// Only readable for root, since the output may contain secrets.
+    /// Opens the log. Only root can read it, since the output may contain secrets.
     fn open(&self) -> io::Result<File> {
         if fs::metadata(&self.log).is_ok_and(|found| found.len() > MAX_LOG) {
             fs::remove_file(&self.log)?;

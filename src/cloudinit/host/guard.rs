@@ -2,8 +2,8 @@ use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 
-/// Reads the process group of each command at its start, and an empty line at its end. If the input
-/// ends while a command runs, kills that command.
+/// Reads a process group id from stdin when a command starts, and an empty line when it exits. If stdin
+/// is closed while a command is running, kills that command.
 const SCRIPT: &str = r#"while read -r group; do under_way=$group; done
 [ -z "$under_way" ] || kill -s TERM -- "-$under_way""#;
 

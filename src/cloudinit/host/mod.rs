@@ -22,7 +22,7 @@ fn is_kernel_file(path: &Path) -> bool {
         && !path.starts_with("/dev/shm")
 }
 
-/// State of a path. Links are not followed.
+/// State of a path. Symlinks are not followed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileStatus {
     pub kind: PathKind,
@@ -48,7 +48,7 @@ pub trait HostReader {
     /// The path cannot be read. A missing path is not an error.
     fn status(&self, path: &Path) -> Result<Option<FileStatus>>;
 
-    /// Content of a regular file of at most 64 MiB. Follows links.
+    /// Content of a regular file of at most 64 MiB. Follows symlinks.
     ///
     /// # Errors
     /// The file cannot be read.
@@ -57,10 +57,10 @@ pub trait HostReader {
     /// Path of a program.
     fn which(&self, program: &str) -> Option<PathBuf>;
 
-    /// Output of a program that changes nothing. `None` if it is missing or fails.
+    /// Runs a read-only command and returns its stdout. `None` if the program is missing or fails.
     fn query(&self, program: &str, args: &[&str]) -> Option<String>;
 
-    /// Resolves all links.
+    /// Resolves all symlinks.
     fn canonicalize(&self, path: &Path) -> Option<PathBuf>;
 
     /// Free bytes in the file system of `path`.
@@ -72,7 +72,7 @@ pub trait HostReader {
         Ok(self.bytes(path)?.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
     }
 
-    /// Whether the path exists. Follows links.
+    /// Whether the path exists. Follows symlinks.
     fn exists(&self, path: &Path) -> bool {
         self.canonicalize(path).is_some()
     }

@@ -1,11 +1,11 @@
-//! Parent folders and links on the way to a file.
+//! Creates parent folders and resolves symlinks.
 
 use super::{FileStatus, HostReader, PathKind};
 use crate::{CloudInitError, Result};
 use mesoform_apply::{OwnerIds, RootFs};
 use std::path::{Path, PathBuf};
 
-/// A longer chain of links is a loop.
+/// A longer chain of symlinks is treated as a loop.
 const MAX_LINKS: usize = 16;
 
 /// Creates the missing parent folders of `path`, owned by root and with mode 0755.
@@ -18,14 +18,14 @@ pub fn create_parents(tree: &RootFs, path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Returns the file that the link `path` leads to, so that a change replaces this file and not the
-/// link. Refuses links that root does not own, also among the folders, since other users could
+/// Resolves the symlink `path`, so that a change replaces the target and not the symlink. Rejects
+/// symlinks that root does not own, including those in parent folders, since other users could
 /// redirect the access.
 pub fn resolve_links(reader: &dyn HostReader, path: &Path) -> Result<PathBuf> {
     let mut path = path.to_owned();
     for _ in 0..MAX_LINKS {
         for folder in path.ancestors().skip(1) {
-            // Only checks the owner: the kernel follows links among the folders.
+            // Only checks the owner: the kernel resolves symlinks in parent folders.
             link_target(reader, folder)?;
         }
         match link_target(reader, &path)? {
@@ -36,7 +36,7 @@ pub fn resolve_links(reader: &dyn HostReader, path: &Path) -> Result<PathBuf> {
     Err(CloudInitError::host(path.display().to_string(), "its links form a loop", "remove them"))
 }
 
-/// Target of a link, or `None` for other files.
+/// Target of a symlink, or `None` for other files.
 fn link_target(reader: &dyn HostReader, path: &Path) -> Result<Option<PathBuf>> {
     let Some(FileStatus { kind: PathKind::Link(target), uid, .. }) = reader.status(path)? else {
         return Ok(None);

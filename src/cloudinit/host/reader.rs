@@ -56,8 +56,8 @@ impl HostReader for LocalReader {
     }
 
     fn query(&self, program: &str, args: &[&str]) -> Option<String> {
-        let done = SystemCommands.run(&CommandLine::new(program, args)).ok()?;
-        (done.code == Some(0)).then_some(done.stdout)
+        let output = SystemCommands.run(&CommandLine::new(program, args)).ok()?;
+        (output.code == Some(0)).then_some(output.stdout)
     }
 
     fn canonicalize(&self, path: &Path) -> Option<PathBuf> {

@@ -32,8 +32,8 @@ impl<'a> AccountPlan<'a> {
         })
     }
 
-    /// Returns all actions. At their end, the users `names` count as completely set up.
-    pub fn conclude(mut self, names: &[String]) -> Vec<Action> {
+    /// Returns all actions. The last one marks the users `names` as completely set up.
+    pub fn into_actions(mut self, names: &[String]) -> Vec<Action> {
         self.actions.extend(self.incomplete.remove(names));
         self.actions
     }

@@ -77,7 +77,7 @@ fn is_network_share(name: &str) -> bool {
 }
 
 fn is_cloud_device_name(name: &str) -> bool {
-    let numbered = ["ephemeral", "ebs"].iter().any(|begin| name.starts_with(begin));
+    let numbered = ["ephemeral", "ebs"].iter().any(|prefix| name.starts_with(prefix));
     ["ami", "root", "swap"].contains(&name) || numbered
 }
 
@@ -96,7 +96,7 @@ fn is_device_name(name: &str) -> bool {
 
 /// Path of a partition, in any of the ways in which the kernel and udev name it.
 fn find_partition(reader: &dyn HostReader, device: &str, number: &str) -> Option<String> {
-    let names = ["", "p", "-part"].map(|between| format!("{device}{between}{number}"));
+    let names = ["", "p", "-part"].map(|separator| format!("{device}{separator}{number}"));
     names.into_iter().find(|name| reader.exists(Path::new(name)))
 }
 

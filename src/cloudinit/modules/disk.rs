@@ -43,15 +43,15 @@ struct LsblkDevice {
     mountpoint: Option<String>,
 }
 
-/// Returns a device and all devices that consist of parts of it, such as partitions and logical
-/// volumes. The device itself is the first.
+/// Returns a device and its child devices, such as partitions and logical
+/// volumes. The device itself comes first.
 ///
 /// # Errors
 /// The device does not exist, or `lsblk` is missing.
 pub fn devices(reader: &dyn HostReader, path: &str) -> Result<Vec<Device>> {
     require_program(reader, "lsblk", "util-linux")?;
     require_program(reader, "blkid", "util-linux")?;
-    // `lsblk` uses the data of udev, which may still process a change.
+    // `lsblk` uses the data of udev, which may still be processing a change.
     reader.query("udevadm", &["settle", "--timeout=30"]);
     let columns = ["--json", "--list", "--paths", "--output", "NAME,TYPE,MOUNTPOINT", path];
     let output = reader.query("lsblk", &columns);
@@ -121,7 +121,7 @@ pub fn partition_path(disk: &str, number: u32) -> String {
     format!("{disk}{separator}{number}")
 }
 
-/// Size of a disk in its own sectors, in which partition tables count.
+/// Size of a disk in logical sectors, the unit of partition tables.
 pub fn sectors(reader: &dyn HostReader, disk: &str) -> u64 {
     let sector_size = read_number(reader, disk, "queue/logical_block_size");
     bytes(reader, disk) / sector_size.filter(|bytes| *bytes > 0).unwrap_or(512)

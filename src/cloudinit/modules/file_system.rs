@@ -92,7 +92,7 @@ impl FileSystem {
         }
     }
 
-    /// Whether the document allows to replace a file system of this type. `None`: one of any type.
+    /// Whether the document allows replacing a file system of this type. `None` means any type.
     fn may_replace(&self, kind: Option<&str>) -> bool {
         let is_table_replaced = self.table.as_ref().is_some_and(|table| table.overwrite);
         let is_kind_allowed = kind.is_some() && self.replace.as_deref() == kind;

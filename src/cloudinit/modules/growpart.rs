@@ -73,7 +73,7 @@ pub fn can_grow(reader: &dyn HostReader, device: &str) -> bool {
 }
 
 fn has_space(reader: &dyn HostReader, (disk, number): &(String, String)) -> bool {
-    // The exit code tells whether there is space.
+    // The exit code is 0 if the partition can grow.
     reader.query("growpart", &["--dry-run", disk, number]).is_some()
 }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 const FILE: &str = "/etc/hosts";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Manage {
+enum ManagedPart {
     /// The whole file comes from a template.
     Whole,
     /// Only the line for the host's own name.
@@ -18,15 +18,15 @@ enum Manage {
 
 struct UpdateEtcHosts {
     names: Names,
-    manage: Manage,
+    manage: ManagedPart,
 }
 
 pub fn read(fields: &mut Fields<'_>, names: &Names) -> Option<Box<dyn Module>> {
     let node = fields.node("manage_etc_hosts")?;
     let word = node.word().unwrap_or_default().to_lowercase();
     let manage = match word.as_str() {
-        "true" | "1" | "on" | "yes" | "template" => Manage::Whole,
-        "localhost" => Manage::Line,
+        "true" | "1" | "on" | "yes" | "template" => ManagedPart::Whole,
+        "localhost" => ManagedPart::Line,
         "false" | "0" | "off" | "no" => return None,
         _ => {
             wrong_type(fields.errors, node, "manage_etc_hosts", "true, false or localhost");
@@ -48,16 +48,16 @@ impl Module for UpdateEtcHosts {
         let short = self.names.short.clone().unwrap_or(current_name);
         let full = self.names.full.clone().unwrap_or_else(|| short.clone());
         let text = match self.manage {
-            Manage::Whole => {
+            ManagedPart::Whole => {
                 let name = match distro.family {
                     Family::Debian => "hosts.debian",
                     Family::RedHat => "hosts.redhat",
                     Family::Alpine => "hosts.alpine",
-                    Family::Other => return Err(unknown(&distro)),
+                    Family::Other => return Err(unsupported_distro_error(&distro)),
                 };
                 templates::render(name, context! { hostname => short, fqdn => full })?
             }
-            Manage::Line => {
+            ManagedPart::Line => {
                 let ip = if distro.family == Family::RedHat { "127.0.0.1" } else { "127.0.1.1" };
                 let text = reader.text(Path::new(FILE))?;
                 with_line(text.as_deref(), ip, &full, &short)
@@ -67,7 +67,7 @@ impl Module for UpdateEtcHosts {
     }
 }
 
-fn unknown(distro: &Distro) -> CloudInitError {
+fn unsupported_distro_error(distro: &Distro) -> CloudInitError {
     let cause = format!("there is no template for {:?}", distro.id);
     CloudInitError::host(
         "manage_etc_hosts",

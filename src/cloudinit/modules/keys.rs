@@ -5,7 +5,7 @@ use crate::host::HostReader;
 use crate::{Action, FileAction, Owner, Result};
 use std::path::{Path, PathBuf};
 
-/// A line with a key.
+/// An entry of `authorized_keys`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Key {
     options: String,
@@ -31,7 +31,7 @@ impl Key {
         let mut parts = line.splitn(3, char::is_whitespace);
         let (kind, base64) = (parts.next()?, parts.next()?);
         let is_kind = ["rsa", "dsa", "ecdsa", "ed25519"].contains(&kind)
-            || ["ssh-", "ecdsa-", "sk-"].iter().any(|begin| kind.starts_with(begin));
+            || ["ssh-", "ecdsa-", "sk-"].iter().any(|prefix| kind.starts_with(prefix));
         let comment = parts.next().unwrap_or_default().trim().to_owned();
         let (kind, base64) = (kind.to_owned(), base64.to_owned());
         is_kind.then_some(Self { options: String::new(), kind, base64, comment })
@@ -114,22 +114,22 @@ pub fn actions(
 /// The first path in sshd's configuration that depends on the user.
 fn authorized_keys_file(config: &str, user: &str, home: &str) -> PathBuf {
     let lines = config.lines().map(|line| line.trim().replacen('=', " ", 1));
-    // Later lines apply to some users only.
+    // Lines after a `Match` apply to some users only.
     let mut lines = lines.take_while(|line| !line.to_lowercase().starts_with("match "));
     let files = lines.find_map(|line| {
         let (word, files) = line.split_once(char::is_whitespace)?;
         word.eq_ignore_ascii_case("AuthorizedKeysFile").then(|| files.trim().replace('"', ""))
     });
     let default_path = Path::new(home).join(".ssh/authorized_keys");
-    let full = |file: &str| {
+    let expand = |file: &str| {
         let path = file.replace("%h", home).replace("%u", user).replace("%%", "%");
         Path::new(home).join(path)
     };
     let mut user_files = files.iter().flat_map(|files| files.split_whitespace()).filter(|file| {
-        let named = file.contains("%u") || file.contains("%h");
-        *file != "none" && (named || full(file).starts_with(home))
+        let is_per_user = file.contains("%u") || file.contains("%h");
+        *file != "none" && (is_per_user || expand(file).starts_with(home))
     });
-    user_files.next().map_or(default_path, full)
+    user_files.next().map_or(default_path, expand)
 }
 
 fn merged(old: &str, keys: &[String], options: Option<&str>) -> String {

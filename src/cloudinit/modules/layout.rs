@@ -26,7 +26,7 @@ pub struct Partition {
 }
 
 impl TableKind {
-    /// Converts a type for comparisons: `82` is `8200` in GPT.
+    /// Normalizes a partition type code for comparison: `82` is `8200` in GPT.
     fn code(self, kind: &str) -> String {
         let kind = kind.to_lowercase();
         match self {

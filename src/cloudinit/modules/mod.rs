@@ -47,7 +47,7 @@ use crate::{Action, Result};
 
 pub use distro::{Distro, Family};
 
-/// The requests of one module of a document.
+/// A cloud-init module, with its settings from the document.
 pub trait Module: Send + Sync {
     /// The name in cloud-init. `record.json` lists completed modules by this name.
     fn name(&self) -> &'static str;

@@ -10,12 +10,12 @@ use std::path::Path;
 use std::time::Duration;
 
 const FSTAB: &str = "/etc/fstab";
-/// Marks lines in fstab from a document, which the next document replaces.
+/// Marks the fstab lines that a document has added. The next document replaces them.
 const MARKER: &str = "comment=cloudconfig";
 /// Checking a file system may take some time.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The fields of a line in fstab: device, folder, type, options, dump and pass. Missing ones get defaults.
+/// The fields of a line in fstab: device, folder, type, options, dump and pass. Missing fields get defaults.
 type FstabFields = Vec<Option<String>>;
 
 struct Mounts {
@@ -130,8 +130,8 @@ impl Module for Mounts {
 }
 
 impl Mounts {
-    /// The lines of the document with six fields. Lines for missing devices are written with the
-    /// name in the document.
+    /// The document's mounts, filled up to six fields with defaults. A device that does not exist keeps the
+    /// name that the document gives it.
     fn complete_lines(
         &self,
         reader: &dyn HostReader,
@@ -183,11 +183,11 @@ impl Mounts {
         defaults: &FstabFields,
     ) -> impl Iterator<Item = FstabFields> {
         let options = defaults.get(3).cloned().flatten().unwrap_or_default();
-        let known = [
+        let default_entries = [
             ("ephemeral0", ["/mnt", "auto", &options, "0", "2"]),
             ("swap", ["none", "swap", "sw", "0", "0"]),
         ];
-        let lines = known.map(|(name, rest)| {
+        let lines = default_entries.map(|(name, rest)| {
             // Only an alias tells which disk the cloud provider means.
             self.aliases.get(name)?;
             let device = devices::device_path(reader, name, &self.aliases)?;

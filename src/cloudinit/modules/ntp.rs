@@ -20,7 +20,7 @@ struct Ntp {
     config: Config,
 }
 
-/// Settings in the document that override the known ones of a client.
+/// Settings in the document that override a client's defaults.
 #[derive(Default)]
 struct Config {
     confpath: Option<String>,
@@ -38,7 +38,7 @@ struct Client {
     check_exe: String,
     packages: Vec<String>,
     service: String,
-    /// The text of a template in the document, which replaces the known one.
+    /// The text of a template in the document, which replaces the built-in template.
     template: Option<String>,
     template_name: String,
 }
@@ -62,8 +62,8 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
     }
     section.unsupported("peers", "add them to a custom template (config: template)");
     section.unsupported("allow", "add it to a custom template (config: template)");
-    let known = ntp.client.as_deref().is_none_or(|client| CLIENTS.contains(&client));
-    if !known && !ntp.config.is_complete() {
+    let is_known_client = ntp.client.as_deref().is_none_or(|client| CLIENTS.contains(&client));
+    if !is_known_client && !ntp.config.is_complete() {
         let cause =
             format!("the ntp_client {:?} is unknown", ntp.client.as_deref().unwrap_or_default());
         let cure = "use chrony, systemd-timesyncd, ntp or ntpdate, or set all keys of config";

@@ -11,7 +11,7 @@ use crate::yaml::{Node, Value};
 use crate::{Action, Command, Result};
 use mesoform_plan::{ChangeKind, ResourceKind, Secret};
 
-/// The first parts of hashes that cloud-init recognizes.
+/// The crypt(3) method ids that cloud-init recognizes in a hash.
 const HASH_METHODS: [&str; 5] = ["1", "2a", "2y", "5", "6"];
 
 struct SetPasswords {
@@ -19,7 +19,7 @@ struct SetPasswords {
     /// The password of the default user, if there are no others.
     default_password: Option<Secret>,
     accounts: RequestedAccounts,
-    /// Users must replace passwords at their next login, unless the document has only the hash.
+    /// Users must change their password at the next login. Does not apply to hashed passwords.
     expire: bool,
     /// `None`: sshd keeps its setting.
     accepts_passwords: Option<bool>,
@@ -119,7 +119,7 @@ fn report_random(line: usize, location: &str, errors: &ErrorCollector) {
 }
 
 impl NewPassword {
-    /// As cloud-init, recognizes a hash by its form.
+    /// As cloud-init, detects a hashed password by its format.
     fn of(user: &str, password: &str) -> Self {
         let is_hashed = is_hash(password);
         Self { user: user.to_owned(), password: Secret::new(password), is_hashed }

@@ -5,7 +5,7 @@ use crate::{Action, Result};
 use std::path::Path;
 
 /// Files with which packages request a restart.
-const REQUIRED: [&str; 2] = ["/run/reboot-required", "/var/run/reboot-required"];
+const REBOOT_REQUIRED_FILES: [&str; 2] = ["/run/reboot-required", "/var/run/reboot-required"];
 
 /// Restarts the host if a package requests it. cloud-init restarts immediately and continues after
 /// the boot. Here nothing continues after a boot, so the restart comes last.
@@ -17,7 +17,7 @@ impl Module for RebootIfRequired {
     }
 
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
-        if !REQUIRED.iter().any(|file| reader.exists(Path::new(file))) {
+        if !REBOOT_REQUIRED_FILES.iter().any(|file| reader.exists(Path::new(file))) {
             return Ok(Vec::new());
         }
         Ok(vec![Shutdown::immediate(ShutdownMode::Reboot).action(reader, "a package requests it")?])

@@ -10,7 +10,7 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Grows the root file system to fill its partition.
 struct Resizefs {
-    /// Whether an earlier module grows partitions. A check still sees their old sizes.
+    /// Whether an earlier module grows partitions. Check mode still sees their old sizes.
     partitions_grow: bool,
 }
 

@@ -9,7 +9,7 @@ pub struct Shutdown {
     /// In minutes; `None` for immediately.
     pub delay: Option<u32>,
     pub message: Option<String>,
-    /// Seconds that the calling process has to report its result.
+    /// Seconds to wait for the calling process to report its result and exit.
     pub timeout: u32,
     /// A shell command that must succeed.
     pub condition: Option<String>,
@@ -22,7 +22,7 @@ pub enum ShutdownMode {
     Halt,
 }
 
-/// Waits for the end of the calling process, then runs the command. Arguments: the time limit in
+/// Waits for the calling process to exit, then runs the command. Arguments: the timeout in
 /// seconds, the process id, the condition, and the command.
 const SCRIPT: &str = r#"left=$(($1 * 5)); while [ "$left" -gt 0 ] && kill -0 "$2" 2>/dev/null; do
 sleep 0.2; left=$((left - 1)); done
@@ -68,11 +68,11 @@ impl Shutdown {
             .with_reason(reason);
         if distro.has_systemd {
             // The calling process ends at once, and systemd would kill its child processes.
-            let by_systemd =
+            let systemd_run_args =
                 ["--no-block", "--collect", "--quiet", "--", "/bin/sh"].map(str::to_owned);
             // Prevents systemd from expanding `${…}`.
             let args = args.iter().map(|word| word.replace('$', "$$"));
-            let all: Vec<String> = by_systemd.into_iter().chain(args).collect();
+            let all: Vec<String> = systemd_run_args.into_iter().chain(args).collect();
             return Ok(Action::Run(command.program("systemd-run", &all)));
         }
         let shell_args = ["-c", "setsid /bin/sh \"$@\" &", "mesoform"].map(str::to_owned);

@@ -1,6 +1,6 @@
 //! Parses sizes.
 
-/// Bytes of `2G`, `.5G`, `10MB` or `512`.
+/// Parses a size such as `2G`, `.5G`, `10MB` or `512` into bytes.
 pub fn bytes(text: &str) -> Option<u64> {
     let text = text.trim();
     let text = text.strip_suffix('B').unwrap_or(text);

@@ -13,7 +13,7 @@ const INCLUDE: &str = "Include /etc/ssh/sshd_config.d/*.conf";
 const FILE: &str = "/etc/ssh/sshd_config.d/50-cloud-init.conf";
 const KEYWORD: &str = "PasswordAuthentication";
 
-/// Changes the setting, and restarts sshd if it runs and the setting was another one.
+/// Changes the setting, and restarts sshd if it is running and the setting has changed.
 ///
 /// # Errors
 /// The state of the host cannot be read.
@@ -45,7 +45,7 @@ pub fn actions(reader: &dyn HostReader, accepts_passwords: bool) -> Result<Vec<A
     Ok(actions)
 }
 
-/// Changes all lines with the setting for all users. If there is none, adds one. The `Match` blocks at the end of the
+/// Updates every global occurrence of the setting, or adds it if there is none. The `Match` blocks at the end of the
 /// file stay as they are.
 fn with_setting(text: &str, value: &str) -> String {
     let wanted = format!("{KEYWORD} {value}");

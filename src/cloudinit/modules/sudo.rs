@@ -4,7 +4,7 @@ use crate::host::HostReader;
 use crate::{Action, FileAction, Owner, Result};
 use std::path::Path;
 
-const MAIN: &str = "/etc/sudoers";
+const SUDOERS: &str = "/etc/sudoers";
 const FOLDER: &str = "/etc/sudoers.d";
 /// cloud-init's file name, so that a host that used cloud-init before has only one set of rules.
 const FILE: &str = "/etc/sudoers.d/90-cloud-init-users";
@@ -19,7 +19,7 @@ pub fn actions(reader: &dyn HostReader, rules: &[(String, Vec<String>)]) -> Resu
         return Ok(Vec::new());
     }
     let mut actions = Vec::new();
-    let main = reader.text(Path::new(MAIN))?;
+    let main = reader.text(Path::new(SUDOERS))?;
     if !main.as_deref().is_some_and(includes_folder) {
         let lines = format!("\n# Added by mesoform, as cloud-init does\n#includedir {FOLDER}\n");
         let head = if main.is_none() {
@@ -31,7 +31,7 @@ pub fn actions(reader: &dyn HostReader, rules: &[(String, Vec<String>)]) -> Resu
         actions.push(Action::File(FileAction {
             mode: 0o440,
             keep_attributes: true,
-            ..FileAction::new(MAIN, new_text)
+            ..FileAction::new(SUDOERS, new_text)
         }));
     }
     let folder = Action::Folder {

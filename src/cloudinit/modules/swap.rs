@@ -112,7 +112,7 @@ fn read_size(node: &Node, location: &str, fields: &Fields<'_>) -> Option<u64> {
     bytes
 }
 
-/// Creates a file without holes that only root can read. Arguments: the path, and the size in MiB.
+/// Creates a non-sparse swap file that only root can read. Arguments: the path, and the size in MiB.
 const SCRIPT: &str = r#"set -e
 umask 077
 mkdir -p "$(dirname "$1")"

@@ -5,7 +5,7 @@ use crate::{Action, CloudInitError, FileAction, Result};
 use std::path::Path;
 
 const ZONES: &str = "/usr/share/zoneinfo";
-const LOCAL: &str = "/etc/localtime";
+const LOCALTIME: &str = "/etc/localtime";
 
 struct Timezone(String);
 
@@ -42,18 +42,18 @@ impl Module for Timezone {
         };
         let distro = Distro::of(reader)?;
         let mut actions = Vec::new();
-        // Red Hat distributions have only the link.
+        // Red Hat distributions have only the symlink `/etc/localtime`.
         if distro.family != Family::RedHat {
             let text = format!("{}\n", self.0.trim_end());
             actions.push(Action::File(FileAction::new("/etc/timezone", text)));
         }
-        let current_kind = reader.status(Path::new(LOCAL))?.map(|status| status.kind);
+        let current_kind = reader.status(Path::new(LOCALTIME))?.map(|status| status.kind);
         let is_copy = current_kind == Some(PathKind::File) && distro.family != Family::RedHat;
         actions.push(match is_copy {
             true => {
-                Action::File(FileAction { keep_attributes: true, ..FileAction::new(LOCAL, rules) })
+                Action::File(FileAction { keep_attributes: true, ..FileAction::new(LOCALTIME, rules) })
             }
-            false => Action::Link { path: LOCAL.into(), target: zone },
+            false => Action::Link { path: LOCALTIME.into(), target: zone },
         });
         Ok(actions)
     }

@@ -8,7 +8,7 @@ use mesoform_plan::Secret;
 /// A user in a document.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct User {
-    /// `None` for the distribution's default user without another name.
+    /// `None` for the distribution's default user, unless the document renames it.
     pub name: Option<String>,
     /// Whether this is the distribution's default user.
     pub is_default: bool,

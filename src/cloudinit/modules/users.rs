@@ -133,7 +133,7 @@ fn read_users(node: &Node, fields: &Fields<'_>) -> Vec<User> {
 struct UsersGroups(RequestedAccounts);
 
 impl UsersGroups {
-    /// Whether another user than the default user has this name.
+    /// Whether a user other than the default user has this name.
     fn has_listed_user(&self, name: &str) -> bool {
         let mut others = self.0.users.iter().filter(|user| !user.is_default);
         others.any(|user| user.name.as_deref() == Some(name))
@@ -171,6 +171,6 @@ impl Module for UsersGroups {
             }
         }
         plan.add_actions(sudo::actions(reader, &rules)?);
-        Ok(plan.conclude(&names))
+        Ok(plan.into_actions(&names))
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::{Component, Path};
 
-/// Bytes; limit for all unpacked contents together, against decompression bombs.
+/// Maximum total size in bytes of all decompressed contents, to guard against decompression bombs.
 const MAX_UNPACKED: u64 = 64 * 1024 * 1024;
 
 /// Files for one stage.
@@ -111,13 +111,13 @@ fn absolute(path: String, fields: &Fields<'_>) -> Option<String> {
     None
 }
 
-/// `user:group`. Missing parts keep the owner.
+/// Parses `user:group`. An unspecified user or group is left unchanged.
 fn parse_owner(owner: &str) -> Owner {
     let (user, group) = owner.split_once(':').unwrap_or((owner, ""));
     let name = |name: &str| {
         let name = name.trim();
-        let unknown = name.is_empty() || name == "-1" || name.eq_ignore_ascii_case("none");
-        (!unknown).then(|| name.to_owned())
+        let is_unspecified = name.is_empty() || name == "-1" || name.eq_ignore_ascii_case("none");
+        (!is_unspecified).then(|| name.to_owned())
     };
     Owner::Names { user: name(user), group: name(group) }
 }
@@ -169,16 +169,16 @@ fn base64(bytes: &[u8]) -> Result<Vec<u8>, String> {
     STANDARD.decode(letters).map_err(|error| format!("this is not valid base64: {error}"))
 }
 
-fn unpack(bytes: &[u8], left: &mut u64) -> Result<Vec<u8>, String> {
+fn unpack(bytes: &[u8], bytes_left: &mut u64) -> Result<Vec<u8>, String> {
     let mut unpacked = Vec::new();
-    let read = MultiGzDecoder::new(bytes).take(*left + 1).read_to_end(&mut unpacked);
+    let read = MultiGzDecoder::new(bytes).take(*bytes_left + 1).read_to_end(&mut unpacked);
     match read {
-        Ok(length) if length as u64 > *left => {
-            *left = 0;
+        Ok(length) if length as u64 > *bytes_left => {
+            *bytes_left = 0;
             Err("the unpacked files have more than 64 MiB".to_owned())
         }
         Ok(length) => {
-            *left -= length as u64;
+            *bytes_left -= length as u64;
             Ok(unpacked)
         }
         Err(error) => Err(format!("this is not valid gzip: {error}")),

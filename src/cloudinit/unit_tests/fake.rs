@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-/// A file of root.
+/// A file owned by root.
 #[derive(Debug)]
 struct File {
     content: Vec<u8>,
@@ -32,8 +32,8 @@ struct State {
     commands: Vec<String>,
     /// Programs that fail.
     broken: BTreeSet<String>,
-    /// Output of programs that change nothing.
-    answers: BTreeMap<String, String>,
+    /// The stdout of read-only commands, by command line.
+    outputs: BTreeMap<String, String>,
     /// Files that only root can read, for a check by another user.
     unreadable: BTreeSet<PathBuf>,
 }
@@ -90,10 +90,10 @@ impl FakeHost {
     }
 
     /// Sets the output of a command, and installs its program.
-    pub fn set_output(&self, command: &str, answer: &str) {
+    pub fn set_output(&self, command: &str, output: &str) {
         let mut state = self.0.borrow_mut();
         state.programs.extend(command.split(' ').next().map(str::to_owned));
-        state.answers.insert(command.to_owned(), answer.to_owned());
+        state.outputs.insert(command.to_owned(), output.to_owned());
     }
 
     pub fn forbid_reading(&self, path: &str) {
@@ -176,7 +176,7 @@ impl HostReader for FakeHost {
 
     fn query(&self, program: &str, args: &[&str]) -> Option<String> {
         let command = [&[program], args].concat().join(" ");
-        self.0.borrow().answers.get(&command).cloned()
+        self.0.borrow().outputs.get(&command).cloned()
     }
 
     fn canonicalize(&self, path: &Path) -> Option<PathBuf> {

@@ -1,7 +1,7 @@
 /// A value and its line.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Node {
-    /// From 1.
+    /// 1-based.
     pub line: usize,
     pub value: Value,
 }

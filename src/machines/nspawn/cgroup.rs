@@ -51,7 +51,7 @@ impl ControlGroups {
         self.signal(self.processes().into_iter().filter(is_nspawn), Signal::SIGTERM);
     }
 
-    /// Kills the present processes. Call it again until none is left, since they may start others in the meantime.
+    /// Sends SIGKILL to all processes in the groups. Call it until none is left, since they may fork in the meantime.
     pub fn kill(&self) {
         self.signal(self.processes().into_iter(), Signal::SIGKILL);
     }

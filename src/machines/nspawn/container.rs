@@ -53,10 +53,10 @@ impl Container {
         self.dir.join("ssh_host_ed25519_key.pub")
     }
 
-    /// Mounts its disk. A new disk gets its network settings, its keys and the binary.
+    /// Mounts the container's disk. A new disk gets its network settings, its keys and the binary.
     pub async fn prepare_disk(&self, content: &DiskContent<'_>) -> Result<(), MachineError> {
         disk::mount(&self.dir, content.base)?;
-        // The host key is the last part of a new disk. Without it, the disk is new or incomplete.
+        // The host key is written last. Without it, the disk is new or incomplete.
         if !self.host_key_file().exists() {
             let root = self.dir.join("root");
             disk::write_settings(&root, &self.name, self.address, &content.keys.public)?;
@@ -68,7 +68,7 @@ impl Container {
         Ok(())
     }
 
-    /// Starts it, and does not wait until it has booted.
+    /// Starts the container, and does not wait until it has booted.
     pub fn boot(&self, network: &Network) -> Result<(), MachineError> {
         let groups = self.group.create().map_err(|error| MachineError::File {
             path: "/sys/fs/cgroup".into(),
@@ -104,13 +104,13 @@ impl Container {
     }
 
     pub async fn wait_for_sshd(&self) -> Result<(), MachineError> {
-        let begin = Instant::now();
+        let started_at = Instant::now();
         while !self.sshd_answers().await {
             // A new process needs a moment to join the control groups, and does not count as running before.
-            if begin.elapsed() > Duration::from_secs(2) && !self.is_running() {
+            if started_at.elapsed() > Duration::from_secs(2) && !self.is_running() {
                 return Err(self.failed("it stopped during the boot".to_owned()));
             }
-            if begin.elapsed() > BOOT_TIMEOUT {
+            if started_at.elapsed() > BOOT_TIMEOUT {
                 let cause = format!("its sshd does not answer within {} s", BOOT_TIMEOUT.as_secs());
                 return Err(self.failed(cause));
             }
@@ -126,29 +126,29 @@ impl Container {
             stream.read_exact(&mut greeting).await?;
             Ok::<_, std::io::Error>(greeting)
         };
-        // The first packet may be lost before the interface is up, and the kernel repeats it only after a second.
+        // The first packet may be lost before the interface is up, and the kernel retransmits it only after a second.
         matches!(timeout(Duration::from_millis(500), greeting).await, Ok(Ok(greeting)) if &greeting == b"SSH-")
     }
 
-    /// Shuts it down, kills it after a time limit, and unmounts its disk.
+    /// Shuts the container down, kills it after a timeout, and unmounts its disk.
     pub async fn halt(&self) -> Result<(), MachineError> {
         self.group.shut_down();
-        let begin = Instant::now();
-        while self.is_running() && begin.elapsed() < SHUTDOWN_TIMEOUT {
+        let started_at = Instant::now();
+        while self.is_running() && started_at.elapsed() < SHUTDOWN_TIMEOUT {
             sleep(POLL_INTERVAL).await;
         }
         self.kill().await
     }
 
-    /// Kills all its processes, and unmounts its disk.
+    /// Kills all processes of the container, and unmounts its disk.
     pub async fn kill(&self) -> Result<(), MachineError> {
-        let begin = Instant::now();
+        let started_at = Instant::now();
         loop {
             self.group.kill();
             if self.group.remove() && disk::unmount(&self.dir).is_ok() {
                 break;
             }
-            if begin.elapsed() > SHUTDOWN_TIMEOUT {
+            if started_at.elapsed() > SHUTDOWN_TIMEOUT {
                 let processes = self.group.processes();
                 let cause = match disk::unmount(&self.dir) {
                     Err(error) if processes.is_empty() => error.to_string(),

@@ -11,7 +11,7 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
 /// Units that a container does not need.
-const MASKED: [&str; 5] = [
+const MASKED_UNITS: [&str; 5] = [
     "apt-daily.timer",
     "apt-daily-upgrade.timer",
     "console-getty.service",
@@ -100,7 +100,7 @@ pub(super) fn write_settings(
     ] {
         write(&root.join(path), &text, mode)?;
     }
-    for masked in MASKED {
+    for masked in MASKED_UNITS {
         link("/dev/null".as_ref(), &root.join("etc/systemd/system").join(masked))?;
     }
     let wants = root.join("etc/systemd/system/multi-user.target.wants");
@@ -124,7 +124,7 @@ fn link(target: &Path, path: &Path) -> Result<(), MachineError> {
     prepare_path(path).and_then(|()| symlink(target, path)).map_err(MachineError::file(path))
 }
 
-/// Creates the parent folders, and removes an existing file: it may be a link to a path outside of the disk.
+/// Creates the parent folders, and removes an existing file: it may be a symlink to a path outside of the disk.
 fn prepare_path(path: &Path) -> std::io::Result<()> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder)?;

@@ -21,8 +21,8 @@ const SILENCE_LIMIT: Duration = Duration::from_secs(600);
 /// The name of the image in progress messages.
 const IMAGE: &str = "base image";
 
-/// Returns the base image of the machines in `dir`. The first call creates a link to the image, and later calls follow the
-/// link, since the base of an overlay must not change.
+/// Returns the base image of the machines in `dir`. The first call creates a symlink to the image, and later calls
+/// follow it, since the base of an overlay must not change.
 pub(super) async fn base_image(
     dir: &Path,
     image: Option<&Path>,
@@ -81,7 +81,7 @@ fn debian_folder() -> PathBuf {
     Path::new(CACHE).join(format!("debian-{RELEASE}-{arch}-{}", &packages_hash[..8]))
 }
 
-/// The folder for the content of a tarball. It depends on the size and time of the tarball.
+/// The folder for the content of a tarball. Its name depends on the tarball's path, size and mtime.
 fn tarball_folder(tarball: &Path) -> Result<PathBuf, MachineError> {
     let file = fs::metadata(tarball).map_err(MachineError::file(tarball))?;
     let key = format!("{}:{}:{}", tarball.display(), file.len(), file.mtime());
@@ -126,7 +126,7 @@ fn remove_incomplete(image: &Path) -> Result<(), MachineError> {
     let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let points = mounts.lines().filter_map(|line| line.split(' ').nth(1)).map(Path::new);
     let inside: Vec<&Path> = points.filter(|point| point.starts_with(image)).collect();
-    // The last one may be mounted within an earlier one.
+    // Unmount in reverse order, since mounts may be nested.
     for point in inside.into_iter().rev() {
         umount2(point, MntFlags::MNT_DETACH).map_err(|e| MachineError::file(point)(e.into()))?;
     }

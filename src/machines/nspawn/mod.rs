@@ -26,10 +26,10 @@ pub use network::Network;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-/// The default resources of a machine.
-const CPUS: u16 = 2;
-/// MiB
-const MEMORY: u32 = 1024;
+/// The default number of CPUs of a machine.
+const DEFAULT_CPUS: u16 = 2;
+/// The default memory of a machine in MiB.
+const DEFAULT_MEMORY: u32 = 1024;
 
 const NSPAWN: Program = Program { name: "systemd-nspawn", package: "systemd-container" };
 const IP: Program = Program { name: "ip", package: "iproute2" };
@@ -58,7 +58,7 @@ impl Nspawn {
         (1..=count).map(|number| Container::new(&self.dir, &network, number)).collect()
     }
 
-    /// Also those that exist although the user has reduced `count` in `machines.json`.
+    /// All containers, including those that still exist after the user has reduced `count` in `machines.json`.
     fn all_containers(&self) -> Vec<Container> {
         let (network, mut containers) = (self.network(), self.containers());
         let others = (1..=MAX_COUNT).skip(containers.len());
@@ -165,8 +165,8 @@ impl Backend for Nspawn {
 
     fn machines(&self) -> BackendFuture<'_, Vec<Machine>> {
         let resources = Resources {
-            cpus: self.options.cpus.unwrap_or(CPUS),
-            memory: self.options.memory.unwrap_or(MEMORY),
+            cpus: self.options.cpus.unwrap_or(DEFAULT_CPUS),
+            memory: self.options.memory.unwrap_or(DEFAULT_MEMORY),
         };
         let machine = |container: Container| Machine {
             state: match (container.is_running(), container.exists()) {
@@ -224,9 +224,9 @@ async fn boot(
 /// Logs how long a step takes. The name of the machine is empty for steps of all machines.
 async fn timed<T>(machine: &str, step: &str, work: impl Future<Output = T>) -> T {
     let begin = Instant::now();
-    let done = work.await;
+    let result = work.await;
     tracing::debug!(machine, step, time = ?begin.elapsed());
-    done
+    result
 }
 
 #[cfg(test)]

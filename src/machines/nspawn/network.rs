@@ -1,5 +1,5 @@
-//! The network of containers that are used as machines: a bridge in a network namespace, which a pair of virtual
-//! interfaces connects to the host.
+//! The network of containers that are used as machines: a bridge in a network namespace, which a veth pair
+//! connects to the host.
 
 use super::IP;
 use crate::MachineError;
@@ -112,7 +112,7 @@ async fn ip(arguments: &str) -> Result<String, MachineError> {
 
 /// The first network, from `start` on, to which `/proc/net/route` has no route.
 fn free_network(routes: &str, start: u8) -> Option<u8> {
-    // Addresses are hexadecimal, with the last byte first.
+    // Addresses are hexadecimal, in little-endian byte order.
     let hex = |text: &str| u32::from_str_radix(text, 16).ok().map(u32::swap_bytes);
     let route = |line: &str| {
         let fields: Vec<&str> = line.split_whitespace().collect();

@@ -26,7 +26,7 @@ impl Line {
         let text = text.strip_prefix(&format!("{}:", self.machine)).unwrap_or(text);
         let text = text.trim_matches(|c: char| c.is_whitespace() || c.is_control());
         let text = text.lines().next().unwrap_or_default();
-        // "\r\x1b[K" clears a line that shows a download.
+        // "\r\x1b[K" is the terminal escape that erases a download's progress line.
         (!self.machine.is_empty() && !text.is_empty() && text != "[K")
             .then_some((self.machine.as_str(), text))
     }

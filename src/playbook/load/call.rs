@@ -42,7 +42,7 @@ impl Builder<'_, '_> {
     /// Finds the module: the only key that is not a keyword, or the value of `action`.
     pub(super) fn read_call(&mut self, node: &Node, entries: &[Entry]) -> Option<WrittenCall> {
         let is_keyword = |key: &str| {
-            let lists = [keywords::TASK, keywords::INHERITED, keywords::COMMON, keywords::OLD];
+            let lists = [keywords::TASK, keywords::INHERITED, keywords::COMMON, keywords::LEGACY];
             key.starts_with("with_") || lists.iter().any(|list| list.contains(&key))
         };
         let mut found: Option<WrittenCall> = None;
@@ -50,13 +50,13 @@ impl Builder<'_, '_> {
             let next = match entry.key.as_str() {
                 "action" | "local_action" => self.read_action(entry)?,
                 key if is_keyword(key) => continue,
-                // If another key is the module, this one is a misspelt keyword.
+                // If another key is the module, `key` is a misspelt keyword.
                 key if !self.is_module(&short_name(key)) && self.has_module(entries) => {
                     let keywords =
                         keywords::TASK.iter().chain(keywords::INHERITED).chain(keywords::COMMON);
                     let closest_name = closest_name(key, keywords.copied());
                     let (location, key) = (entry.location.clone(), key.to_owned());
-                    let error = PlaybookError::Keyword { location, key, of: "task", closest_name };
+                    let error = PlaybookError::Keyword { location, key, parent_kind: "task", closest_name };
                     self.loader.errors.push(error);
                     continue;
                 }
@@ -165,7 +165,7 @@ impl Builder<'_, '_> {
                 return None;
             }
         };
-        // An unknown module is an error of its own, and may accept any arguments.
+        // An unknown module is reported separately, and may accept any arguments.
         let accepts_free_form =
             is_command(name) || FREE_FORM.contains(&name) || !self.is_module(name);
         let Some(extra) = args.get(RAW).filter(|_| !accepts_free_form) else { return Some(args) };
@@ -228,7 +228,7 @@ fn module_and_arguments(text: &str) -> (String, &str) {
     (name.to_owned(), rest.trim_start())
 }
 
-/// The end of the first word. Blanks in templates do not end it.
+/// The end of the first word. Whitespace inside a template does not end it.
 fn end_of_first_word(text: &str) -> usize {
     let mut end = 0;
     loop {

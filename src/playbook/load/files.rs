@@ -22,7 +22,7 @@ pub fn folder_of(file: &Path) -> PathBuf {
     }
 }
 
-/// The path, with the home folder in place of a `~` at its beginning.
+/// Expands a leading `~` to the home folder.
 pub fn expanded(name: &str) -> PathBuf {
     let rest = name.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with('/'));
     match (rest, std::env::var("HOME")) {
@@ -47,7 +47,7 @@ impl Loader<'_> {
         match text.map_err(read_error).and_then(|text| document(&text, &file)) {
             Ok(found) => {
                 let Document { top: mut node, warnings } = found?;
-                // Texts without a fitting password are errors where they are used.
+                // Values that no Vault password decrypts cause an error only when they are used.
                 let decrypt = |text: &str| self.decrypt(text).ok();
                 node.decrypt(&decrypt);
                 let is_code = false;
@@ -129,10 +129,10 @@ pub fn search(name: &str, folders: &[PathBuf]) -> Result<PathBuf, Vec<PathBuf>> 
 /// The name of the user's own module in a file of `library/`. `None`: the file is something else, such as documentation, a
 /// copy that an editor has left, or a module for Windows.
 pub fn module_name(file: &Path) -> Option<&str> {
-    const OTHERS: &[&str] =
+    const NON_MODULE_EXTENSIONS: &[&str] =
         &["bak", "ini", "md", "ps1", "pyc", "pyo", "rpm", "rst", "swp", "txt", "yaml", "yml"];
     let extension = file.extension().unwrap_or_default().to_str()?;
-    let is_module = !extension.ends_with('~') && !OTHERS.contains(&extension) && file.is_file();
+    let is_module = !extension.ends_with('~') && !NON_MODULE_EXTENSIONS.contains(&extension) && file.is_file();
     file.file_stem()?.to_str().filter(|name| is_module && !name.starts_with(['_', '.']))
 }
 
@@ -166,7 +166,7 @@ fn role_paths(folder: &Path, name: &str) -> impl Iterator<Item = PathBuf> {
     extensions.into_iter().map(move |extension| folder.join(format!("{name}{extension}")))
 }
 
-/// The files of a folder by name, and then those of its inner folders. `depth`: the number of levels.
+/// Lists the files of a folder, sorted by name, and then those of its subfolders, up to `depth` levels.
 pub fn files_below(folder: &Path, depth: usize, is_wanted: &dyn Fn(&Path) -> bool) -> Vec<PathBuf> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
     let mut paths: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();

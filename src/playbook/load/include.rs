@@ -33,7 +33,7 @@ impl Builder<'_, '_> {
         let is_role = call.name.ends_with("_role");
         let key = if is_role { "name" } else { "file" };
         if is_role && let Some(name) = call.args.remove("role") {
-            // Another name for `name`.
+            // `role` is an alias of `name`.
             call.args.entry(key).or_insert(name);
         }
         let name = call.args.get(key).or_else(|| call.args.get(RAW)).map(text_of);
@@ -45,12 +45,12 @@ impl Builder<'_, '_> {
         let has_loop =
             entries.iter().any(|entry| entry.key == "loop" || entry.key.starts_with("with_"));
         // Without the defaults of roles, since an inventory can replace them.
-        let is_known = || {
-            let known: Vec<_> = std::iter::once(&self.program.vars).chain(&context.vars).collect();
-            self.loader.render_early(&name, &known).is_ok()
+        let is_name_static = || {
+            let play_vars: Vec<_> = std::iter::once(&self.program.vars).chain(&context.vars).collect();
+            self.loader.render_early(&name, &play_vars).is_ok()
         };
         let is_dynamic = match call.name.as_str() {
-            "include" => has_loop || !is_known(),
+            "include" => has_loop || !is_name_static(),
             name => name.starts_with("include_"),
         };
         if is_dynamic {
@@ -187,10 +187,10 @@ fn collect_old_vars(args: &mut Map<String, Value>) {
     args.extend((!vars.is_empty()).then(|| ("vars".to_owned(), Value::Object(vars))));
 }
 
-/// Adds the tasks of a file that `include_tasks` names during the run. Returns the number of the new block.
+/// Adds the tasks of a file that `include_tasks` names during the run. Returns the index of the new block.
 ///
 /// # Errors
-/// All errors in it.
+/// All errors in the file.
 pub fn add_included_tasks(
     program: &mut Program,
     task: usize,
@@ -200,15 +200,15 @@ pub fn add_included_tasks(
     add_during_run(program, task, options, |builder, task, context| {
         let mut folders = builder.task_folders(&task.location, context.role);
         // As in Ansible, `include_tasks` in a subfolder of a role's tasks first looks in the folder above.
-        let beside = std::path::absolute(&folders[0]).unwrap_or_default();
-        if context.role.is_some() && beside.starts_with(&folders[1]) {
+        let task_dir = std::path::absolute(&folders[0]).unwrap_or_default();
+        if context.role.is_some() && task_dir.starts_with(&folders[1]) {
             folders.swap(0, 1);
         }
         builder.import_tasks(name, &folders, &task.location, context)
     })
 }
 
-/// Adds a role that `include_role` names during the run. Returns the number of the new block.
+/// Adds a role that `include_role` names during the run. Returns the index of the new block.
 ///
 /// # Errors
 /// All errors in the role.
@@ -274,7 +274,7 @@ fn apply_keywords(including: &Task, context: &mut Context, loader: &mut Loader<'
             key => {
                 let (location, key) = (including.location.clone(), key.to_owned());
                 let error =
-                    PlaybookError::Keyword { location, key, of: "block", closest_name: None };
+                    PlaybookError::Keyword { location, key, parent_kind: "block", closest_name: None };
                 loader.errors.push(error);
             }
         }

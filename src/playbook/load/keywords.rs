@@ -31,15 +31,15 @@ pub const INHERITED: &[&str] = &[
     "timeout",
 ];
 
-/// Keywords that have no effect in mesoform.
-const WITHOUT_EFFECT: &[&str] =
+/// Keywords that mesoform accepts, but ignores with a warning.
+const IGNORED: &[&str] =
     &["become_exe", "become_flags", "debugger", "first_available_file", "port"];
 
-/// Further keywords that plays, blocks and tasks have in common.
+/// Keywords that are valid on plays, blocks and tasks, in addition to `INHERITED`.
 pub const COMMON: &[&str] =
     &["collections", "environment", "module_defaults", "name", "tags", "vars", "when"];
 
-/// Further keywords of tasks.
+/// Keywords that are valid on tasks, in addition to `INHERITED` and `COMMON`.
 pub const TASK: &[&str] = &[
     "action",
     "args",
@@ -59,10 +59,10 @@ pub const TASK: &[&str] = &[
     "until",
 ];
 
-/// Further keywords of blocks.
+/// Keywords that are valid on blocks, in addition to `INHERITED` and `COMMON`.
 pub const BLOCK: &[&str] = &["always", "block", "notify", "rescue"];
 
-/// Further keywords of plays.
+/// Keywords that are valid on plays, in addition to `INHERITED` and `COMMON`.
 pub const PLAY: &[&str] = &[
     "fact_path",
     "force_handlers",
@@ -85,8 +85,8 @@ pub const PLAY: &[&str] = &[
     "vars_prompt",
 ];
 
-/// Keywords that only old versions of Ansible have.
-pub const OLD: &[&str] = &[
+/// Keywords that were removed from Ansible. Only the legacy dialect accepts them.
+pub const LEGACY: &[&str] = &[
     "accelerate",
     "accelerate_ipv6",
     "accelerate_port",
@@ -101,40 +101,41 @@ pub const OLD: &[&str] = &[
 ];
 
 impl Loader<'_> {
-    /// Reports keys that are in none of the lists.
+    /// Reports an error for each unknown keyword. `lists` has the keywords that are specific to `parent_kind`, which is
+    /// `play` or `block`.
     pub(super) fn check_keywords(
         &mut self,
         entries: &[Entry],
         lists: &[&[&str]],
-        of: &'static str,
+        parent_kind: &'static str,
     ) {
-        let known = || {
-            lists.iter().chain([&INHERITED, &COMMON, &OLD]).flat_map(|list| list.iter().copied())
+        let valid_keywords = || {
+            lists.iter().chain([&INHERITED, &COMMON, &LEGACY]).flat_map(|list| list.iter().copied())
         };
-        for entry in entries.iter().filter(|entry| !known().any(|name| name == entry.key)) {
-            let closest_name = closest_name(&entry.key, known());
+        for entry in entries.iter().filter(|entry| !valid_keywords().any(|name| name == entry.key)) {
+            let closest_name = closest_name(&entry.key, valid_keywords());
             let (location, key) = (entry.location.clone(), entry.key.clone());
-            self.errors.push(PlaybookError::Keyword { location, key, of, closest_name });
+            self.errors.push(PlaybookError::Keyword { location, key, parent_kind, closest_name });
         }
     }
 
-    /// The inherited keywords, under their current names.
+    /// Collects the keywords that tasks inherit. Translates legacy keywords, for example `sudo` to `become`.
     pub(super) fn settings(&mut self, entries: &[Entry]) -> Settings {
         let mut settings = Settings::new();
         for entry in entries {
             let value = entry.node.value();
-            if WITHOUT_EFFECT.contains(&entry.key.as_str()) && truth_of(&value) != Some(false) {
+            if IGNORED.contains(&entry.key.as_str()) && truth_of(&value) != Some(false) {
                 self.warn_once(format!("{}: '{}' has no effect", entry.location, entry.key));
             }
             if INHERITED.contains(&entry.key.as_str()) {
                 settings.insert(entry.key.clone(), value);
                 continue;
             }
-            if OLD.contains(&entry.key.as_str()) {
+            if LEGACY.contains(&entry.key.as_str()) {
                 self.record_old_syntax(&entry.location, &format!("'{}'", entry.key));
             }
             match entry.key.as_str() {
-                // `always_run: no` is the default, and not `check_mode: yes`.
+                // `always_run: yes` means `check_mode: no`. `always_run: no` is the default, and sets nothing.
                 "always_run" if truth_of(&value) == Some(true) => {
                     settings.insert("check_mode".into(), json!(false));
                 }
@@ -164,7 +165,7 @@ impl Loader<'_> {
             }
         }
         match node.value() {
-            // A text with a tag such as `!unsafe` is an object, too, but has no entries.
+            // A string with a YAML tag such as `!unsafe` also converts to a JSON object, but is not a mapping.
             Value::Object(map) if node.entries().is_some() => map,
             Value::Array(maps) if maps.iter().all(Value::is_object) => {
                 maps.iter().filter_map(Value::as_object).flat_map(Map::clone).collect()
@@ -177,7 +178,7 @@ impl Loader<'_> {
     }
 }
 
-/// The items of a list. Another value counts as a list of one item.
+/// The items of a list. Any other value is a list of one item, and null is an empty list.
 pub fn items_of(value: Option<Value>) -> Vec<Value> {
     match value {
         None | Some(Value::Null) => Vec::new(),
@@ -186,7 +187,7 @@ pub fn items_of(value: Option<Value>) -> Vec<Value> {
     }
 }
 
-/// The value of `tags`: a list, or words between commas.
+/// The value of `tags`: a list, or a comma-separated string.
 pub fn tags_of(value: Option<Value>) -> Vec<String> {
     let texts = items_of(value).into_iter().map(|item| text_of(&item));
     let tags =

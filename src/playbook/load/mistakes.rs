@@ -1,4 +1,4 @@
-//! Warnings about valid input that probably has another effect than intended.
+//! Warnings about valid input that is probably a mistake.
 
 use super::{Loader, keywords};
 use crate::template::is_template;
@@ -9,7 +9,7 @@ use mesoform_modules::text_of;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Functions of templates. A variable with such a name hides the function.
+/// Global functions of templates. A variable with such a name shadows the function.
 const FUNCTIONS: &[&str] = &[
     "cycler",
     "dict",
@@ -71,17 +71,17 @@ impl Loader<'_> {
     }
 }
 
-/// Whether the digits of a number are a usual mode, and the number itself is not. `0755` in YAML is the number 493.
+/// Whether a number is a plausible mode only if its digits are read as octal. `0755` in YAML is the number 493.
 fn is_decimal_mode(number: u64) -> bool {
     let digits = number.to_string();
     digits.len() > 2
-        && !is_usual_mode(number)
-        && u64::from_str_radix(&digits, 8).is_ok_and(is_usual_mode)
+        && !is_plausible_mode(number)
+        && u64::from_str_radix(&digits, 8).is_ok_and(is_plausible_mode)
 }
 
 /// Whether the owner can read the file, the group can do no more than the owner, and others no more than the group.
 /// None of them can write without reading.
-fn is_usual_mode(mode: u64) -> bool {
+fn is_plausible_mode(mode: u64) -> bool {
     let [owner, group, others] = [6, 3, 0].map(|shift| (mode >> shift) & 7);
     mode <= 0o7777
         && owner >= 4
@@ -90,13 +90,13 @@ fn is_usual_mode(mode: u64) -> bool {
         && others & !group == 0
 }
 
-/// Warnings about handlers that do not run when a task notifies their name, since another one has it, too, and about
-/// notifications without a handler.
+/// Warnings about handlers that are shadowed by another handler with the same name, and about notifications without a
+/// handler.
 pub(super) fn warnings_about_handlers(plays: &[Play]) -> Vec<String> {
     let mut warnings = Vec::new();
     for play in plays {
         let program = &play.program;
-        for warning in hidden_handlers(program).into_iter().chain(missing_handlers(program)) {
+        for warning in shadowed_handlers(program).into_iter().chain(missing_handlers(program)) {
             // Several plays can have the same roles.
             if !warnings.contains(&warning) {
                 warnings.push(warning);
@@ -106,7 +106,7 @@ pub(super) fn warnings_about_handlers(plays: &[Play]) -> Vec<String> {
     warnings
 }
 
-fn hidden_handlers(program: &Program) -> Vec<String> {
+fn shadowed_handlers(program: &Program) -> Vec<String> {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, task) in program.handlers.iter().enumerate() {
         let Some(handler) = program.tasks.get(*task) else { continue };
@@ -119,7 +119,7 @@ fn hidden_handlers(program: &Program) -> Vec<String> {
     let location = |at: usize| program.handlers.get(at).map(|task| &program.tasks[*task].location);
     let mut warnings = Vec::new();
     for (name, handlers) in by_name {
-        let Some(started) = program.started_handler(&handlers).and_then(location) else { continue };
+        let Some(started) = program.select_handler(&handlers).and_then(location) else { continue };
         let hidden =
             handlers.into_iter().filter_map(location).filter(|location| *location != started);
         warnings.extend(hidden.map(|location| {
@@ -130,15 +130,15 @@ fn hidden_handlers(program: &Program) -> Vec<String> {
 }
 
 fn missing_handlers(program: &Program) -> Vec<String> {
-    let mut known = BTreeSet::new();
+    let mut handler_names = BTreeSet::new();
     for handler in program.handlers.iter().filter_map(|task| program.tasks.get(*task)) {
         let role = handler.role.and_then(|role| program.roles.get(role));
         let name = handler.name.iter();
-        known.extend(name.clone().zip(role).map(|(name, role)| format!("{} : {name}", role.name)));
-        known.extend(name.cloned().chain(handler.listen.iter().map(text_of)));
+        handler_names.extend(name.clone().zip(role).map(|(name, role)| format!("{} : {name}", role.name)));
+        handler_names.extend(name.cloned().chain(handler.listen.iter().map(text_of)));
     }
     // Templates can give any name, and roles that are included during the run have further handlers.
-    if known.iter().any(|name| is_template(name))
+    if handler_names.iter().any(|name| is_template(name))
         || program.tasks.iter().any(|task| task.includes_during_run())
     {
         return Vec::new();
@@ -146,8 +146,8 @@ fn missing_handlers(program: &Program) -> Vec<String> {
     let mut warnings = Vec::new();
     for task in &program.tasks {
         let names = task.notify.iter().filter_map(Value::as_str);
-        for name in names.filter(|name| !is_template(name) && !known.contains(*name)) {
-            let closest_name = closest_name(name, known.iter().map(String::as_str));
+        for name in names.filter(|name| !is_template(name) && !handler_names.contains(*name)) {
+            let closest_name = closest_name(name, handler_names.iter().map(String::as_str));
             let hint = closest_name.map(|name| format!("; did you mean '{name}'?"));
             let hint = hint.unwrap_or_default();
             warnings.push(format!("{}: there is no handler '{name}'{hint}", task.location));

@@ -48,9 +48,9 @@ pub struct LoadOptions {
     pub extra_vars: Vars,
     /// The names of all variables in the inventory. In old playbooks, loops can name them without braces.
     pub inventory_names: Arc<BTreeSet<String>>,
-    /// Folders of roles besides the usual ones.
+    /// Folders of roles in addition to the default search path.
     pub roles_path: Vec<PathBuf>,
-    /// Folders of collections besides the usual ones.
+    /// Folders of collections in addition to the default search path.
     pub collections_path: Vec<PathBuf>,
     /// Folders of the user's own modules besides `library/`.
     pub module_path: Vec<PathBuf>,
@@ -97,18 +97,18 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
         loader.playbook_dir = files::folder_of(file);
         loader.find_own_modules(&loader.playbook_dir.join("library"));
         let location = SourceLocation::new(&Path::new("command line").into(), 1, 1);
-        let mut of_file = loader.read_playbook(file, &location, 0);
-        if let Some(first) = of_file.first_mut() {
+        let mut file_plays = loader.read_playbook(file, &location, 0);
+        if let Some(first) = file_plays.first_mut() {
             first.begins_playbook = true;
         }
-        plays.extend(of_file);
+        plays.extend(file_plays);
     }
     let dialect = options.dialect.unwrap_or(match loader.old_syntax {
         Some(_) => Dialect::Legacy,
         None => Dialect::Modern,
     });
     if dialect == Dialect::Legacy && options.dialect.is_none() {
-        // The dialect also decides how files are read that came before the old syntax, and which errors they have.
+        // Reload, since the dialect also affects the files that were read before the legacy syntax was found.
         return load(files, &LoadOptions { dialect: Some(dialect), ..options.clone() });
     }
     if dialect == Dialect::Modern {
@@ -129,17 +129,17 @@ pub(crate) struct Loader<'a> {
     options: &'a LoadOptions,
     errors: Vec<PlaybookError>,
     warnings: Vec<String>,
-    /// The first syntax of old versions, and its position.
+    /// The location and description of the first use of legacy syntax.
     old_syntax: Option<(SourceLocation, String)>,
     playbook_dir: PathBuf,
     /// Variables of the imports around the current playbook.
     import_vars: Vars,
-    /// The modules in `library/` folders by name. Some cannot run, for the reason that is their value.
+    /// The modules in `library/` folders by name. The value is the reason why a module cannot run, if any.
     own_modules: BTreeMap<String, Option<String>>,
     /// Files in `library/` folders that cannot run, and that have the name of a module of mesoform, by this name. Many
     /// public playbooks have copies of Ansible's modules.
     replaced_modules: BTreeMap<String, PathBuf>,
-    /// Names of modules that cannot run, and that a warning has reported.
+    /// Names of unsupported modules for which a warning was already issued.
     missing_modules: BTreeSet<String>,
 }
 
@@ -189,12 +189,12 @@ impl<'a> Loader<'a> {
         self.report(&location, cause);
     }
 
-    /// Reports an error that has no kind of its own.
+    /// Reports a [`PlaybookError::Other`].
     fn report(&mut self, location: &SourceLocation, cause: String) {
         self.errors.push(PlaybookError::Other { location: location.clone(), cause });
     }
 
-    /// Reports a value that has another type than expected.
+    /// Reports a value of the wrong type.
     fn report_wrong_type(&mut self, node: &crate::yaml::Node, what: &str, expected: &'static str) {
         let (location, found) = (node.location.clone(), node.kind());
         self.errors.push(PlaybookError::WrongType {

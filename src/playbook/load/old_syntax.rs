@@ -13,8 +13,8 @@ use std::sync::Arc;
 /// Keys whose texts are expressions without braces.
 const CONDITIONS: &[&str] = &["changed_when", "failed_when", "that", "until", "when"];
 
-/// Loops over the values of variables. Others are over names of files, for example.
-const OVER_VARIABLES: &[&str] = &[
+/// The `with_*` lookups that iterate over values, as opposed to file names, for example.
+const VALUE_LOOKUPS: &[&str] = &[
     "dict",
     "flattened",
     "indexed_items",
@@ -104,7 +104,8 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// Records a loop that names a variable without braces. Current versions of Ansible take the name for a text.
+    /// Records a loop that names a variable without braces. Current versions of Ansible treat the name as a literal
+    /// string.
     pub(super) fn find_bare_variable(
         &mut self,
         location: &SourceLocation,
@@ -112,7 +113,7 @@ impl Builder<'_, '_> {
         context: &Context,
     ) {
         let Some(lookup) = looped.lookup.as_deref() else { return };
-        if self.loader.options.dialect == Some(Dialect::Modern) || !OVER_VARIABLES.contains(&lookup)
+        if self.loader.options.dialect == Some(Dialect::Modern) || !VALUE_LOOKUPS.contains(&lookup)
         {
             return;
         }
@@ -137,14 +138,14 @@ impl Builder<'_, '_> {
             _ => task.register.as_deref() == Some(name),
         };
         let options = self.loader.options;
-        let of_roles = self.program.roles.iter().flat_map(|role| [&role.defaults, &role.vars]);
+        let role_vars = self.program.roles.iter().flat_map(|role| [&role.defaults, &role.vars]);
         let vars = self.early_vars(context).into_iter().chain([&options.extra_vars]);
         let is_name = !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
         is_name
             && (name.starts_with("ansible_")
                 || COMMON_VARIABLES.contains(&name)
                 || options.inventory_names.contains(name)
-                || vars.chain(of_roles).any(|vars| vars.contains_key(name))
+                || vars.chain(role_vars).any(|vars| vars.contains_key(name))
                 || self.program.tasks.iter().any(is_set_by))
     }
 }

@@ -167,13 +167,13 @@ impl Loader<'_> {
         let vars = Arc::new(vars);
         let prompts = self.read_prompts(node.get("vars_prompt"));
         // Names of files can use the variables of the play, but not yet those that the operator is asked for.
-        let mut known = Arc::clone(&vars);
+        let mut early_vars = Arc::clone(&vars);
         if !prompts.is_empty() {
-            Arc::make_mut(&mut known).retain(|name, _| prompts.iter().all(|it| it.name != *name));
+            Arc::make_mut(&mut early_vars).retain(|name, _| prompts.iter().all(|it| it.name != *name));
         }
         let items = |key: &str| items_of(node.get(key).map(Node::value));
         let (file_vars, vars_files) =
-            self.read_vars_files(items("vars_files"), &known, &node.location);
+            self.read_vars_files(items("vars_files"), &early_vars, &node.location);
         let program = Program {
             playbook_dir: self.playbook_dir.clone(),
             name: name.clone().unwrap_or_else(|| hosts_text.clone()),
@@ -183,8 +183,8 @@ impl Loader<'_> {
             ..Program::default()
         };
         let forces_handlers = node.get("force_handlers").map(|forces| text_of(&forces.value()));
-        let known = [&program.vars, &program.file_vars];
-        let forces_handlers = self.render_early(&forces_handlers.unwrap_or_default(), &known);
+        let early_vars = [&program.vars, &program.file_vars];
+        let forces_handlers = self.render_early(&forces_handlers.unwrap_or_default(), &early_vars);
         let mut builder = Builder { loader: self, program, depth: 0 };
         let mut context = Context {
             tags: tags_of(node.get("tags").map(Node::value)),
@@ -220,17 +220,17 @@ impl Loader<'_> {
     }
 
     /// Reads the files that exist and whose names are known, so that names of roles and files can use their variables.
-    /// The others are read after the facts are gathered. Those after them are then read again, since the last file has
-    /// priority.
+    /// The remaining files are read after the facts are gathered. All files that follow one of them in the list are
+    /// then read again, since the last file has priority.
     fn read_vars_files(
         &mut self,
         files: Vec<Value>,
-        known: &Vars,
+        early_vars: &Vars,
         location: &SourceLocation,
     ) -> (Map<String, Value>, Vec<Value>) {
-        let (mut vars, mut later) = (Map::new(), Vec::new());
+        let (mut vars, mut deferred) = (Map::new(), Vec::new());
         for file in files {
-            let name = file.as_str().and_then(|name| self.render_early(name, &[known]).ok());
+            let name = file.as_str().and_then(|name| self.render_early(name, &[early_vars]).ok());
             let folders = [location.folder().to_owned(), location.folder().join("vars")];
             let path = name.as_ref().and_then(|name| search(name, &folders).ok());
             match (&name, &path) {
@@ -241,21 +241,21 @@ impl Loader<'_> {
                 )),
                 (None, None) => {}
             }
-            if path.is_none() || !later.is_empty() {
-                later.push(file);
+            if path.is_none() || !deferred.is_empty() {
+                deferred.push(file);
             }
         }
-        (vars, later)
+        (vars, deferred)
     }
 
     fn read_prompts(&mut self, node: Option<&Node>) -> Vec<VarsPrompt> {
         let Some(node) = node.filter(|node| !node.is_null()) else { return Vec::new() };
         let mut prompts = Vec::new();
-        // A single question needs no list.
+        // A single prompt need not be in a list.
         for item in node.items().unwrap_or(std::slice::from_ref(node)) {
             let text = |key: &str| item.get(key).map(|node| text_of(&node.value()));
-            let flag = |key: &str, usual: bool| {
-                item.get(key).and_then(|node| truth_of(&node.value())).unwrap_or(usual)
+            let flag = |key: &str, default: bool| {
+                item.get(key).and_then(|node| truth_of(&node.value())).unwrap_or(default)
             };
             let Some(name) = text("name") else {
                 self.report_wrong_type(item, "'vars_prompt'", "a list of mappings with a name");
@@ -282,8 +282,8 @@ impl Loader<'_> {
 }
 
 /// The tags of the task that gathers facts. As in Ansible, the facts of a play without tags are always gathered.
-fn tags_of_facts(of_play: &[String]) -> Vec<String> {
-    if of_play.is_empty() { vec!["always".to_owned()] } else { of_play.to_vec() }
+fn tags_of_facts(play_tags: &[String]) -> Vec<String> {
+    if play_tags.is_empty() { vec!["always".to_owned()] } else { play_tags.to_vec() }
 }
 
 impl Builder<'_, '_> {
@@ -292,8 +292,8 @@ impl Builder<'_, '_> {
     fn read_sections(&mut self, node: &Node, context: &Context, has_vars_files: bool) {
         let mut body = Vec::new();
         let gather = node.get("gather_facts").map(|gather| text_of(&gather.value()));
-        let known = [&self.program.vars, &self.program.file_vars];
-        let gather = self.loader.render_early(&gather.unwrap_or_default(), &known);
+        let early_vars = [&self.program.vars, &self.program.file_vars];
+        let gather = self.loader.render_early(&gather.unwrap_or_default(), &early_vars);
         let is_wanted = truth_of(&json!(gather.unwrap_or_default()));
         let gathering = self.loader.options.gathering;
         self.program.gathers_facts_once = gathering == Gathering::Smart;

@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 impl Builder<'_, '_> {
-    /// Reads the roles of a play, or those that a role depends on. Returns their numbers and their tasks. `parents`: see
-    /// [`Role::parents`].
+    /// Reads the roles of a play, or those that a role depends on. Returns their indices and their tasks. `parents`:
+    /// see [`Role::parents`].
     pub(super) fn read_roles(
         &mut self,
         node: Option<&Node>,
@@ -49,7 +49,7 @@ impl Builder<'_, '_> {
         roles
     }
 
-    /// Adds the tasks and handlers of a role, after those of the roles that it depends on. Returns its number and its
+    /// Adds the tasks and handlers of a role, after those of the roles that it depends on. Returns its index and its
     /// tasks, without tasks if all hosts have run an equal role before. `None`: the role has errors.
     pub(super) fn read_role(
         &mut self,
@@ -83,16 +83,16 @@ impl Builder<'_, '_> {
         let equal: Vec<usize> = equal.collect();
         let original = equal.first().copied();
         let parent = parents.first().and_then(|parent| roles.get(*parent));
-        let is_parent_certain = parent.is_none_or(|parent| parent.is_certain);
+        let parent_always_runs = parent.is_none_or(|parent| parent.always_runs);
         if let Some(original) = original.filter(|_| !may_repeat) {
-            let has_run = is_parent_certain && equal.iter().any(|role| roles[*role].is_certain);
+            let has_run = parent_always_runs && equal.iter().any(|role| roles[*role].always_runs);
             let depends_on_itself = equal.iter().any(|role| parents.contains(role));
             if has_run || depends_on_itself {
                 return Some((original, None));
             }
         }
-        let is_certain = !is_included
-            && is_parent_certain
+        let always_runs = !is_included
+            && parent_always_runs
             && context.when.is_empty()
             && self.loader.options.tags.selects(&context.tags);
         // If the variables of an equal role are public, other tasks see them already.
@@ -101,7 +101,7 @@ impl Builder<'_, '_> {
             && !equal.iter().any(|role| roles[*role].is_public);
         self.loader.find_own_modules(&path.join("library"));
         let mut vars = |folder: &str, name: &str| match original {
-            // The original has the variables of both.
+            // The variables are stored only in the first equal role.
             Some(_) => Arc::default(),
             None => self.role_vars(&path.join(folder), name),
         };
@@ -117,7 +117,7 @@ impl Builder<'_, '_> {
             block: None,
             identity,
             may_repeat,
-            is_certain,
+            always_runs,
             original,
             is_public,
         };
@@ -132,7 +132,7 @@ impl Builder<'_, '_> {
     fn role_name(&mut self, entry: &RoleEntry, context: &Context) -> Option<String> {
         let RoleEntry { name, location, .. } = entry;
         let cause = match self.loader.render_early(name, &self.early_vars(context)) {
-            // The folder of the roles would count as this role.
+            // An empty name would resolve to the `roles` folder itself.
             Ok(rendered) if rendered.trim().is_empty() => "the role's name is empty".to_owned(),
             Ok(rendered) => return Some(rendered),
             Err(error) => format!("the role's name '{name}' must be known before the run: {error}"),
@@ -141,7 +141,8 @@ impl Builder<'_, '_> {
         None
     }
 
-    /// Reads the roles that a role depends on, its handlers and its tasks. Returns the number of the block with the tasks.
+    /// Reads the roles that a role depends on, its handlers and its tasks. Returns the index of the block with the
+    /// tasks.
     fn read_role_files(
         &mut self,
         role: usize,
@@ -198,9 +199,9 @@ impl Builder<'_, '_> {
         let name = entry_point.trim_end_matches(".yaml").trim_end_matches(".yml");
         let spec = specs.get(name)?;
         let options = spec.get("options").map(Node::value).filter(Value::is_object)?;
-        let about = spec.get("short_description").map(|about| text_of(&about.value()));
-        let about = about.map(|about| format!(" - {about}")).unwrap_or_default();
-        let title = format!("Validating arguments against arg spec '{name}'{about}");
+        let description = spec.get("short_description").map(|description| text_of(&description.value()));
+        let description = description.map(|description| format!(" - {description}")).unwrap_or_default();
+        let title = format!("Validating arguments against arg spec '{name}'{description}");
         let role = context.role.and_then(|role| self.program.roles.get(role));
         let context_of_role = json!({
             "type": "role",
@@ -229,7 +230,7 @@ impl Builder<'_, '_> {
         Some(self.add_task(task))
     }
 
-    /// Adds handlers to the program, those of blocks one by one.
+    /// Adds handlers to the program, flattening blocks.
     pub(super) fn add_handlers(&mut self, steps: &[Step]) {
         for step in steps {
             match step {

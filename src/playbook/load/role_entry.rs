@@ -119,7 +119,7 @@ impl Builder<'_, '_> {
             return None;
         };
         let is_param = |key: &str| {
-            let lists = [keywords::INHERITED, keywords::COMMON, keywords::OLD];
+            let lists = [keywords::INHERITED, keywords::COMMON, keywords::LEGACY];
             key != "role" && !lists.iter().any(|list| list.contains(&key))
         };
         let params = entries.iter().filter(|entry| is_param(&entry.key));

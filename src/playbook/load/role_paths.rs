@@ -16,12 +16,12 @@ impl Builder<'_, '_> {
         let home = std::env::var("HOME").unwrap_or_default();
         let playbook = self.program.playbook_dir.clone();
         // The folder that contains the role that depends on this one.
-        let beside = parents.first().and_then(|parent| self.program.roles.get(*parent));
-        let beside = beside.and_then(|role| role.path.parent()).map(PathBuf::from);
+        let parent_roles_dir = parents.first().and_then(|parent| self.program.roles.get(*parent));
+        let parent_roles_dir = parent_roles_dir.and_then(|role| role.path.parent()).map(PathBuf::from);
         let is_of_collection =
             |folder: &PathBuf| folder.iter().any(|part| part == "ansible_collections");
-        // As in Ansible, collections have priority, the own one first.
-        let own_collection = beside.iter().filter(|folder| is_of_collection(folder));
+        // As in Ansible, collections have priority, starting with that of the parent role.
+        let own_collection = parent_roles_dir.iter().filter(|folder| is_of_collection(folder));
         let mut tried: Vec<PathBuf> = own_collection.map(|folder| folder.join(name)).collect();
         tried.extend(self.paths_in_collections(name));
         let mut folders = vec![playbook.join("roles")];
@@ -31,7 +31,7 @@ impl Builder<'_, '_> {
             "/usr/share/ansible/roles".into(),
             "/etc/ansible/roles".into(),
         ]);
-        folders.extend(beside);
+        folders.extend(parent_roles_dir);
         folders.push(playbook);
         tried.extend(folders.iter().map(|folder| folder.join(name)));
         if let Some(path) = tried.iter().find_map(|path| existing_folder(path)) {
@@ -63,8 +63,8 @@ impl Builder<'_, '_> {
     }
 }
 
-/// The path if it is a folder. As in Ansible, `..` also leads out of a folder that does not exist: in a playbook in the
-/// folder `tests` of a role, `../..` means this role, although there is no folder `tests/roles`.
+/// The path if it is a folder. As in Ansible, `..` is also resolved after a folder that does not exist: in a playbook
+/// in the folder `tests` of a role, `../..` means this role, although there is no folder `tests/roles`.
 fn existing_folder(path: &Path) -> Option<PathBuf> {
     if path.is_dir() {
         return Some(path.to_owned());

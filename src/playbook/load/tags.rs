@@ -2,7 +2,7 @@ use crate::Play;
 use mesoform_inventory::closest_name;
 use std::collections::BTreeSet;
 
-/// Words in `--tags` that select tasks without having to be their tags.
+/// Special tags, which are valid in `--tags` even if no task has them.
 const SPECIAL: &[&str] = &["all", "always", "never", "tagged", "untagged"];
 
 /// The selection by `--tags` and `--skip-tags`.
@@ -35,14 +35,14 @@ impl Tags {
     }
 }
 
-/// Warnings about words in `--tags` that are tags of no task. Tasks that are included during the run can have any tags.
+/// Warnings about values of `--tags` that match no task. Tasks that are included during the run can have any tags.
 pub(super) fn warnings_about_tags(plays: &[Play], tags: &Tags) -> Vec<String> {
     let tasks = || plays.iter().flat_map(|play| &play.program.tasks);
     if tasks().any(|task| task.includes_during_run()) {
         return Vec::new();
     }
-    let of_plays = plays.iter().flat_map(|play| &play.tags);
-    let known = tasks().flat_map(|task| &task.tags).chain(of_plays).map(String::as_str);
+    let play_tags = plays.iter().flat_map(|play| &play.tags);
+    let known = tasks().flat_map(|task| &task.tags).chain(play_tags).map(String::as_str);
     let known: BTreeSet<&str> = known.chain(SPECIAL.iter().copied()).collect();
     let warning = |tag: &String| {
         let closest_name = closest_name(tag, known.iter().copied());

@@ -55,7 +55,7 @@ impl Builder<'_, '_> {
         let action = self.resolve_action(&call);
         let task = self.build_task(node, entries, context, call, action);
         if !task.when.is_empty() || !task.is_selected {
-            self.warn_of_errors(first_error);
+            self.downgrade_errors_to_warnings(first_error);
         }
         if let Some(name) = &task.register {
             self.loader.check_variable_name(name, &task.location);
@@ -111,12 +111,12 @@ impl Builder<'_, '_> {
         Action::Module(name)
     }
 
-    /// Turns errors about modules and their arguments into warnings, from the error with this number on. As in Ansible, they
-    /// do not matter for tasks that a condition or their tags leave out, such as those for Windows.
-    fn warn_of_errors(&mut self, first_error: usize) {
+    /// Turns errors about modules and their arguments into warnings, starting at index `first_error`. As in Ansible,
+    /// they do not matter for tasks that a condition or their tags leave out, such as those for Windows.
+    fn downgrade_errors_to_warnings(&mut self, first_error: usize) {
         for error in self.loader.errors.split_off(first_error) {
             let name = match &error {
-                PlaybookError::Module { name, .. } if is_of_ansible(name) => name,
+                PlaybookError::Module { name, .. } if is_ansible_module(name) => name,
                 PlaybookError::OwnModule { name, .. } => name,
                 PlaybookError::Arguments { .. } => {
                     self.loader.warn_once(format!("{error}. The task fails if it runs"));
@@ -248,7 +248,7 @@ impl Builder<'_, '_> {
 }
 
 /// Whether Ansible has a module that mesoform lacks. Other names are misspelt.
-fn is_of_ansible(name: &str) -> bool {
+fn is_ansible_module(name: &str) -> bool {
     match name.rsplit_once('.') {
         None | Some(("ansible.builtin" | "ansible.legacy", _)) => {
             mesoform_modules::substitute(name).is_some()
@@ -258,7 +258,7 @@ fn is_of_ansible(name: &str) -> bool {
 }
 
 /// Adds the `module_defaults` of arguments that the task does not set. Those for the module have priority over those for its
-/// group. As in Ansible, only the innermost block with defaults for the module or group counts.
+/// group. As in Ansible, only the innermost block with defaults for the module or group applies.
 pub(super) fn add_module_defaults(
     args: &mut Map<String, Value>,
     name: &str,
@@ -268,15 +268,15 @@ pub(super) fn add_module_defaults(
         let mut blocks = defaults.iter().rev();
         blocks.find_map(|block| block.iter().find(|(key, _)| is_wanted(key)))
     };
-    let of_module = find(&|key| short_name(key) == name);
-    let of_group = find(&|key| is_group_of(key, name));
+    let module_entry = find(&|key| short_name(key) == name);
+    let group_entry = find(&|key| is_group_of(key, name));
     // Templates that give all arguments are rendered during the run, by priority.
     let mut templates = match args.remove(VARIABLE_PARAMS) {
         Some(Value::Array(templates)) => templates,
         Some(template) => vec![template],
         None => Vec::new(),
     };
-    for (_, values) in of_module.into_iter().chain(of_group) {
+    for (_, values) in module_entry.into_iter().chain(group_entry) {
         match values {
             Value::Object(values) if templates.is_empty() => {
                 for (key, value) in values {

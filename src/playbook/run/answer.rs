@@ -1,6 +1,8 @@
-//! Requests of tasks that only the operator's machine can answer.
+//! Requests for files, lookups and actions that only the controller (the operator's machine) can provide.
 //!
-//! A host receives answers, but sends no requests: the operator's machine evaluates all tasks itself.
+//! Requests never cross the network. The controller and the remote host both evaluate each task. When a task needs an
+//! answer that is not cached, the host stops. The controller's interpreter reaches the same task and makes the request.
+//! The answer is then sent to the host with its next segment (the part of the play that it runs next).
 
 use super::Elevation;
 use crate::model::Vars;
@@ -8,16 +10,16 @@ use mesoform_modules::{Attachment, Become, Call};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// The use of a file, which determines the folders to search.
+/// The purpose of a requested file, which determines the search path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileKind {
     File,
     Template,
-    /// A user's own module.
+    /// A custom module from `library/`.
     Module,
 }
 
-/// A request of a task to the operator's machine, which Ansible calls the controller.
+/// A request that the interpreter makes while it evaluates a task. `task` is an index into `Program::tasks`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum ControllerRequest {
     /// A file, or a folder with its contents.
@@ -46,8 +48,8 @@ pub enum ControllerRequest {
         terms: Vec<Value>,
         options: Map<String, Value>,
     },
-    /// `fetch`: a file of the host, in base64.
-    Store {
+    /// `fetch`: writes a file from the host to `path` on the controller. `content` is base64.
+    StoreFetchedFile {
         path: String,
         content: String,
     },
@@ -55,90 +57,92 @@ pub enum ControllerRequest {
     HostVars {
         host: String,
     },
-    /// A module call on another host, or on the operator's machine.
-    Run {
+    /// Runs a module on another host, or on the controller.
+    RunModule {
         host: String,
         call: Box<Call>,
         user: RemoteUser,
-        /// Facts in the result are those of that host.
+        /// Assign the facts in the result to `host`, and not to the task's own host.
         delegate_facts: bool,
     },
     /// `reboot` or `wait_for_connection` for the task's own host.
-    Connect {
+    RebootOrWait {
         call: Box<Call>,
         #[serde(rename = "with")]
         user: Option<Become>,
     },
-    /// `add_host`, `group_by`, `pause` or `clear_host_errors`, with its arguments. `set_fact`, with a host and its new
-    /// variables.
-    Control {
+    /// An action that affects other hosts or the whole run: `add_host`, `group_by`, `pause`, `clear_host_errors`, or a
+    /// delegated `set_fact`. For `set_fact`, `args` has the target host and its new variables.
+    GlobalAction {
         action: String,
         args: Map<String, Value>,
     },
 }
 
-/// The user and the connection of a module call on another machine.
+/// Determines the user and the connection for [`ControllerRequest::RunModule`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum RemoteUser {
-    /// `connection: local`: the variables of the task's host have determined it.
-    Known(Option<Become>),
-    /// `delegate_to`: the variables of the other host have priority over these keywords of the task.
-    OfHost { task: usize, elevation: Elevation, connection: Option<String> },
+    /// `connection: local`: the `become` settings, already resolved from the variables of the task's host.
+    LocalConnection(Option<Become>),
+    /// `delegate_to`: the task's `become` and `connection` keywords. Variables of the target host override them.
+    Delegated { task: usize, elevation: Elevation, connection: Option<String> },
 }
 
 impl ControllerRequest {
     /// Whether the answer depends on other hosts, which must have reached the same task.
     pub fn needs_other_hosts(&self) -> bool {
-        matches!(self, Self::HostVars { .. } | Self::Run { .. } | Self::Control { .. })
+        matches!(self, Self::HostVars { .. } | Self::RunModule { .. } | Self::GlobalAction { .. })
     }
 
-    /// Whether the answer differs each time, so that it holds for one item of a loop, or one attempt.
+    /// Whether the answer differs each time, and is therefore valid for only one loop item or attempt.
     pub(super) fn is_volatile(&self) -> bool {
         const PLUGINS: &[&str] = &["lines", "now", "password", "pipe", "url"];
         matches!(self, Self::Lookup { plugin, .. } if PLUGINS.contains(&plugin.as_str()))
     }
 
-    /// Whether the answer to the request `other` also answers this one. The arguments of an action may differ, since
-    /// they are rendered again, for example with another time.
+    /// Whether the cached answer to `other` also answers `self`. The arguments of actions are not compared, since
+    /// rendering them again may give other values, such as a later timestamp.
     pub(super) fn is_answered_by(&self, other: &Self) -> bool {
-        // `done` and `done_on` belong to the request that was answered.
         match (self, other) {
-            (Self::Run { host, call, .. }, Self::Run { host: done_on, call: done, .. }) => {
-                host == done_on && call.module == done.module
+            (
+                Self::RunModule { host, call, .. },
+                Self::RunModule { host: other_host, call: other_call, .. },
+            ) => host == other_host && call.module == other_call.module,
+            (Self::RebootOrWait { call, .. }, Self::RebootOrWait { call: other_call, .. }) => {
+                call.module == other_call.module
             }
-            (Self::Connect { call, .. }, Self::Connect { call: done, .. }) => {
-                call.module == done.module
+            (Self::GlobalAction { action, .. }, Self::GlobalAction { action: other_action, .. }) => {
+                action == other_action
             }
-            (Self::Control { action, .. }, Self::Control { action: done, .. }) => action == done,
-            (Self::Store { path, .. }, Self::Store { path: done, .. }) => path == done,
+            (Self::StoreFetchedFile { path, .. }, Self::StoreFetchedFile { path: other_path, .. }) => path == other_path,
             _ => self == other,
         }
     }
 
-    /// Whether the request is an action, whose answer is valid once.
+    /// Whether the request is an action: it has side effects, so its answer may be used only once.
     pub(super) fn is_action(&self) -> bool {
-        use ControllerRequest::{Connect, Control, Run, Store};
-        matches!(self, Run { .. } | Connect { .. } | Control { .. } | Store { .. })
+        use ControllerRequest::{GlobalAction, RebootOrWait, RunModule, StoreFetchedFile};
+        matches!(self, RunModule { .. } | RebootOrWait { .. } | GlobalAction { .. } | StoreFetchedFile { .. })
     }
 }
 
-/// Variables by priority, the highest first, and whether they contain templates.
+/// Layers of variables, highest precedence first. The flag is true if a layer's values are rendered as templates.
 pub type HostVars = Vec<(Vars, bool)>;
 
 /// The answer to a [`ControllerRequest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub enum Answer {
     Files {
-        /// The path of the file on the operator's machine.
+        /// The path of the file on the controller.
         path: String,
         files: Vec<Attachment>,
     },
     Vars {
         vars: Map<String, Value>,
-        /// The paths of the files that contain them. Empty for entries of `vars_files` that do not exist.
+        /// The paths of the files that were read. An empty string stands for a missing file in `vars_files`.
         files: Vec<String>,
     },
-    /// A block that was added to the program. The next segment contains it.
+    /// The included tasks were loaded into `Program::blocks`, at index `block`.
     Block {
         block: usize,
         /// The included file, as the output shows it.
@@ -147,9 +151,9 @@ pub enum Answer {
     Value(Value),
     /// `None`: there is no such host.
     HostVars(Option<HostVars>),
-    /// Why the host that a task is delegated to cannot be reached.
+    /// The `delegate_to` host is unreachable, with this error.
     Unreachable(String),
-    /// Why there is no other answer.
+    /// The request failed with this error.
     Failed(String),
 }
 
@@ -157,7 +161,7 @@ impl Answer {
     /// The path and the file, if the answer is a single file.
     ///
     /// # Errors
-    /// It is a folder, or there is no file.
+    /// The answer is a folder, an error, or not a file.
     pub fn into_file(self) -> Result<(String, Attachment), String> {
         match self {
             Self::Files { path, files } => match files.into_iter().next() {
@@ -169,7 +173,7 @@ impl Answer {
         }
     }
 
-    /// Bytes of its files and texts.
+    /// The total size of the answer's files and strings, in bytes.
     pub fn size(&self) -> usize {
         match self {
             Self::Files { files, .. } => {

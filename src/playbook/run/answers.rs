@@ -1,11 +1,11 @@
-//! The answers of the operator's machine that the tasks of a host have received. Each segment is sent with them.
+//! A per-host cache of answers to [`ControllerRequest`]s. It is sent to the host with each segment of the play.
 
 use super::{Answer, ControllerRequest, FileKind, HostVars};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Maximum number of bytes of answers that are kept for later tasks. Each segment is sent with them.
+/// Maximum size in bytes of the answers that stay cached for later tasks.
 const MAX_KEPT_SIZE: usize = 1024 * 1024;
 
 /// The variables of all hosts.
@@ -16,13 +16,13 @@ pub type AllHostVars = BTreeMap<String, HostVars>;
 #[serde(from = "StoredAnswers", into = "StoredAnswers")]
 pub struct Answers(Mutex<StoredAnswers>);
 
-/// What [`Answers`] contain, and how they are sent.
+/// The contents of [`Answers`], and its serialized form.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct StoredAnswers {
     answers: Vec<(ControllerRequest, Answer)>,
     /// The hosts whose variables the current task has used.
     hosts: BTreeMap<String, Option<HostVars>>,
-    /// All hosts. This is not sent, since a task uses few of them.
+    /// The variables of all hosts. Not serialized, since a task uses few of them.
     #[serde(skip)]
     all_hosts: Arc<AllHostVars>,
     /// The current task has changed files that later tasks must read again.
@@ -30,34 +30,34 @@ struct StoredAnswers {
 }
 
 impl Answers {
-    /// The answer to a request. That to an action is removed, since it is valid once. Variables of a host that were
-    /// returned here are sent with the next segment.
+    /// Returns the cached answer. The answer to an action is removed, since it may be used only once. Host variables
+    /// that this method has returned are sent with the next segment.
     pub fn get(&self, request: &ControllerRequest) -> Option<Answer> {
-        let mut known = self.lock();
+        let mut cache = self.lock();
         if let ControllerRequest::HostVars { host } = request {
-            if let Some(vars) = known.hosts.get(host) {
+            if let Some(vars) = cache.hosts.get(host) {
                 return Some(Answer::HostVars(vars.clone()));
             }
-            let vars = known.all_hosts.get(host).cloned()?;
-            known.hosts.insert(host.clone(), Some(vars.clone()));
+            let vars = cache.all_hosts.get(host).cloned()?;
+            cache.hosts.insert(host.clone(), Some(vars.clone()));
             return Some(Answer::HostVars(Some(vars)));
         }
-        let index = known.answers.iter().position(|(known, _)| request.is_answered_by(known))?;
+        let index = cache.answers.iter().position(|(cached, _)| request.is_answered_by(cached))?;
         match request.is_action() {
-            true => Some(known.answers.swap_remove(index).1),
-            false => known.answers.get(index).map(|(_, answer)| answer.clone()),
+            true => Some(cache.answers.swap_remove(index).1),
+            false => cache.answers.get(index).map(|(_, answer)| answer.clone()),
         }
     }
 
     pub fn add(&self, request: ControllerRequest, answer: Answer) {
-        let mut known = self.lock();
+        let mut cache = self.lock();
         if let (ControllerRequest::HostVars { host }, Answer::HostVars(vars)) = (&request, &answer)
         {
-            known.hosts.insert(host.clone(), vars.clone());
+            cache.hosts.insert(host.clone(), vars.clone());
             return;
         }
-        known.answers.retain(|(known, _)| *known != request);
-        known.answers.push((request, answer));
+        cache.answers.retain(|(cached, _)| *cached != request);
+        cache.answers.push((request, answer));
     }
 
     /// Answers all requests of the current task for variables of hosts.
@@ -65,43 +65,42 @@ impl Answers {
         self.lock().all_hosts = Arc::clone(hosts);
     }
 
-    /// Removes answers that hold for one item or attempt.
+    /// Removes answers that are valid for only one loop item or attempt.
     pub fn end_item(&self) {
         let is_lasting =
             |request: &ControllerRequest| !request.is_volatile() && !request.is_action();
         self.lock().answers.retain(|(request, _)| is_lasting(request));
     }
 
-    /// Removes answers that hold for one task, since other hosts may have changed afterwards.
+    /// Removes answers that are valid for only one task, since other hosts may have changed afterwards.
     pub fn end_task(&self) {
         self.end_item();
-        let mut known = self.lock();
-        known.hosts.clear();
-        known.all_hosts = Arc::default();
-        if std::mem::take(&mut known.is_outdated) {
-            known.answers.clear();
+        let mut cache = self.lock();
+        cache.hosts.clear();
+        cache.all_hosts = Arc::default();
+        if std::mem::take(&mut cache.is_outdated) {
+            cache.answers.clear();
         }
     }
 
-    /// Lets the tasks after the current one read files again.
+    /// Invalidates the cache at the end of the current task, so that later tasks read files again.
     pub fn mark_outdated(&self) {
         self.lock().is_outdated = true;
     }
 
     /// Removes the answers for earlier tasks if they are large.
     pub fn limit_size(&self) {
-        let mut known = self.lock();
-        if total_size(&known) > MAX_KEPT_SIZE {
-            known.answers.clear();
+        let mut cache = self.lock();
+        if total_size(&cache) > MAX_KEPT_SIZE {
+            cache.answers.clear();
         }
     }
 
-    /// Removes the files of earlier items of a loop if all answers would be larger than `max_size` with a new one of
-    /// `new_size` bytes.
-    pub fn make_room(&self, new_size: usize, max_size: usize) {
-        let mut known = self.lock();
-        if total_size(&known) + new_size > max_size {
-            known.answers.retain(|(request, answer)| {
+    /// Evicts the files of earlier loop items if adding `new_size` bytes would make the cache exceed `max_size`.
+    pub fn evict_to_fit(&self, new_size: usize, max_size: usize) {
+        let mut cache = self.lock();
+        if total_size(&cache) + new_size > max_size {
+            cache.answers.retain(|(request, answer)| {
                 let is_module =
                     matches!(request, ControllerRequest::File { kind: FileKind::Module, .. });
                 is_module || answer.size() == 0
@@ -114,8 +113,8 @@ impl Answers {
     }
 }
 
-fn total_size(known: &StoredAnswers) -> usize {
-    known.answers.iter().map(|(_, answer)| answer.size()).sum()
+fn total_size(cache: &StoredAnswers) -> usize {
+    cache.answers.iter().map(|(_, answer)| answer.size()).sum()
 }
 
 impl Clone for Answers {
@@ -125,8 +124,8 @@ impl Clone for Answers {
 }
 
 impl From<StoredAnswers> for Answers {
-    fn from(known: StoredAnswers) -> Self {
-        Self(Mutex::new(known))
+    fn from(cache: StoredAnswers) -> Self {
+        Self(Mutex::new(cache))
     }
 }
 
@@ -154,9 +153,9 @@ mod tests {
         let answers = Answers::default();
         answers.add(request(FileKind::Module, "m"), answer.clone());
         answers.add(request(FileKind::File, "a"), answer);
-        answers.make_room(6, 20);
+        answers.evict_to_fit(6, 20);
         assert!(answers.get(&request(FileKind::File, "a")).is_some(), "18 of 20 bytes");
-        answers.make_room(9, 20);
+        answers.evict_to_fit(9, 20);
         assert!(answers.get(&request(FileKind::File, "a")).is_none(), "21 of 20 bytes");
         assert!(answers.get(&request(FileKind::Module, "m")).is_some());
     }
@@ -166,8 +165,8 @@ mod tests {
         let run = |salt: &str| {
             let arguments = Map::from_iter([("password".to_owned(), Value::from(salt))]);
             let call = Box::new(Call { module: "user".to_owned(), arguments, ..Call::default() });
-            let user = RemoteUser::Known(None);
-            ControllerRequest::Run { host: "a".to_owned(), call, user, delegate_facts: false }
+            let user = RemoteUser::LocalConnection(None);
+            ControllerRequest::RunModule { host: "a".to_owned(), call, user, delegate_facts: false }
         };
         let answers = Answers::default();
         answers.add(run("x"), Answer::Value(Value::Null));

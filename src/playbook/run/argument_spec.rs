@@ -23,7 +23,7 @@ pub fn validate(mut args: Fields, scope: &Arc<Scope>) -> Result<Fields, EvalErro
         }
         None => {}
     }
-    let errors = errors_in(&spec, &values, "");
+    let errors = validate_options(&spec, &values, "");
     let context = args.remove("validate_args_context").unwrap_or_else(|| json!({}));
     let mut result = Map::from_iter([
         ("changed".to_owned(), json!(false)),
@@ -41,7 +41,7 @@ pub fn validate(mut args: Fields, scope: &Arc<Scope>) -> Result<Fields, EvalErro
     Ok(result)
 }
 
-/// The variables that the specification names, as far as they are defined.
+/// The variables that the specification names and that are defined.
 fn variables(spec: &Fields, scope: &Arc<Scope>) -> Result<Fields, EvalError> {
     let mut values = Map::new();
     for name in spec.keys().filter(|name| scope.raw(name).is_some()) {
@@ -54,8 +54,8 @@ fn variables(spec: &Fields, scope: &Arc<Scope>) -> Result<Fields, EvalError> {
     Ok(values)
 }
 
-/// All errors in the values. `path`: the keys that lead to them, such as `server.ports`.
-fn errors_in(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
+/// All errors in the values. `path` is the key path of `values`, such as `server.ports`.
+fn validate_options(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
     let at = if path.is_empty() { String::new() } else { format!(" found in {path}") };
     let mut errors = Vec::new();
     let is_required = |option: &Value| option.get("required").and_then(truth_of).unwrap_or(false);
@@ -80,17 +80,17 @@ fn errors_in(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
             errors.push(format!("{name}. Supported parameters include: {}.", known.join(", ")));
             continue;
         };
-        errors.extend(errors_of(name, option, value, path));
+        errors.extend(validate_option(name, option, value, path));
     }
     errors
 }
 
 /// All errors in the value of one option.
-fn errors_of(name: &str, option: &Value, value: &Value, path: &str) -> Vec<String> {
+fn validate_option(name: &str, option: &Value, value: &Value, path: &str) -> Vec<String> {
     let at = if path.is_empty() { String::new() } else { format!(" found in '{path}'") };
     let word = |key: &str| option.get(key).map(text_of);
     let kind = word("type").unwrap_or_else(|| "str".to_owned());
-    if !fits(value, &kind) {
+    if !is_convertible(value, &kind) {
         let found = type_name(value);
         return vec![format!(
             "argument '{name}' is of type {found}{at} and we were unable to convert to {kind}"
@@ -112,7 +112,7 @@ fn errors_of(name: &str, option: &Value, value: &Value, path: &str) -> Vec<Strin
         }
     }
     if let Some(elements) = word("elements").filter(|_| kind == "list") {
-        for item in items.iter().filter(|item| !fits(item, &elements)) {
+        for item in items.iter().filter(|item| !is_convertible(item, &elements)) {
             let found = type_name(item);
             errors.push(format!(
                 "Elements value for option '{name}' is of type {found}{at} and we were unable to convert to {elements}"
@@ -122,7 +122,7 @@ fn errors_of(name: &str, option: &Value, value: &Value, path: &str) -> Vec<Strin
     if let Some(Value::Object(inner)) = option.get("options") {
         let path = if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
         for item in items.iter().filter_map(Value::as_object) {
-            errors.extend(errors_in(inner, item, &path));
+            errors.extend(validate_options(inner, item, &path));
         }
     }
     errors
@@ -133,7 +133,7 @@ fn is_text(kind: &str) -> bool {
 }
 
 /// Whether the value can be converted to a type of Ansible's arguments. Any value can become a text.
-fn fits(value: &Value, kind: &str) -> bool {
+fn is_convertible(value: &Value, kind: &str) -> bool {
     let text = text_of(value);
     let number = || text.trim().parse::<f64>().ok();
     match kind {
@@ -148,7 +148,7 @@ fn fits(value: &Value, kind: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::errors_in;
+    use super::validate_options;
     use serde_json::json;
 
     /// Ansible converts these values, too.
@@ -160,7 +160,7 @@ mod tests {
             "empty": {"required": true}, "kind": {"choices": ["a"]},
         });
         let errors = |values: serde_json::Value| {
-            errors_in(spec.as_object().unwrap(), values.as_object().unwrap(), "")
+            validate_options(spec.as_object().unwrap(), values.as_object().unwrap(), "")
         };
         let fitting = json!({
             "text": ["x"], "words": "a,b", "ports": "80,443", "number": 5.0, "empty": null, "kind": null,

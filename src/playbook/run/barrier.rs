@@ -39,14 +39,14 @@ pub struct Barrier {
 }
 
 impl Barrier {
-    /// The barrier after a task. `None`: other hosts do not depend on it.
+    /// The barrier after a task, or `None` if other hosts do not depend on the task.
     pub fn after(task: &Task, at: &TaskPosition, scope: &Scope, segment: &Segment) -> Option<Self> {
         // With a permit for a single task, the host waits after it in any case.
         if !segment.common.has_barriers || segment.permit != Permit::Ahead {
             return None;
         }
         let selects = |condition: &&Value| {
-            Search { scope, segment, visited: BTreeSet::new() }.is_in_condition(condition)
+            HostSpecificSearch { scope, segment, visited: BTreeSet::new() }.is_in_condition(condition)
         };
         let selection: Vec<Value> = task.when.iter().filter(selects).cloned().collect();
         // Each task of a local host can change files, but hosts do not wait after every task.
@@ -83,13 +83,13 @@ fn reads_hosts(task: &Task) -> bool {
 }
 
 /// Searches code for variables that differ between hosts, also within the variables that it uses.
-struct Search<'a> {
+struct HostSpecificSearch<'a> {
     scope: &'a Scope,
     segment: &'a Segment,
     visited: BTreeSet<String>,
 }
 
-impl Search<'_> {
+impl HostSpecificSearch<'_> {
     fn is_in_condition(&mut self, condition: &Value) -> bool {
         condition.as_str().is_some_and(|code| self.is_in_code(code))
     }

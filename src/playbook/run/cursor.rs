@@ -13,7 +13,7 @@ pub type Position = Vec<u32>;
 pub struct TaskPosition {
     pub task: usize,
     pub position: Position,
-    /// Variables of the included files around it, the innermost last.
+    /// Variables of the enclosing includes, the innermost last.
     pub params: Vec<Vars>,
     pub is_handler: bool,
 }
@@ -25,7 +25,7 @@ pub struct Cursor {
     /// A task has failed, and no block has rescued it.
     pub is_failed: bool,
     /// The host has failed and runs its notified handlers: `force_handlers`.
-    pub is_closing: bool,
+    pub is_forcing_handlers: bool,
 }
 
 /// An element of the stack of blocks, handlers and included files around the current task.
@@ -121,7 +121,7 @@ impl Cursor {
                             let task = program.handlers.get(at).copied();
                             return task.map(|task| self.position_of(task));
                         }
-                        // The limit of rounds ends handlers that notify each other.
+                        // Limiting the rounds breaks cycles of handlers that notify each other.
                         None if notified.is_empty() || *round as usize > program.handlers.len() => {
                             self.leave_frame();
                         }
@@ -186,7 +186,7 @@ impl Cursor {
 
     /// Runs the notified handlers of a host that has failed. Returns false if they have run already.
     pub fn force_handlers(&mut self) -> bool {
-        let is_first = !std::mem::replace(&mut self.is_closing, true);
+        let is_first = !std::mem::replace(&mut self.is_forcing_handlers, true);
         if is_first {
             self.flush_handlers();
         }
@@ -203,7 +203,7 @@ impl Cursor {
         self.frames.clear();
     }
 
-    /// Leaves the block with the tasks of a role. Does nothing but advance if the current task is not in this block, such as
+    /// Leaves the block with the tasks of a role. Only advances if the current task is outside this block, for example
     /// a handler.
     pub fn end_role(&mut self, role: &Role) {
         let is_of_role = |frame: &Frame| match frame {
@@ -277,7 +277,7 @@ impl Cursor {
         self.open_blocks().any(|open| open == block)
     }
 
-    /// The blocks around the current task, the outermost first, without those whose `rescue` or `always` runs.
+    /// The enclosing blocks, outermost first, except those that are running their `rescue` or `always`.
     fn open_blocks(&self) -> impl DoubleEndedIterator<Item = usize> {
         self.frames.iter().filter_map(|frame| match frame {
             Frame::Block { block, part: Part::Body, .. } => Some(*block),

@@ -10,11 +10,11 @@ use super::{EndReason, FatalError, Permit, Position, Wait};
 pub struct Director {
     hosts: Vec<HostProgress>,
     limits: Limits,
-    /// A host that runs a task for all, until it has ended this task.
+    /// The `run_once` task that is in progress.
     run_once: Option<RunOnce>,
     /// A task with `run_once` has failed.
     has_failed_run_once_task: bool,
-    /// A task with `any_errors_fatal` has failed, and the other hosts continue when all have ended it.
+    /// A task with `any_errors_fatal` has failed, and the other hosts continue when all have finished that task.
     fatal_error: Option<FatalError>,
     /// A task with `any_errors_fatal` has failed outside of all blocks with `rescue`.
     is_fatal: bool,
@@ -22,7 +22,7 @@ pub struct Director {
     unreachable: usize,
 }
 
-/// How the hosts of a batch wait for each other, and when failures of some stop all.
+/// How the hosts of a batch wait for each other, and when failed hosts stop the whole batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Limits {
     /// Each task waits for all hosts.
@@ -46,7 +46,7 @@ struct RunOnce {
 enum HostProgress {
     Ready(Permit),
     Working(Permit),
-    /// Its request depends on other hosts.
+    /// The host waits for the answer to a request that depends on other hosts.
     Asking(Position, Permit),
     Waiting(Position, Wait),
     Ended,
@@ -131,7 +131,7 @@ impl Director {
         }
     }
 
-    /// The host continues from another task.
+    /// Marks the host as ready after its cursor was moved to another task.
     pub fn moved(&mut self, host: usize) {
         self.hosts[host] = HostProgress::Ready(Permit::Ahead);
     }
@@ -212,7 +212,7 @@ impl Director {
         actions
     }
 
-    /// Continues after a host has run a task for all.
+    /// Continues after a host has run a `run_once` task.
     fn continue_after_once(&mut self) -> Option<Vec<HostAction>> {
         let once = self.run_once.take()?;
         match &self.hosts[once.runner] {
@@ -229,7 +229,7 @@ impl Director {
                 Some(self.next_actions())
             }
             progress => {
-                // A host that waits for others has ended the task, and continues together with them.
+                // A host that waits for others has finished the task, and continues together with them.
                 let continues = matches!(progress, HostProgress::Waiting(_, Wait::Others));
                 let runner = continues.then_some(&once.runner);
                 once.others
@@ -244,8 +244,8 @@ impl Director {
     fn has_too_many_failures(&self) -> bool {
         let failed = self.hosts.iter().filter(|host| **host == HostProgress::Failed).count();
         let failed = failed.saturating_sub(self.unreachable);
-        let share = failed as f64 * 100.0 / self.hosts.len().max(1) as f64;
-        failed > 0 && self.limits.max_fail_percentage.is_some_and(|most| share > most)
+        let failed_percent = failed as f64 * 100.0 / self.hosts.len().max(1) as f64;
+        failed > 0 && self.limits.max_fail_percentage.is_some_and(|limit| failed_percent > limit)
     }
 
     pub fn is_failed(&self, host: usize) -> bool {

@@ -17,7 +17,7 @@ pub enum Lookups {
 }
 
 /// Lookups that run commands, contact other machines or write files.
-const ACTIVE: &[&str] = &["lines", "password", "pipe", "url"];
+const SIDE_EFFECT_LOOKUPS: &[&str] = &["lines", "password", "pipe", "url"];
 
 /// Renders a value with these variables. Lookups search for files in the folder of the playbook.
 ///
@@ -30,7 +30,7 @@ pub fn render_early(
     options: &LoadOptions,
     lookups: Lookups,
 ) -> Result<Value, String> {
-    // Lookups search for files beside the file of their task, so this one has a task in the folder of the playbook.
+    // Lookups search relative to their task's file, so create a dummy task in the playbook's folder.
     let location = SourceLocation::new(&playbook_dir.join("playbook").into(), 1, 1);
     let task = Task::implicit(&location, "", "debug", Map::new());
     let program = Program {
@@ -42,7 +42,7 @@ pub fn render_early(
     let controller = Controller::new(options, Arc::new(program), &select);
     let answer = |request: &ControllerRequest| match request {
         ControllerRequest::Lookup { plugin, .. }
-            if lookups == Lookups::ReadOnly && ACTIVE.contains(&plugin.as_str()) =>
+            if lookups == Lookups::ReadOnly && SIDE_EFFECT_LOOKUPS.contains(&plugin.as_str()) =>
         {
             Answer::Failed(format!("the lookup '{plugin}' is evaluated only during the run"))
         }

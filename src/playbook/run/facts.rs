@@ -1,4 +1,4 @@
-//! The facts in results of modules, as variables. A host chooses them, so they must not change how tasks connect.
+//! Turns the facts in module results into variables. Hosts control them, so they must not change how tasks connect.
 
 use serde_json::{Map, Value};
 
@@ -25,7 +25,7 @@ const RESTRICTED: &[&str] = &[
     ALL_FACTS,
 ];
 
-/// Beginnings of further such variables.
+/// Prefixes of variables that facts cannot set.
 const RESTRICTED_PREFIXES: &[&str] = &[
     "_ansible_",
     "ansible_become",
@@ -53,13 +53,13 @@ pub fn fact_vars(facts: &Map<String, Value>) -> Map<String, Value> {
 }
 
 /// Adds facts to those that a host has.
-pub fn add_facts(known: &mut Map<String, Value>, new: Map<String, Value>) {
+pub fn add_facts(existing: &mut Map<String, Value>, new: Map<String, Value>) {
     for (name, value) in new {
-        match (known.get_mut(&name), value) {
+        match (existing.get_mut(&name), value) {
             (Some(Value::Object(all)), Value::Object(more)) if name == ALL_FACTS => {
                 all.extend(more)
             }
-            (_, value) => drop(known.insert(name, value)),
+            (_, value) => drop(existing.insert(name, value)),
         }
     }
 }
@@ -84,13 +84,13 @@ mod tests {
             "ansible_python_interpreter": "/tmp/x", "ansible_user": "c", "services": {},
             "ansible_su_exe": "/tmp/y", "ansible_sudo_pass": "x", "ansible_doas_user": "d",
         });
-        let mut known = fact_vars(facts.as_object().unwrap());
-        let names: Vec<&str> = known.keys().map(String::as_str).collect();
+        let mut existing = fact_vars(facts.as_object().unwrap());
+        let names: Vec<&str> = existing.keys().map(String::as_str).collect();
         let allowed = ["ansible_hostname", "ansible_user_id", "ansible_ssh_host_key_rsa_public"];
         assert_eq!(names, [&allowed[..], &["services", "ansible_facts"]].concat());
         let more = json!({ "getent_passwd": {} });
-        add_facts(&mut known, fact_vars(more.as_object().unwrap()));
-        assert_eq!(known["ansible_facts"]["hostname"], "a");
-        assert_eq!(known["ansible_facts"]["getent_passwd"], json!({}));
+        add_facts(&mut existing, fact_vars(more.as_object().unwrap()));
+        assert_eq!(existing["ansible_facts"]["hostname"], "a");
+        assert_eq!(existing["ansible_facts"]["getent_passwd"], json!({}));
     }
 }

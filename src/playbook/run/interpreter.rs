@@ -8,7 +8,7 @@ use super::runner::{CallId, ModuleRunner, Unreachable};
 use super::state::FatalError;
 use super::variables::HostVariables;
 use super::{
-    ControllerRequest, End, EndReason, HostState, Permit, Report, Segment, Status, TaskChanges,
+    ControllerRequest, EndReason, HostState, Permit, Report, Segment, SegmentEnd, Status, TaskChanges,
     Wait,
 };
 use crate::Task;
@@ -24,7 +24,7 @@ pub fn interpret(
     segment: Segment,
     runner: &mut dyn ModuleRunner,
     report: &mut dyn FnMut(Report),
-) -> End {
+) -> SegmentEnd {
     let mut interpreter = Interpreter { segment, runner, report };
     let mut reason = interpreter.run();
     if let Err(Unreachable(cause)) = interpreter.runner.finish()
@@ -33,7 +33,7 @@ pub fn interpret(
         interpreter.report_unreachable(&cause);
         reason = EndReason::Unreachable;
     }
-    End { state: interpreter.segment.state, reason }
+    SegmentEnd { state: interpreter.segment.state, reason }
 }
 
 pub(super) struct Interpreter<'a> {
@@ -50,8 +50,8 @@ pub(super) enum Stop {
     Unreachable,
 }
 
-/// Separates a missing answer, for which the segment ends, from all other results of an evaluation.
-pub(super) fn answered<T>(found: Result<T, EvalError>) -> Result<Result<T, EvalError>, Stop> {
+/// Turns an unanswered request into [`Stop::Ask`], which ends the segment. Passes all other results through.
+pub(super) fn stop_if_unanswered<T>(found: Result<T, EvalError>) -> Result<Result<T, EvalError>, Stop> {
     match found {
         Err(EvalError::Unanswered(request)) => Err(Stop::Ask(request)),
         other => Ok(other),
@@ -121,7 +121,7 @@ impl Interpreter<'_> {
     fn run_task(&mut self, task: &Task, at: &TaskPosition) -> Result<(), Stop> {
         let scope = self.scope(task, at);
         // A variable can name the module. If the name is wrong, the task fails later, unless `when` skips it.
-        let named = answered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
+        let named = stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
         let task = named.as_ref().unwrap_or(task);
         // A task that has started may continue.
         let is_begun = self.segment.state.progress.begun.as_ref() == Some(&at.position);
@@ -140,8 +140,8 @@ impl Interpreter<'_> {
             state.progress.begun = Some(at.position.clone());
             state.changes = TaskChanges::default();
         }
-        let done = self.run_items(task, at, &scope)?;
-        self.finish_task(task, at, &scope, done)
+        let task_result = self.run_items(task, at, &scope)?;
+        self.finish_task(task, at, &scope, task_result)
     }
 
     /// Ends the segment if the task must wait for other hosts.
@@ -154,7 +154,7 @@ impl Interpreter<'_> {
         let name = task.action.name();
         let concerns_only_this_host = name == "meta" && !super::meta::is_for_all(task);
         // A host that has failed runs its handlers (`force_handlers`) without the others.
-        if concerns_only_this_host || self.segment.state.cursor.is_closing {
+        if concerns_only_this_host || self.segment.state.cursor.is_forcing_handlers {
             return Ok(());
         }
         let has_used_permit = match &self.segment.permit {
@@ -164,8 +164,8 @@ impl Interpreter<'_> {
         };
         // As in Ansible, one host runs these for all.
         let is_once = matches!(name, "add_host" | "meta" | "pause")
-            || answered(task.flag(scope, "run_once"))?.unwrap_or(false);
-        let throttle = answered(task.word(scope, "throttle"))?.ok().flatten();
+            || stop_if_unanswered(task.flag(scope, "run_once"))?.unwrap_or(false);
+        let throttle = stop_if_unanswered(task.word(scope, "throttle"))?.ok().flatten();
         let throttle: usize = throttle.and_then(|limit| limit.trim().parse().ok()).unwrap_or(0);
         let barrier = self.segment.state.barrier.take_if(|barrier| barrier.blocks(task, at));
         if barrier.as_ref().is_some_and(|barrier| barrier.changes_files) {
@@ -191,8 +191,8 @@ impl Interpreter<'_> {
         if !task.is_visible() {
             return Ok(());
         }
-        // As in Ansible, a name that cannot be rendered is shown as it is written.
-        let title = answered(scope.render(&json!(task.title())))?;
+        // As in Ansible, a name that cannot be rendered is shown unrendered.
+        let title = stop_if_unanswered(scope.render(&json!(task.title())))?;
         let title = title.map_or_else(|_| task.title().to_owned(), |title| text_of(&title));
         let role = task.role.and_then(|role| self.segment.program.roles.get(role));
         let title = role.map_or_else(|| title.clone(), |role| format!("{} : {title}", role.name));
@@ -207,7 +207,7 @@ impl Interpreter<'_> {
         self.scope_with(&self.segment.state, &at.params, task, at)
     }
 
-    /// The variables of a task, with those of another state of the host. `params`: of the included files around the task.
+    /// Like [`Self::scope`], but for the given host state. `params` are the variables of the enclosing includes.
     pub(super) fn scope_with(
         &self,
         state: &HostState,
@@ -239,9 +239,9 @@ impl Interpreter<'_> {
         task: &Task,
         at: &TaskPosition,
         scope: &Arc<Scope>,
-        done: TaskResult,
+        task_result: TaskResult,
     ) -> Result<(), Stop> {
-        let TaskResult { mut status, mut result, has_items, is_shown } = done;
+        let TaskResult { mut status, mut result, has_items, is_shown } = task_result;
         let is_ignored = match status {
             Status::Failed => self.is_ignored(task, scope, &result, "failed", "ignore_errors"),
             Status::Unreachable => {
@@ -260,9 +260,9 @@ impl Interpreter<'_> {
             status = Status::Failed;
         }
         let is_failed = status == Status::Failed && !is_ignored;
-        let is_lost = status == Status::Unreachable && !is_ignored;
+        let is_unreachable = status == Status::Unreachable && !is_ignored;
         let mut items = 0..self.segment.state.progress.keywords.len().max(1);
-        let is_fatal = (is_failed || is_lost)
+        let is_fatal = (is_failed || is_unreachable)
             && items.any(|item| self.keyword(task, scope, item, "any_errors_fatal"));
         let program = Arc::clone(&self.segment.program);
         self.segment.answers.end_task();
@@ -296,7 +296,7 @@ impl Interpreter<'_> {
         } else {
             state.cursor.advance();
         }
-        if task.is_visible() || is_lost {
+        if task.is_visible() || is_unreachable {
             let position = at.position.clone();
             let is_ignored_failure = is_ignored && status == Status::Failed;
             let warning = self.warning_about_failure(task, &result).filter(|_| is_ignored_failure);
@@ -314,11 +314,11 @@ impl Interpreter<'_> {
                 is_shown,
             });
         }
-        if is_lost { Err(Stop::Unreachable) } else { Ok(()) }
+        if is_unreachable { Err(Stop::Unreachable) } else { Ok(()) }
     }
 
     /// Whether `keyword` lets the host continue after a failure. A loop's failure is ignored only if those of all its
-    /// items are. `failure`: the field of results that have failed.
+    /// items are. `failure` is the result field to check: `failed` or `unreachable`.
     fn is_ignored(
         &self,
         task: &Task,
@@ -380,7 +380,7 @@ impl Interpreter<'_> {
     }
 }
 
-/// Whether `no_log` hides the results; also if its template cannot be rendered.
+/// Whether `no_log` hides the results. True if its template cannot be rendered.
 pub(super) fn is_hidden(task: &Task, scope: &Arc<Scope>) -> bool {
     task.flag(scope, "no_log").unwrap_or(true)
 }

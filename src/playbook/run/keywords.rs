@@ -7,13 +7,13 @@ use serde_json::Value;
 use std::sync::Arc;
 
 impl Task {
-    /// The value of a keyword. `None` without it, and for `default(omit)`.
+    /// The value of a keyword. `None` if it is unset or `omit`.
     fn keyword(&self, scope: &Arc<Scope>, name: &str) -> Result<Option<Value>, EvalError> {
         let Some(value) = self.settings.get(name) else { return Ok(None) };
         Ok(Some(scope.render(value)?).filter(|value| *value != OMIT))
     }
 
-    /// A keyword that is true or false. Without it: false.
+    /// A boolean keyword. Defaults to false.
     pub(super) fn flag(&self, scope: &Arc<Scope>, name: &str) -> Result<bool, EvalError> {
         let Some(value) = self.keyword(scope, name)? else { return Ok(false) };
         truth_of(&value).ok_or_else(|| {
@@ -21,7 +21,7 @@ impl Task {
         })
     }
 
-    /// A keyword with a text. `None` if it is empty.
+    /// A string keyword. `None` if it is unset or empty.
     pub(super) fn word(&self, scope: &Arc<Scope>, name: &str) -> Result<Option<String>, EvalError> {
         let value = self.keyword(scope, name)?;
         Ok(value.map(|value| text_of(&value)).filter(|text| !text.is_empty()))

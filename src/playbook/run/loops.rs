@@ -71,13 +71,13 @@ impl Interpreter<'_> {
             let mut result = self.run_item(task, at, &scope)?;
             result.extend(vars);
             self.report_item(task, at, &scope, looped, item, result.clone());
-            let is_lost = result.get("unreachable").is_some_and(is_truthy);
+            let is_unreachable = result.get("unreachable").is_some_and(is_truthy);
             let ends_loop = looped.control.break_when.as_ref().is_some_and(|condition| {
                 let scope = self.result_scope(task, &scope, &result);
                 matches!(scope.holds(condition), Ok(true))
             });
             self.segment.state.progress.results.push(result);
-            if ends_loop || is_lost {
+            if ends_loop || is_unreachable {
                 break;
             }
             let is_last = index + 1 == items.len();
@@ -90,7 +90,7 @@ impl Interpreter<'_> {
         Ok(self.task_result(task, loop_result(results), has_items))
     }
 
-    /// The scopes of those items of a loop whose results fulfil a condition. `None`: the task has run without a loop.
+    /// The scopes of those items of a loop whose results match `is_wanted`. `None`: the task has run without a loop.
     pub(super) fn scopes_of_items(
         &self,
         task: &Task,
@@ -127,7 +127,7 @@ impl Interpreter<'_> {
         item: &Value,
         result: Map<String, Value>,
     ) {
-        // Included files have a line of their own.
+        // Included files are reported separately.
         let is_include = matches!(task.action.name(), "include_tasks" | "include_role");
         if is_include && result.contains_key("include") {
             return;
@@ -203,7 +203,7 @@ fn omitted_items() -> EvalError {
     EvalError::Failed(cause.to_owned())
 }
 
-/// What the output shows of an item.
+/// The label of a loop item in the output.
 pub(super) fn label_of_item(task: &Task, scope: &Arc<Scope>, looped: &Loop, item: &Value) -> Value {
     if is_hidden(task, scope) {
         return json!("(censored due to no_log)");
@@ -277,7 +277,7 @@ fn loop_result(mut results: Vec<Map<String, Value>>) -> Map<String, Value> {
     let is = |name: &str| results.iter().any(|result| result.get(name).is_some_and(is_truthy));
     let are_skipped = results.iter().all(|result| result.get("skipped").is_some_and(is_truthy));
     let (is_changed, is_failed) = (is("changed"), is("failed"));
-    let is_lost = is("unreachable");
+    let is_unreachable = is("unreachable");
     let message = if is_failed { "One or more items failed" } else { "All items completed" };
     let message = if are_skipped { "All items skipped" } else { message };
     let mut result = Map::new();
@@ -286,7 +286,7 @@ fn loop_result(mut results: Vec<Map<String, Value>>) -> Map<String, Value> {
     result.insert("changed".into(), is_changed.into());
     result.insert("failed".into(), is_failed.into());
     result.insert("msg".into(), message.into());
-    if is_lost {
+    if is_unreachable {
         result.insert("unreachable".into(), true.into());
     }
     if !warnings.is_empty() {

@@ -1,7 +1,7 @@
 //! `meta` tasks.
 
 use super::cursor::TaskPosition;
-use super::interpreter::{Interpreter, Stop, TaskResult, answered, meta_action};
+use super::interpreter::{Interpreter, Stop, TaskResult, stop_if_unanswered, meta_action};
 use super::task::failed;
 use super::{Status, TaskChanges};
 use crate::Task;
@@ -22,11 +22,11 @@ impl Interpreter<'_> {
         at: &TaskPosition,
         scope: &Arc<Scope>,
     ) -> Result<(), Stop> {
-        let condition_holds = answered(scope.holds(&json!(task.when)))?;
+        let condition_holds = stop_if_unanswered(scope.holds(&json!(task.when)))?;
         let action = meta_action(task);
         // This request comes first: with its answer, the task is run again, and its title must be reported only once.
         if action == "clear_host_errors" && matches!(condition_holds, Ok(true)) {
-            drop(answered(self.control(&action, Map::new()))?);
+            drop(stop_if_unanswered(self.control(&action, Map::new()))?);
         }
         self.report_begin(task, at, scope)?;
         self.segment.answers.end_task();
@@ -35,8 +35,8 @@ impl Interpreter<'_> {
             // If the condition of `end_host` cannot be evaluated, the host must not continue.
             Err(error) => {
                 let (status, result) = (Status::Failed, failed(error.to_string()));
-                let done = TaskResult { status, result, has_items: false, is_shown: false };
-                return self.finish_task(task, at, scope, done);
+                let task_result = TaskResult { status, result, has_items: false, is_shown: false };
+                return self.finish_task(task, at, scope, task_result);
             }
         };
         if should_run && action == "flush_handlers" {
@@ -44,7 +44,7 @@ impl Interpreter<'_> {
         }
         let state = &mut self.segment.state;
         if is_for_all(task) {
-            // The other hosts copy these changes, which are still those of the task before.
+            // The other hosts copy these changes, so clear those of the previous task.
             state.changes = TaskChanges::default();
         }
         if let Some(handler) = state.cursor.handler().filter(|_| at.is_handler) {

@@ -8,8 +8,8 @@
 //!   host                                      run_ahead: Interpreter ──▶ modules ┘
 //! ```
 //!
-//! The interpreter on the operator's machine evaluates each task. A host runs the same segment ahead, without waiting for
-//! each result to travel, until a task needs an answer of the operator's machine ([`ControllerRequest`]) or must wait for
+//! The interpreter on the operator's machine evaluates each task. A host runs the same tasks ahead, without a round
+//! trip per task, until a task needs an answer from the operator's machine ([`ControllerRequest`]) or must wait for
 //! other hosts ([`Wait`]). Tasks of local connections run here directly.
 
 mod actions;
@@ -56,5 +56,5 @@ pub use resolve::resolve;
 pub use runner::{
     CallId, HostLink, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Unreachable, run_ahead,
 };
-pub use segment::{CommonData, Elevation, End, EndReason, Permit, Segment, Wait};
+pub use segment::{CommonData, Elevation, EndReason, Permit, Segment, SegmentEnd, Wait};
 pub use state::{FatalError, HostState, TaskChanges};

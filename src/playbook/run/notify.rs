@@ -99,19 +99,19 @@ impl Interpreter<'_> {
             let role = handler.role.and_then(|role| program.roles.get(role));
             let is_of_role =
                 given_role.is_none() || given_role == role.map(|role| role.name.as_str());
-            let title = handler.name.as_ref().map(|title| self.title_of(*id, &json!(title)));
+            let title = handler.name.as_ref().map(|title| self.render_handler_name(*id, &json!(title)));
             if is_of_role && (title.as_deref() == Some(short) || title.as_deref() == Some(name)) {
                 named.push(at);
             }
-            if handler.listen.iter().any(|topic| self.title_of(*id, topic) == name) {
+            if handler.listen.iter().any(|topic| self.render_handler_name(*id, topic) == name) {
                 listening.insert(&handler.location, at);
             }
         }
-        program.started_handler(&named).into_iter().chain(listening.into_values()).collect()
+        program.select_handler(&named).into_iter().chain(listening.into_values()).collect()
     }
 
-    /// A name or topic of a handler, whose templates see the handler's own variables.
-    fn title_of(&self, task: usize, title: &Value) -> String {
+    /// Renders a handler's name or `listen` topic with the handler's own variables.
+    fn render_handler_name(&self, task: usize, title: &Value) -> String {
         let text = text_of(title);
         let Some(handler) = self.segment.program.tasks.get(task).filter(|_| is_template(&text))
         else {

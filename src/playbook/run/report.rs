@@ -79,7 +79,7 @@ impl Report {
     }
 }
 
-/// Removes the warnings of a module from its result. They have reports of their own.
+/// Removes the warnings of a module from its result. They are reported separately.
 pub fn take_warnings(result: &mut Map<String, Value>) -> Vec<String> {
     let warnings = match result.shift_remove("warnings") {
         Some(Value::Array(warnings)) => warnings,

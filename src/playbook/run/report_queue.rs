@@ -1,14 +1,14 @@
-//! Reports of hosts that run ahead of each other, in the order of the play's tasks.
+//! Sorts the reports of hosts that run at different speeds into task order.
 
 use super::{Position, Report};
 use std::collections::{BTreeSet, HashMap, VecDeque};
 
-/// Holds reports back until no host can still report of an earlier task.
+/// Holds reports back until no host can still report an earlier task.
 #[derive(Debug, Default)]
 pub struct ReportQueue {
     hosts: Vec<HostStream>,
-    /// The numbers of the hosts by name.
-    numbers: HashMap<String, usize>,
+    /// Indices into `hosts`, by host name.
+    host_indices: HashMap<String, usize>,
     /// The task of each host's first report.
     first_reports: BTreeSet<(Position, usize)>,
     /// The latest task of each host that has not ended.
@@ -19,7 +19,7 @@ pub struct ReportQueue {
     is_free: bool,
 }
 
-/// The reports of a host that were not forwarded yet, and how far the host is.
+/// The reports of a host that were not forwarded yet, and the host's progress.
 #[derive(Debug)]
 struct HostStream {
     host: String,
@@ -53,9 +53,9 @@ impl ReportQueue {
         };
         Self {
             hosts: hosts.iter().map(stream).collect(),
-            numbers: hosts.iter().cloned().zip(0..).collect(),
+            host_indices: hosts.iter().cloned().zip(0..).collect(),
             first_reports: BTreeSet::new(),
-            active: (0..hosts.len()).map(|number| (Position::new(), number)).collect(),
+            active: (0..hosts.len()).map(|index| (Position::new(), index)).collect(),
             forwarded: Position::new(),
             is_free,
         }
@@ -92,13 +92,13 @@ impl ReportQueue {
     }
 
     fn change(&mut self, host: &str, change: impl FnOnce(&mut HostStream)) {
-        if let Some(number) = self.numbers.get(host).copied() {
-            self.change_number(number, change);
+        if let Some(index) = self.host_indices.get(host).copied() {
+            self.change_by_index(index, change);
         }
     }
 
-    fn change_number(&mut self, number: usize, change: impl FnOnce(&mut HostStream)) {
-        let stream = &mut self.hosts[number];
+    fn change_by_index(&mut self, index: usize, change: impl FnOnce(&mut HostStream)) {
+        let stream = &mut self.hosts[index];
         let before = stream.entries();
         change(stream);
         let after = stream.entries();
@@ -106,9 +106,9 @@ impl ReportQueue {
         for (set, (before, after)) in sets.into_iter().zip(before.into_iter().zip(after)) {
             if before != after {
                 if let Some(position) = before {
-                    set.remove(&(position, number));
+                    set.remove(&(position, index));
                 }
-                set.extend(after.map(|position| (position, number)));
+                set.extend(after.map(|position| (position, index)));
             }
         }
     }
@@ -118,7 +118,7 @@ impl ReportQueue {
         let mut ready = Vec::new();
         while let Some(host) = self.next_host() {
             let mut next = None;
-            self.change_number(host, |stream| next = stream.reports.pop_front());
+            self.change_by_index(host, |stream| next = stream.reports.pop_front());
             let Some(report) = next else { break };
             self.forwarded.clone_from(report.position());
             ready.push((self.hosts[host].host.clone(), report));
@@ -129,8 +129,8 @@ impl ReportQueue {
     /// The host whose first report can be forwarded.
     fn next_host(&self) -> Option<usize> {
         let (position, next) = self.first_reports.first()?;
-        // The title of a task can have variables. As in Ansible, those of the first host count, so the first report of
-        // a task must wait for the hosts before `next`.
+        // The title of a task can have variables. As in Ansible, the first host's values are used, so the first report
+        // of a task must wait for the hosts before `next`.
         let hosts_before = if self.forwarded == *position { 0 } else { *next };
         let mut earlier = self.active.range(..(position.clone(), hosts_before));
         let must_wait = earlier.any(|(at, host)| {
@@ -195,7 +195,7 @@ mod tests {
     /// The time for a report does not depend on the number of hosts.
     #[test]
     fn thousands_of_hosts_are_ordered() {
-        let hosts: Vec<String> = (0..5_000).map(|number| format!("h{number}")).collect();
+        let hosts: Vec<String> = (0..5_000).map(|index| format!("h{index}")).collect();
         let mut queue = linear_queue(&hosts);
         hosts.iter().for_each(|host| queue.start(host));
         for task in 1..4 {

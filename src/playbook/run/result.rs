@@ -1,4 +1,4 @@
-//! What the result of a module means: `changed_when`, `failed_when`, and the facts in it.
+//! Evaluates the result of a module: `changed_when`, `failed_when`, and the facts in it.
 
 use super::TaskChanges;
 use super::facts::fact_vars;
@@ -18,8 +18,8 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         mut result: Fields,
     ) -> Result<Fields, EvalError> {
-        // The host has rendered the module's arguments before, and the operator's machine may not have. With a restart,
-        // both use the same random numbers from here on.
+        // The host has rendered the module's arguments before, and the operator's machine may not have. After
+        // reseeding, both use the same random numbers from here on.
         self.restart_random(scope);
         let is_failed = result.get("failed").map_or_else(
             || result.get("rc").and_then(Value::as_i64).is_some_and(|code| code != 0),
@@ -89,10 +89,10 @@ impl Interpreter<'_> {
                 _ => {
                     // The values are those of the host: `ansible_facts` has older facts, too, and restricted facts are
                     // missing.
-                    let known = &self.segment.state.facts;
+                    let host_facts = &self.segment.state.facts;
                     let names = facts.keys().map(String::as_str).chain(["ansible_facts"]);
                     own.extend(
-                        names.filter_map(|name| Some((name.to_owned(), known.get(name)?.clone()))),
+                        names.filter_map(|name| Some((name.to_owned(), host_facts.get(name)?.clone()))),
                     );
                 }
             }

@@ -1,8 +1,8 @@
 //! Runs the module calls of an interpreter.
 //!
 //! The operator's machine evaluates all tasks of a play: conditions, templates and loops. A host evaluates the same tasks
-//! ahead of it, without waiting for each result to travel, and sends the results of modules. These are data: whatever a
-//! host sends, it cannot choose what the operator's machine does.
+//! ahead of it, without a round trip per task, and sends the module results. These are only data: a host cannot
+//! choose what the operator's machine does.
 
 use super::{Position, Segment, interpret};
 use mesoform_modules::{Become, Call, Predicted, Worker};
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 type Fields = Map<String, Value>;
 
-/// Maximum size of a result in bytes. A host sends it within a line, which can have 16 MiB.
+/// Maximum size of a result in bytes. A host sends it as one line, and lines are limited to 16 MiB.
 const MAX_RESULT_SIZE: usize = 15 * 1024 * 1024;
 
 /// Why a host cannot be reached.
@@ -25,7 +25,7 @@ pub struct Unreachable(pub String);
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CallId {
     pub position: Position,
-    /// The number of the item in the task's loop.
+    /// The index of the item in the task's loop.
     pub item: usize,
     pub module: String,
 }
@@ -39,7 +39,7 @@ pub struct ModuleResult {
 
 /// Runs the module calls of one host.
 pub trait ModuleRunner {
-    /// Runs a module. `segment` has the state of the host before the call. `user`: the one that the task names.
+    /// Runs a module. `segment` has the state of the host before the call. `user` is the task's user, if any.
     ///
     /// # Errors
     /// The host cannot be reached.
@@ -51,7 +51,7 @@ pub trait ModuleRunner {
         user: Option<&Become>,
     ) -> Result<Fields, Unreachable>;
 
-    /// Waits for the result of a call that the host makes ahead. `None`: the call has to be made.
+    /// Waits for the result of a call that the host has already started. `None`: the caller must use [`Self::run`].
     ///
     /// # Errors
     /// The host cannot be reached.
@@ -177,7 +177,7 @@ pub struct RemoteRunner<L> {
     link: L,
     is_running: bool,
     next: Option<ModuleResult>,
-    /// Why the connection was lost, until a call reports it.
+    /// The connection error, kept until the next call returns it.
     lost: Option<Unreachable>,
 }
 
@@ -243,7 +243,7 @@ impl<L: HostLink> ModuleRunner for RemoteRunner<L> {
     }
 
     fn pause(&mut self, time: Duration) {
-        // A host that still runs the segment makes the same pause. The rest of it is made here if no result follows.
+        // A host that is still running sleeps for the same time. If no result follows, sleep for the remainder here.
         let start = Instant::now();
         self.receive();
         if self.next.is_none() && self.lost.is_none() {

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A part of a play for one host, with everything that it needs there.
+/// The part of a play that one host runs without waiting, with all the data that the host needs for it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Segment {
     pub host: String,
@@ -49,7 +49,7 @@ pub struct CommonData {
     pub force_handlers: bool,
     /// The host's tasks run on the operator's machine.
     pub is_local: bool,
-    /// For random numbers in templates.
+    /// The seed for random numbers in templates.
     pub seed: String,
     /// `--become`, `--become-user`, `--become-method`
     pub elevation: Elevation,
@@ -77,7 +77,7 @@ pub enum Permit {
 
 /// The end of a segment.
 #[derive(Debug, Clone)]
-pub struct End {
+pub struct SegmentEnd {
     pub state: HostState,
     pub reason: EndReason,
 }
@@ -88,6 +88,7 @@ pub enum EndReason {
     /// The host has completed the play.
     Done,
     Failed,
+    /// The task needs an answer from the operator's machine.
     Ask {
         position: Position,
         request: Box<ControllerRequest>,

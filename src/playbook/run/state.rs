@@ -19,9 +19,9 @@ pub struct HostState {
     pub cursor: Cursor,
     /// Names of handlers, which are looked up when handlers run: an included role may have replaced some.
     pub notifications: BTreeSet<String>,
-    /// The handlers that run, by their number.
+    /// The handlers to run, as indices into `Program::handlers`.
     pub notified: BTreeSet<usize>,
-    /// The roles of which a task has run, by their number.
+    /// The indices of the roles that have run at least one task.
     pub roles: BTreeSet<usize>,
     /// From `vars_files` whose names need facts.
     pub file_vars: Vars,
@@ -57,7 +57,7 @@ pub struct Progress {
     /// The result of a module before `changed_when`, `failed_when` and `until`.
     pub raw: Option<Map<String, Value>>,
     pub attempts: u64,
-    /// For each item, those of its keywords that are true and needed after the module has run, such as `ignore_errors`.
+    /// For each loop item, which of `any_errors_fatal`, `ignore_errors` and `ignore_unreachable` were true.
     pub keywords: Vec<BTreeSet<String>>,
     /// The blocks with the tasks of the files that its items include, and the variables for these tasks.
     pub included: Vec<(usize, Vars)>,

@@ -1,7 +1,7 @@
 //! Runs one task on one host, or one item of its loop: its conditions and retries.
 
 use super::cursor::TaskPosition;
-use super::interpreter::{Interpreter, Stop, TaskResult, answered};
+use super::interpreter::{Interpreter, Stop, TaskResult, stop_if_unanswered};
 use super::{Report, Status};
 use crate::template::{EvalError, Scope, is_truthy};
 use crate::{Dialect, Task};
@@ -14,8 +14,8 @@ use std::time::Duration;
 /// Maximum pause between items or attempts, in seconds.
 const MAX_PAUSE: f64 = 86_400.0;
 
-/// Keywords that are needed after the module has run. The answers to lookups such as `pipe` hold for one item only, so the
-/// values are kept.
+/// Keywords that are needed after the module has run. Results of lookups such as `pipe` are cached for one item only,
+/// so the values are saved.
 const KEPT_KEYWORDS: &[&str] = &["any_errors_fatal", "ignore_errors", "ignore_unreachable"];
 
 type Result<T> = std::result::Result<T, EvalError>;
@@ -51,10 +51,10 @@ impl Interpreter<'_> {
         at: &TaskPosition,
         scope: &Arc<Scope>,
     ) -> std::result::Result<Map<String, Value>, Stop> {
-        // The names of handlers are needed after the module has run, when no answer of the operator's machine can be
-        // requested, since the module would run again.
+        // Render the handler names first. After the module has run, a request to the operator's machine would restart
+        // the task and run the module again.
         for name in &task.notify {
-            drop(answered(scope.render(name))?);
+            drop(stop_if_unanswered(scope.render(name))?);
         }
         let keywords = true_keywords(task, scope)?;
         let result = match self.run_attempts(task, at, scope) {
@@ -70,7 +70,7 @@ impl Interpreter<'_> {
         Ok(result)
     }
 
-    /// Runs the module until its result is good or no retries are left.
+    /// Runs the module until it succeeds (or `until` is true) or no retries are left.
     fn run_attempts(
         &mut self,
         task: &Task,
@@ -119,12 +119,12 @@ impl Interpreter<'_> {
             if !tries_again || result.get("skipped").is_some_and(is_truthy) {
                 return Ok(result);
             }
-            let own = self.result_scope(task, scope, &result);
-            let is_good = match &task.until {
-                Some(until) => own.holds(until)?,
+            let result_scope = self.result_scope(task, scope, &result);
+            let has_succeeded = match &task.until {
+                Some(until) => result_scope.holds(until)?,
                 None => !result.get("failed").is_some_and(is_truthy),
             };
-            if is_good {
+            if has_succeeded {
                 return Ok(result);
             }
             if attempts > retries {
@@ -133,7 +133,7 @@ impl Interpreter<'_> {
                 result.insert("failed".into(), true.into());
                 return Ok(result);
             }
-            let title = own
+            let title = result_scope
                 .render(&json!(task.title()))
                 .map_or_else(|_| task.title().to_owned(), |t| text_of(&t));
             let (position, left) = (at.position.clone(), retries + 1 - attempts);
@@ -146,7 +146,7 @@ impl Interpreter<'_> {
         }
     }
 
-    /// An item or attempt gets the same random numbers when it is evaluated again, after an answer or on its host.
+    /// Reseeds the generator, so that an item or attempt gets the same random numbers each time it is evaluated.
     pub(super) fn restart_random(&self, scope: &Scope) {
         let progress = &self.segment.state.progress;
         scope.context.random.restart(format!("{} {}", progress.results.len(), progress.attempts));
@@ -165,10 +165,10 @@ pub(super) fn true_keywords(
     scope: &Arc<Scope>,
 ) -> std::result::Result<BTreeSet<String>, Stop> {
     // Each report evaluates this keyword again, and then needs the answers of the operator's machine, too.
-    drop(answered(task.flag(scope, "no_log"))?);
+    drop(stop_if_unanswered(task.flag(scope, "no_log"))?);
     let mut keywords = BTreeSet::new();
     for name in KEPT_KEYWORDS {
-        if answered(task.flag(scope, name))?.unwrap_or(false) {
+        if stop_if_unanswered(task.flag(scope, name))?.unwrap_or(false) {
             keywords.insert((*name).to_owned());
         }
     }

@@ -19,11 +19,11 @@ pub(super) struct HostVariables<'a> {
 }
 
 impl HostVariables<'_> {
-    /// All variables of a task, the highest priority first. `params`: those of the included files around it.
+    /// All variables of a task, the highest priority first. `params` are those of the enclosing includes.
     pub fn of_task(&self, task: &Task, params: &[Vars], program: &Program) -> Vec<Layer> {
         let Self { state, common, inventory } = self;
         let mut layers =
-            vec![Layer::plain(&about_role(task, program)), Layer::plain(&common.magic)];
+            vec![Layer::plain(&role_magic_vars(task, program)), Layer::plain(&common.magic)];
         layers.extend([Layer::plain(&common.shared_magic), Layer::plain(&common.connection)]);
         layers.push(Layer::template(&common.extra));
         layers.extend(params.iter().rev().map(Layer::plain));
@@ -42,18 +42,18 @@ impl HostVariables<'_> {
             roles.filter_map(|role| program.role_with_vars(*role)).collect()
         };
         // The variables of dependencies have priority over those of parents. With defaults, it is the reverse.
-        let of_vars = roles([dependencies, parents]);
-        let of_defaults = roles([parents, dependencies]);
-        layers.extend(of_vars.iter().map(|role| Layer::template(&role.vars)));
+        let vars_roles = roles([dependencies, parents]);
+        let defaults_roles = roles([parents, dependencies]);
+        layers.extend(vars_roles.iter().map(|role| Layer::template(&role.vars)));
         layers.extend([&state.file_vars, &program.file_vars].map(Layer::template));
         layers.extend([Layer::plain(&common.prompted), Layer::template(&program.vars)]);
         layers.push(Layer::plain(&state.facts));
         layers.push(Layer::template(inventory));
-        layers.extend(of_defaults.iter().map(|role| Layer::template(&role.defaults)));
+        layers.extend(defaults_roles.iter().map(|role| Layer::template(&role.defaults)));
         self.complete(layers)
     }
 
-    /// The variables that hold without a task, as `hostvars` has them.
+    /// The host's task-independent variables, as in `hostvars`.
     pub fn of_host(&self) -> Vec<Layer> {
         let Self { state, common, inventory } = self;
         let layers = vec![
@@ -102,7 +102,7 @@ fn merged_dictionaries(layers: &[(Vars, bool)]) -> Map<String, Value> {
 }
 
 /// `role_name` and other variables about the role of a task.
-fn about_role(task: &Task, program: &Program) -> Vars {
+fn role_magic_vars(task: &Task, program: &Program) -> Vars {
     let Some(role) = task.role.and_then(|role| program.roles.get(role)) else {
         return Vars::default();
     };

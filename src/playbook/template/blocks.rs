@@ -1,6 +1,6 @@
 //! Blocks of templates: `{% … %}`.
 
-/// The marks at the beginning and end of blocks, variables and comments.
+/// The opening and closing delimiters of blocks, variables and comments.
 #[derive(Debug, Clone, Copy)]
 pub struct Delimiters<'a> {
     pub block: [&'a str; 2],
@@ -33,8 +33,8 @@ pub fn map_blocks(
     out
 }
 
-/// The length of the text between `{% raw %}` and `{% endraw %}`, in which nothing is code. `block`: the code of a block.
-/// `rest`: the text behind this block. 0 if it is another block.
+/// The length of the text between `{% raw %}` and `{% endraw %}`, in which nothing is code. `block` is the code of a
+/// block, and `rest` the text after it. Returns 0 unless the block is `raw`.
 pub fn raw_length(block: &str, rest: &str, delimiters: Delimiters<'_>) -> usize {
     let [open, close] = delimiters.block;
     let is = |code: &str, name: &str| code.trim_matches(['-', '+']).trim() == name;
@@ -47,7 +47,7 @@ pub fn raw_length(block: &str, rest: &str, delimiters: Delimiters<'_>) -> usize 
     rest.match_indices(open).map(|(at, _)| at).find(is_end).unwrap_or(0)
 }
 
-/// Puts brackets around lists such as `for name in 'a', 'b'`, which minijinja needs.
+/// Adds the parentheses that minijinja requires around a bare tuple, as in `for name in 'a', 'b'`.
 pub fn with_brackets(block: &str) -> Option<String> {
     let statement = block.trim_start_matches(['-', '+']).trim_start();
     let is_loop = statement.starts_with("for ");
@@ -57,16 +57,16 @@ pub fn with_brackets(block: &str) -> Option<String> {
     let word = if is_loop { " in " } else { "=" };
     let begin = block.find(word)? + word.len();
     let value = &block[begin..];
-    let outside = outside(value);
+    let top_level_chars = top_level_chars(value);
     let ends = |at: usize| [" if ", " recursive"].iter().any(|word| value[at..].starts_with(word));
-    let end = outside.iter().map(|(at, _)| *at).find(|at| is_loop && ends(*at));
+    let end = top_level_chars.iter().map(|(at, _)| *at).find(|at| is_loop && ends(*at));
     let end = end.unwrap_or(value.trim_end_matches(['-', '+']).trim_end().len());
-    let is_list = outside.iter().any(|(at, c)| *c == ',' && *at < end);
+    let is_list = top_level_chars.iter().any(|(at, c)| *c == ',' && *at < end);
     is_list.then(|| format!("{}({}){}", &block[..begin], &value[..end], &value[end..]))
 }
 
 /// The characters that are neither in strings nor in brackets, with their positions.
-fn outside(code: &str) -> Vec<(usize, char)> {
+fn top_level_chars(code: &str) -> Vec<(usize, char)> {
     let (mut depth, mut quote, mut is_escaped) = (0usize, None, false);
     let mut found = Vec::new();
     for (at, c) in code.char_indices() {

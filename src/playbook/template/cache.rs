@@ -1,13 +1,13 @@
-//! The computed values of variables.
+//! Caches the rendered values of variables.
 //!
-//! A cached list with templates has a reference to the variables for these templates, and they have one to their cache.
+//! A cached list that contains templates refers to its scope's variables, which in turn refer to the cache.
 //! `Arc` never frees such a cycle, so a scope empties all its caches when it ends.
 
 use minijinja::Value;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-/// The values by name. Those that have variables in them hold only for one nesting.
+/// Cached values by name. A value that refers to a scope is valid only at the nesting depth stored with it.
 type Values = HashMap<String, Vec<(Option<usize>, Value)>>;
 
 /// Values of the variables of one host.
@@ -21,8 +21,8 @@ impl Cache {
 
     pub fn get(&self, name: &str, nesting: usize) -> Option<Value> {
         let values = self.values();
-        let holds = |only: Option<usize>| only.is_none_or(|only| only == nesting);
-        let found = values.get(name)?.iter().find(|(only, _)| holds(*only));
+        let is_valid = |valid_at: Option<usize>| valid_at.is_none_or(|valid_at| valid_at == nesting);
+        let found = values.get(name)?.iter().find(|(valid_at, _)| is_valid(*valid_at));
         found.map(|(_, value)| value.clone())
     }
 
@@ -68,7 +68,7 @@ mod tests {
     use serde_json::{Map, json};
     use std::sync::Arc;
 
-    /// Each item of a loop has a scope of its own, so memory that they do not free adds up.
+    /// Each loop item has its own scope, so a leak would grow with the loop.
     #[test]
     fn scopes_free_their_variables() {
         let vars = json!({

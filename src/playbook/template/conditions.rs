@@ -10,7 +10,7 @@ use mesoform_modules::truth_of;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
-/// Maximum depth of conditions that name other variables. Deeper ones refer to themselves.
+/// Maximum depth of conditions that name other variables. Anything deeper is treated as a cycle.
 const MAX_DEPTH: usize = 20;
 
 impl ScopeData {
@@ -40,7 +40,7 @@ impl ScopeData {
         Ok(None)
     }
 
-    /// `depth`: the number of variables that contain the condition.
+    /// `depth` is the number of variables that were followed to reach the condition.
     fn part_holds(self: &Arc<Self>, condition: &Json, depth: usize) -> Result<bool, EvalError> {
         let text = match condition {
             Json::String(text) => text.trim(),
@@ -124,12 +124,12 @@ impl ScopeData {
     }
 }
 
-/// Whether a text is a number, or a variable with its attributes. As code it calls no functions.
+/// Whether a text is a number, or a variable with its attributes. Evaluating it cannot call functions.
 pub fn is_plain(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '.')
 }
 
-/// A value as code.
+/// Formats a value as a Jinja2 literal.
 fn literal(value: &Json) -> String {
     let joined = |items: Vec<String>| items.join(", ");
     match value {
@@ -145,7 +145,7 @@ fn literal(value: &Json) -> String {
     }
 }
 
-/// A text between quotes of code.
+/// Escapes a text for use inside a string literal.
 fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {

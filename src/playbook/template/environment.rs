@@ -25,7 +25,7 @@ fn build(dialect: Dialect) -> Environment<'static> {
     let mut environment = Environment::new();
     let mut syntax = SyntaxConfig::builder();
     syntax.trim_blocks(true).keep_trailing_newline(true);
-    // Only the delimiters can be wrong, and they are the defaults.
+    // `build` fails only for invalid delimiters, and these are the defaults.
     environment.set_syntax(syntax.build().unwrap_or_default());
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_auto_escape_callback(|_| minijinja::AutoEscape::None);
@@ -71,7 +71,7 @@ fn format(out: &mut Output<'_>, state: &mut State<'_, '_>, value: &Value) -> Res
 #[derive(Default)]
 struct Printed {
     count: usize,
-    /// Whether one of them is an empty text.
+    /// Whether any printed value was an empty string.
     has_empty: bool,
     /// The last value and its text.
     last: Option<(Value, String)>,

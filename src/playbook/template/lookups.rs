@@ -1,5 +1,5 @@
-//! Lookups. Those that only work with values are here. All others read files, environment variables and so on of the
-//! operator's machine, which answers them in `run::controller::lookups`.
+//! Lookups that only transform values. Lookups that need files or the environment of the operator's machine are
+//! forwarded to `run::controller::lookups`.
 
 use super::EvalError;
 use super::environment::{Arguments, failed, scope};
@@ -35,11 +35,11 @@ pub fn add(environment: &mut Environment<'static>) {
 fn lookup(
     state: &State<'_, '_>,
     name: &str,
-    given: Arguments,
+    call_args: Arguments,
     wants_list: bool,
 ) -> Result<Value, Error> {
     let scope = scope(state)?;
-    let Arguments { values, mut named } = given;
+    let Arguments { values, mut named } = call_args;
     let wants_list =
         wants_list || named.remove("wantlist").is_some_and(|wants| super::is_truthy(&wants));
     let errors = named.remove("errors").map(|errors| mesoform_modules::text_of(&errors));
@@ -74,7 +74,7 @@ pub fn evaluate(
     options: Map<String, Json>,
 ) -> Result<Vec<Json>, EvalError> {
     let name = short_name(name);
-    let wrong = |cause: &str| EvalError::Failed(format!("lookup '{name}': {cause}"));
+    let lookup_error = |cause: &str| EvalError::Failed(format!("lookup '{name}': {cause}"));
     let lists = |terms: &[Json]| terms.iter().map(as_list).collect::<Vec<_>>();
     Ok(match name {
         // One level is flattened.
@@ -92,7 +92,7 @@ pub fn evaluate(
         "dict" => {
             let mut pairs = Vec::new();
             for term in &terms {
-                let map = term.as_object().ok_or_else(|| wrong("it takes a mapping"))?;
+                let map = term.as_object().ok_or_else(|| lookup_error("it takes a mapping"))?;
                 pairs.extend(map.iter().map(|(key, value)| json!({ "key": key, "value": value })));
             }
             pairs
@@ -120,11 +120,11 @@ pub fn evaluate(
         }
         "random_choice" => scope.context.random.one_of(&terms).into_iter().cloned().collect(),
         "subelements" => {
-            let pairs = subelements(&terms).map_err(|cause| wrong(&cause))?;
+            let pairs = subelements(&terms).map_err(|cause| lookup_error(&cause))?;
             let path = terms.get(1).map(mesoform_modules::text_of).unwrap_or_default();
-            pairs.into_iter().map(|pair| without(pair, &path)).collect()
+            pairs.into_iter().map(|pair| remove_subelements(pair, &path)).collect()
         }
-        "sequence" => sequence(&terms, &options).map_err(|cause| wrong(&cause))?,
+        "sequence" => sequence(&terms, &options).map_err(|cause| lookup_error(&cause))?,
         "vars" => {
             let mut found = Vec::new();
             for term in &terms {
@@ -135,7 +135,7 @@ pub fn evaluate(
                     (Err(EvalError::Undefined(_)), Some(default)) => default.clone(),
                     (Err(EvalError::Undefined(cause)), None) => {
                         let cause = format!("no variable found with this name: {name}: {cause}");
-                        return Err(wrong(&cause));
+                        return Err(lookup_error(&cause));
                     }
                     (value, _) => value?,
                 });
@@ -146,7 +146,7 @@ pub fn evaluate(
             let mut found = Vec::new();
             for term in &terms {
                 let pattern = super::filters::pattern(&mesoform_modules::text_of(term));
-                let pattern = pattern.map_err(|cause| wrong(&cause))?;
+                let pattern = pattern.map_err(|cause| lookup_error(&cause))?;
                 found.extend(
                     scope
                         .names()
@@ -169,9 +169,9 @@ pub fn evaluate(
                 let Some(answer) = scope.context.answers.get(&request) else {
                     return Err(EvalError::Unanswered(Box::new(request)));
                 };
-                let (path, file) = answer.into_file().map_err(|cause| wrong(&cause))?;
+                let (path, file) = answer.into_file().map_err(|cause| lookup_error(&cause))?;
                 let text = String::from_utf8(file.content.unwrap_or_default());
-                let text = text.map_err(|_| wrong(&format!("{path} is not UTF-8 text")))?;
+                let text = text.map_err(|_| lookup_error(&format!("{path} is not UTF-8 text")))?;
                 let (text_options, text) = super::TemplateOptions::read(&options, &text);
                 let mut vars = super::file_vars(scope.context.dialect, &name, &path);
                 let more = options.get("template_vars").and_then(Json::as_object).cloned();
@@ -194,8 +194,8 @@ pub fn evaluate(
             };
             match scope.context.answers.get(&request) {
                 Some(Answer::Value(Json::Array(items))) => items,
-                Some(Answer::Failed(cause)) => return Err(wrong(&cause)),
-                Some(_) => return Err(wrong("the operator's machine did not return a list")),
+                Some(Answer::Failed(cause)) => return Err(lookup_error(&cause)),
+                Some(_) => return Err(lookup_error("the operator's machine did not return a list")),
                 None => return Err(EvalError::Unanswered(Box::new(request))),
             }
         }
@@ -217,21 +217,21 @@ fn flatten(value: &Json, flat: &mut Vec<Json>) {
     }
 }
 
-/// `[users, 'keys']`: each user with each of the keys.
+/// For terms such as `[users, 'keys']`, returns a `[user, key]` pair for each key of each user.
 pub fn subelements(terms: &[Json]) -> Result<Vec<Json>, String> {
     let (items, path) = match terms {
         [Json::Array(items), path, ..] => (items.clone(), path),
         [Json::Object(map), path, ..] => (map.values().cloned().collect(), path),
         _ => return Err("it takes a list and the name of a key".to_owned()),
     };
-    let skips = terms.get(2).is_some_and(|options| super::is_truthy(&options["skip_missing"]));
+    let skip_missing = terms.get(2).is_some_and(|options| super::is_truthy(&options["skip_missing"]));
     let path = mesoform_modules::text_of(path);
     let mut pairs = Vec::new();
     for item in items {
         let found = path.split('.').try_fold(&item, |value, key| value.get(key));
         match found {
-            Some(Json::Array(below)) => pairs.extend(below.iter().map(|sub| json!([item, sub]))),
-            _ if skips => {}
+            Some(Json::Array(children)) => pairs.extend(children.iter().map(|sub| json!([item, sub]))),
+            _ if skip_missing => {}
             _ => return Err(format!("could not find '{path}' key in iterated item {item}")),
         }
     }
@@ -239,7 +239,7 @@ pub fn subelements(terms: &[Json]) -> Result<Vec<Json>, String> {
 }
 
 /// Removes the list from the first item of a pair of [`subelements`]. The lookup does this, but the filter does not.
-fn without(mut pair: Json, path: &str) -> Json {
+fn remove_subelements(mut pair: Json, path: &str) -> Json {
     let (parents, list) = path.rsplit_once('.').unwrap_or(("", path));
     let mut parents = parents.split('.').filter(|key| !key.is_empty());
     let item = pair.get_mut(0);

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// The entry of `hostvars` with the lists of the play's hosts. No host has an empty name.
 pub const PLAY_HOSTS: &str = "";
-/// The beginning of the names of internal variables, which templates do not see.
+/// The prefix of internal variables, which templates do not see.
 pub const INTERNAL: &str = "__mesoform_";
 /// The internal variable with the defaults of a host's connection.
 pub const CONNECTION: &str = "__mesoform_connection";
@@ -24,7 +24,7 @@ pub const MANAGED: &str = "__mesoform_managed";
 pub const FILE_VARS: &[&str] =
     &["ansible_managed", "template_host", "template_mtime", "template_run_date", "template_uid"];
 
-/// The other variables of a template file. `name`: as the task has it. `path`: on the operator's machine.
+/// The other variables of a template file. `name` is the name in the task, and `path` the resolved path.
 pub fn file_vars(dialect: Dialect, name: &str, path: &str) -> Map<String, Json> {
     let shown = if dialect == Dialect::Legacy { path } else { name };
     let vars = [("template_path", shown), ("template_fullpath", path)];
@@ -44,11 +44,11 @@ impl ScopeData {
         if name == "template_run_date" {
             return Some(time::datetime(self, None).unwrap_or_else(Value::from));
         }
-        let about_file = match self.computed("template file", vec![path.clone(), json!(managed)]) {
-            Ok(about_file) => about_file,
+        let file_info = match self.computed("template file", vec![path.clone(), json!(managed)]) {
+            Ok(file_info) => file_info,
             Err(error) => return Some(Value::from(error)),
         };
-        Some(match (name, about_file.get(name)?) {
+        Some(match (name, file_info.get(name)?) {
             ("template_mtime", second) => {
                 time::datetime(self, second.as_f64()).unwrap_or_else(Value::from)
             }
@@ -66,11 +66,11 @@ impl ScopeData {
         paths.map_or_else(Value::from, |paths| from_json(&paths))
     }
 
-    /// A value that the operator's machine computes. `what`: the name of the request, which no lookup has.
-    pub(super) fn computed(&self, what: &str, terms: Vec<Json>) -> Result<Json, Error> {
+    /// Requests a value from the operator's machine. `plugin` is the name of an internal lookup.
+    pub(super) fn computed(&self, plugin: &str, terms: Vec<Json>) -> Result<Json, Error> {
         let request = ControllerRequest::Lookup {
             task: self.context.task,
-            plugin: what.to_owned(),
+            plugin: plugin.to_owned(),
             terms,
             options: Map::new(),
         };

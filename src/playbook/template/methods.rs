@@ -5,10 +5,10 @@ use minijinja::value::{Kwargs, ValueKind, from_args};
 use minijinja::{Error, State, Value};
 use minijinja_contrib::pycompat::unknown_method_callback;
 
-/// Maximum number of characters of a text that is filled up to a width.
+/// Maximum width to which a string is padded, in characters.
 const MAX_WIDTH: usize = 100_000;
 
-/// Methods that look for a text in another one.
+/// Methods that search for a substring.
 const SEARCHES: &[&str] = &["count", "endswith", "find", "index", "rfind", "rindex", "startswith"];
 
 /// Calls a method. Old playbooks also use those of Python 2.
@@ -74,7 +74,7 @@ fn search(
     }
 }
 
-/// Calls a method of strings. `None`: it is not among those here.
+/// Calls a method of strings. `None` if the method is not implemented here.
 fn call_on_text(text: &str, name: &str, args: &[Value]) -> Result<Option<Value>, Error> {
     let first = || args.first().and_then(Value::as_str).unwrap_or_default();
     let separator = || Some(first()).filter(|text| !text.is_empty()).ok_or_else(no_separator);
@@ -119,15 +119,15 @@ fn no_separator() -> Error {
 
 /// `split(sep, maxsplit)` and `rsplit(sep, maxsplit)`. Without a separator, a text is split into its words.
 fn split(text: &str, is_from_right: bool, args: &[Value]) -> Result<Value, Error> {
-    let (separator, most, named): (Option<String>, Option<i64>, Kwargs) = from_args(args)?;
+    let (separator, max_splits, named): (Option<String>, Option<i64>, Kwargs) = from_args(args)?;
     let separator = separator.or(named.get::<Option<String>>("sep")?);
-    let most = most.or(named.get::<Option<i64>>("maxsplit")?);
+    let max_splits = max_splits.or(named.get::<Option<i64>>("maxsplit")?);
     named.assert_all_used()?;
     // Without a maximum, or with a negative one, there is no limit.
-    let most = most.and_then(|most| usize::try_from(most).ok()).unwrap_or(usize::MAX);
-    let count = most.saturating_add(1);
+    let max_splits = max_splits.and_then(|max_splits| usize::try_from(max_splits).ok()).unwrap_or(usize::MAX);
+    let count = max_splits.saturating_add(1);
     let mut parts: Vec<&str> = match separator.as_deref() {
-        None => words(text, most, is_from_right),
+        None => words(text, max_splits, is_from_right),
         Some("") => return Err(no_separator()),
         Some(separator) if is_from_right => text.rsplitn(count, separator).collect(),
         Some(separator) => text.splitn(count, separator).collect(),
@@ -138,13 +138,13 @@ fn split(text: &str, is_from_right: bool, args: &[Value]) -> Result<Value, Error
     Ok(parts.into_iter().collect())
 }
 
-/// The words of a text, the first or the last one first. After `most` words, the rest of the text is one part.
-fn words(text: &str, most: usize, is_from_right: bool) -> Vec<&str> {
+/// Splits at whitespace, from the left or the right. After `max_splits` words, the rest of the text is one part.
+fn words(text: &str, max_splits: usize, is_from_right: bool) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut rest = if is_from_right { text.trim_end() } else { text.trim_start() };
     while !rest.is_empty() {
         let word = match is_from_right {
-            _ if parts.len() == most => Some(rest),
+            _ if parts.len() == max_splits => Some(rest),
             true => rest.rsplit(char::is_whitespace).next(),
             false => rest.split(char::is_whitespace).next(),
         };
@@ -158,17 +158,17 @@ fn words(text: &str, most: usize, is_from_right: bool) -> Vec<&str> {
     parts
 }
 
-/// The text with blanks or other letters around it, up to a width.
+/// Pads a text to a width, with spaces or another fill character.
 fn padded(text: &str, name: &str, args: &[Value]) -> Result<String, Error> {
-    let (width, letter): (i64, Option<String>) = from_args(args)?;
+    let (width, fill): (i64, Option<String>) = from_args(args)?;
     let width = usize::try_from(width).unwrap_or(0);
     let missing = width.min(MAX_WIDTH).saturating_sub(text.chars().count());
-    let usual = if name == "zfill" { "0" } else { " " };
-    let letter = letter.unwrap_or_else(|| usual.to_owned());
-    let pad = |count: usize| letter.repeat(count);
+    let default_fill = if name == "zfill" { "0" } else { " " };
+    let fill = fill.unwrap_or_else(|| default_fill.to_owned());
+    let pad = |count: usize| fill.repeat(count);
     Ok(match name {
         "ljust" => format!("{text}{}", pad(missing)),
-        "center" => centered(text, width, &letter),
+        "center" => centered(text, width, &fill),
         "zfill" => {
             let (sign, digits) = text.split_at(usize::from(text.starts_with(['-', '+'])));
             format!("{sign}{}{digits}", pad(missing))
@@ -177,10 +177,10 @@ fn padded(text: &str, name: &str, args: &[Value]) -> Result<String, Error> {
     })
 }
 
-/// The text in the middle of a line of this width, between blanks or other letters.
-pub fn centered(text: &str, width: usize, letter: &str) -> String {
+/// Centers a text in `width` characters, padded with `fill`.
+pub fn centered(text: &str, width: usize, fill: &str) -> String {
     let missing = width.min(MAX_WIDTH).saturating_sub(text.chars().count());
-    // As in Python: of an odd number of letters, the left side gets one more only if the width is odd, too.
+    // As in Python, if the padding is odd, the left side gets the extra character only if the width is odd, too.
     let left = missing / 2 + (missing & width & 1);
-    format!("{}{text}{}", letter.repeat(left), letter.repeat(missing - left))
+    format!("{}{text}{}", fill.repeat(left), fill.repeat(missing - left))
 }

@@ -1,12 +1,12 @@
 //! Ansible's templates: variables are rendered when they are used, in the context of the task, and one expression alone
 //! keeps its type.
 //!
-//! Values that differ between machines, such as times and paths, are answers of the operator's machine, so that hosts
-//! get the same results.
+//! Values that differ between machines, such as times and paths, are requested from the operator's machine, so that
+//! hosts get the same results.
 //!
 //! - `scope`, `objects`, `magic`: the variables that a template sees, and how they are rendered.
 //! - `cache`: the computed values of variables, and when they are freed.
-//! - `rendering`: the limits for variables in variables, and their errors.
+//! - `rendering`: recursion limits and error tracking for variables that refer to other variables.
 //! - `conditions`: `when` and other conditions.
 //! - `source`, `rewrite`, `blocks`, `mutable`, `subtraction`: prepare templates that minijinja reads differently from Jinja2.
 //! - `filters`, `tests`, `lookups`: functions over JSON values. To add a filter or test, add it to the table at the top of
@@ -52,7 +52,7 @@ use thiserror::Error;
 /// Why a template could not be rendered, or a task not run.
 #[derive(Debug, Clone, Error)]
 pub enum EvalError {
-    /// Only the operator's machine can answer; afterwards the task is evaluated again.
+    /// The task needs an answer from the operator's machine, and is evaluated again when the answer is available.
     #[error("an answer of the operator's machine is missing")]
     Unanswered(Box<ControllerRequest>),
     /// The host of the task, or the one that the task is delegated to, cannot be reached.

@@ -1,5 +1,5 @@
 //! Lists and mappings that templates change with Python's methods, such as `{% set _ = names.append(host) %}`. The
-//! values of minijinja are constant, so variables with such calls get objects of their own.
+//! values of minijinja are immutable, so variables with such calls are wrapped in mutable objects.
 
 use super::blocks::{Delimiters, map_blocks};
 use minijinja::value::{DynObject, Enumerator, Object, ObjectRepr, ValueKind, from_args};
@@ -8,10 +8,10 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The function that returns a changeable copy of a value, or the value itself if it is changeable.
+/// The function that returns a mutable copy of a value, or the value itself if it is already mutable.
 const FUNCTION: &str = "__mesoform_mutable";
 
-const METHODS: &[&str] = &[
+const MUTATING_METHODS: &[&str] = &[
     ".append(",
     ".clear(",
     ".extend(",
@@ -42,10 +42,10 @@ pub fn add(environment: &mut Environment<'static>) {
     });
 }
 
-/// Rewrites `set` blocks, so that variables which the template changes have a changeable value.
+/// Rewrites `set` blocks, so that variables which the template changes have a mutable value.
 pub fn rewritten<'t>(text: &'t str, delimiters: Delimiters<'_>) -> Cow<'t, str> {
     let mut names: BTreeSet<&str> =
-        METHODS.iter().flat_map(|method| variables(text, method)).collect();
+        MUTATING_METHODS.iter().flat_map(|method| variables(text, method)).collect();
     if names.is_empty() {
         return Cow::Borrowed(text);
     }
@@ -100,7 +100,7 @@ fn with_mutable_value(block: &str, names: &BTreeSet<&str>) -> Option<String> {
     Some(format!("{mark}set {name}= {FUNCTION}({}) {end}", value.trim()))
 }
 
-/// Refuses to add a list or mapping to itself, because minijinja would compare or print it without an end.
+/// Refuses to add a list or mapping to itself, because minijinja would compare or print it forever.
 fn checked_item<T: 'static>(container: &T, item: Value) -> Result<Value, Error> {
     let added = item.downcast_object_ref::<T>();
     if added.is_some_and(|added| std::ptr::eq(added, container)) {
@@ -174,7 +174,7 @@ impl Object for List {
                 let (item,): (Value,) = from_args(args)?;
                 // Comparing reads this list again if the item contains it.
                 let items = self.items().clone();
-                let at = items.iter().position(|known| *known == item).ok_or_else(missing)?;
+                let at = items.iter().position(|existing| *existing == item).ok_or_else(missing)?;
                 self.items().remove(at);
             }
             _ => return Err(Error::from(ErrorKind::UnknownMethod)),
@@ -201,7 +201,7 @@ impl Mapping {
     fn set(&self, key: Value, value: Value) -> Result<(), Error> {
         let value = checked_item(self, value)?;
         let mut entries = self.entries();
-        match entries.iter_mut().find(|(known, _)| *known == key) {
+        match entries.iter_mut().find(|(existing, _)| *existing == key) {
             Some((_, old)) => *old = value,
             None => entries.push((key, value)),
         }
@@ -218,7 +218,7 @@ impl Mapping {
     }
 
     fn get(&self, key: &Value) -> Option<Value> {
-        self.entries().iter().find(|(known, _)| known == key).map(|(_, value)| value.clone())
+        self.entries().iter().find(|(existing, _)| existing == key).map(|(_, value)| value.clone())
     }
 }
 
@@ -243,7 +243,7 @@ impl Object for Mapping {
             "pop" => {
                 let (key, default): (Value, Option<Value>) = from_args(args)?;
                 let mut entries = self.entries();
-                let at = entries.iter().position(|(known, _)| *known == key);
+                let at = entries.iter().position(|(existing, _)| *existing == key);
                 let found = at.map(|at| entries.remove(at).1).or(default);
                 let missing =
                     || Error::new(ErrorKind::InvalidOperation, format!("there is no {key}"));

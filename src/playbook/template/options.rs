@@ -77,7 +77,7 @@ impl TemplateOptions {
         }
     }
 
-    /// The text of a template file for minijinja. As in Jinja2, line breaks of Windows do not matter.
+    /// The text of a template file for minijinja. As in Jinja2, line endings are normalized to `\n`.
     pub(super) fn prepared(&self, text: &str) -> String {
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let [block, block_end, variable, variable_end, comment, comment_end] = &self.delimiters;
@@ -116,28 +116,28 @@ impl TemplateOptions {
         syntax.variable_delimiters(variable, variable_end);
         syntax.comment_delimiters(comment, comment_end);
         environment.set_syntax(syntax.build().unwrap_or_default());
-        let (scope, own, options) = (Arc::clone(scope), name.to_owned(), self.clone());
+        let (scope, parent, options) = (Arc::clone(scope), name.to_owned(), self.clone());
         environment.set_loader(move |name| {
             // A file cannot include itself.
-            if name == own {
+            if name == parent {
                 return Ok(None);
             }
-            included(&scope, &options, &own, name).map(Some)
+            included(&scope, &options, &parent, name).map(Some)
         });
         environment
     }
 }
 
-/// The text of a template that the template `own` includes: from the folders of the task, or beside `own`.
+/// Loads the template `name`, which `parent` includes. Searches the task's folders, and then the folder of `parent`.
 fn included(
     scope: &ScopeData,
     options: &TemplateOptions,
-    own: &str,
+    parent: &str,
     name: &str,
 ) -> Result<String, Error> {
-    let beside = Path::new(own).with_file_name(name).display().to_string();
+    let sibling_path = Path::new(parent).with_file_name(name).display().to_string();
     let mut missing = None;
-    for name in [name.to_owned(), beside] {
+    for name in [name.to_owned(), sibling_path] {
         let request =
             ControllerRequest::File { task: scope.context.task, kind: FileKind::Template, name };
         let Some(answer) = scope.context.answers.get(&request) else {

@@ -1,5 +1,5 @@
 //! Python's random numbers (MT19937). As in Ansible, `60 | random(seed=inventory_hostname)` is the same number each time,
-//! so hosts that Ansible has set up keep theirs. The unexplained numbers are the constants of MT19937.
+//! so hosts that Ansible has set up keep their values. The unexplained numbers are the constants of MT19937.
 
 use mesoform_modules::{digest, text_of};
 use serde_json::Value;
@@ -83,7 +83,7 @@ impl PythonRandom {
     }
 }
 
-/// The words of a seed, the lowest first. Texts are followed by their hash.
+/// Converts a seed to 32-bit words, least significant first. As in Python, a string is followed by its SHA-512 hash.
 fn key(seed: &Value) -> Vec<u32> {
     let bytes = match seed.as_i64() {
         Some(number) => number.unsigned_abs().to_be_bytes().to_vec(),

@@ -1,5 +1,5 @@
 //! Random numbers of templates. A host and the operator's machine evaluate the same templates and must get the same
-//! numbers, so these follow from a seed.
+//! numbers, so the numbers are derived from a seed.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -19,7 +19,7 @@ impl Random {
         Self { seed, used: Mutex::default() }
     }
 
-    /// Starts the numbers of an item or attempt, which may be evaluated several times.
+    /// Restarts the sequence for a loop item or attempt, which may be evaluated several times.
     pub fn restart(&self, item_or_attempt: String) {
         *self.used.lock().unwrap_or_else(PoisonError::into_inner) = (item_or_attempt, 0);
     }

@@ -1,4 +1,4 @@
-//! The state of one rendering. Templates of variables are rendered within others, also those of other hosts.
+//! The state of one rendering, which recurses into the templates of variables, including those of other hosts.
 
 use super::EvalError;
 use crate::run::ControllerRequest;
@@ -6,20 +6,20 @@ use minijinja::{Error, ErrorKind, Value};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Maximum depth of variables that refer to each other. Deeper ones refer to themselves.
+/// Maximum depth of variables that refer to each other. Anything deeper is treated as a cycle.
 const MAX_DEPTH: usize = 60;
-/// Maximum depth of lists, mappings and hosts whose templates lead to others. Deeper ones contain themselves. Each
-/// variable can lead to a host, and there to an item.
+/// Maximum number of nested lists, mappings and `hostvars` entries on the path to a template. Anything deeper is
+/// treated as a cycle. Each variable can add two levels: a host, and an item.
 const MAX_NESTING: usize = 2 * MAX_DEPTH;
 
 #[derive(Default)]
 pub struct Rendering {
-    /// The number of variables that refer to each other.
+    /// The current recursion depth of variables.
     depth: AtomicUsize,
     details: Mutex<Details>,
 }
 
-/// Causes that errors of minijinja do not contain.
+/// Error details that minijinja's errors cannot carry.
 #[derive(Default)]
 struct Details {
     request: Option<ControllerRequest>,
@@ -41,10 +41,10 @@ impl Rendering {
         self.details().failure.is_some()
     }
 
-    /// The value of a variable or item, or one that stands for its error.
+    /// Evaluates a variable or item. On failure, records the error and returns a placeholder value.
     pub fn value(&self, evaluate: impl FnOnce() -> Result<Value, Error>) -> Value {
         if self.has_failed() {
-            // The whole rendering fails. A second error would be a risk: minijinja panics if it sorts two of them.
+            // The rendering has already failed. Avoid a second error value, since minijinja panics if it sorts two.
             return Value::UNDEFINED;
         }
         let result = evaluate();
@@ -53,7 +53,7 @@ impl Rendering {
             Ok(value) => value,
             // A value that needs an undefined variable is undefined itself.
             Err(error) if is_undefined(&error) && !details.has_loop => {
-                // For the error, minijinja has evaluated variables that the template may not use.
+                // To build the error message, minijinja has evaluated variables that the template may not use.
                 details.failure = None;
                 let cause = error.detail().map(str::to_owned);
                 details.cause = details.cause.take().or(cause);
@@ -102,8 +102,8 @@ impl Rendering {
         Error::new(ErrorKind::InvalidOperation, "the answer is not there yet")
     }
 
-    /// Converts an error of minijinja. Missing answers and errors in variables are errors also if minijinja has ignored
-    /// them.
+    /// Converts an error of minijinja. Missing answers and errors in variables are reported even if minijinja has
+    /// ignored them.
     ///
     /// # Errors
     /// The rendering has failed, or an answer is missing.
@@ -169,7 +169,7 @@ mod tests {
 
     #[test]
     fn values_that_contain_themselves_are_an_error() {
-        // Two items each: without an end at the first error, the time would double with each level.
+        // Two items each: without stopping at the first error, the time would double with each level.
         let lists = json!({
             "a": ["{{ a }}", "{{ a }}"], "b": ["{{ b }}", "{{ b }}"],
             "c": ["{{ c == d }}"], "d": ["{{ c == d }}"],
@@ -239,7 +239,7 @@ mod tests {
             let error = evaluate(&vars, code).unwrap_err();
             assert!(matches!(error, EvalError::Unanswered(_)), "{code}: {error}");
         }
-        // The error of a variable that a template does not use is none.
+        // Errors in variables that the template does not use are ignored.
         assert_eq!(evaluate(&vars, "text | default('d')").unwrap(), "d");
     }
 }

@@ -12,7 +12,7 @@ const COLLECTIONS: &[&str] = &[
     "community.general.",
 ];
 
-/// Words in code that are no names.
+/// Jinja2 keywords, which are not variable names.
 pub const KEYWORDS: &[&str] = &["and", "elif", "else", "if", "in", "is", "not", "or"];
 
 /// The name of a filter, test or lookup without its collection.
@@ -75,7 +75,7 @@ fn needs_changes(source: &str) -> bool {
         || has_format(source)
 }
 
-/// Whether the filter `default` has its short name `d`.
+/// Whether the code uses `d`, the alias of the filter `default`.
 fn has_short_default(source: &str) -> bool {
     let filters = source.split('|').skip(1).map(str::trim_start);
     filters.filter_map(|filter| filter.strip_prefix('d')).any(|rest| !rest.starts_with(is_word))
@@ -104,19 +104,19 @@ fn code(source: &str) -> String {
             }
             continue;
         }
-        let begins = (c.is_alphabetic() || c == '_') && !is_word(before) && before != '.';
-        let collection = COLLECTIONS.iter().find(|name| begins && rest.starts_with(**name));
+        let starts_name = (c.is_alphabetic() || c == '_') && !is_word(before) && before != '.';
+        let collection = COLLECTIONS.iter().find(|name| starts_name && rest.starts_with(**name));
         if let Some(name) = collection.filter(|_| is_filter_or_test_next(&out)) {
             rest = &rest[name.len()..];
             continue;
         }
         // Other brackets belong to a call, or to a value that is not changed.
         let is_group = c == '(' && !is_word(before) && !matches!(before, ')' | ']');
-        if begins || is_group {
-            let links = links(rest);
-            let end: usize = links.iter().map(|link| link.len()).sum();
-            if links.len() > 1 && !KEYWORDS.contains(&links[0]) && is_lenient_use(&rest[end..]) {
-                out.push_str(&with_optional_parents(&links));
+        if starts_name || is_group {
+            let chain_parts = chain_parts(rest);
+            let end: usize = chain_parts.iter().map(|part| part.len()).sum();
+            if chain_parts.len() > 1 && !KEYWORDS.contains(&chain_parts[0]) && is_lenient_use(&rest[end..]) {
+                out.push_str(&with_optional_parents(&chain_parts));
                 before = rest[..end].chars().last().unwrap_or(' ');
                 rest = &rest[end..];
                 continue;
@@ -136,12 +136,12 @@ fn has_format(source: &str) -> bool {
     })
 }
 
-/// The arguments of `'%s-%s' % (a, b)` behind the string, and their end.
+/// Given the code after the string in `'%s-%s' % (a, b)`, returns the arguments and their end offset.
 fn format_arguments(rest: &str) -> Option<(&str, usize)> {
     let operand = rest.trim_start().strip_prefix('%').filter(|rest| !rest.starts_with('}'))?;
     let operand = operand.trim_start();
     let begin = rest.len() - operand.len();
-    let length: usize = links(operand).iter().map(|link| link.len()).sum();
+    let length: usize = chain_parts(operand).iter().map(|part| part.len()).sum();
     let operand = &operand[..length];
     let end = begin + operand.len();
     let is_tuple = operand.starts_with('(') && group_end(operand) == operand.len();
@@ -149,15 +149,15 @@ fn format_arguments(rest: &str) -> Option<(&str, usize)> {
     (!operand.is_empty()).then_some((arguments, end))
 }
 
-/// The parts of the value that the text begins with. `a.b['c'](d)` has the parts `a`, `.b`, `['c']` and `(d)`.
-fn links(text: &str) -> Vec<&str> {
+/// Splits the access chain at the start of the text. `a.b['c'](d)` has the parts `a`, `.b`, `['c']` and `(d)`.
+fn chain_parts(text: &str) -> Vec<&str> {
     let word = |text: &str| text.find(|c| !is_word(c)).unwrap_or(text.len());
     let mut end = match text.chars().next() {
         Some('"' | '\'') => string_end(text),
         Some('(' | '[' | '{') => group_end(text),
         _ => word(text),
     };
-    let mut links = vec![&text[..end]];
+    let mut chain_parts = vec![&text[..end]];
     loop {
         let rest = &text[end..];
         let length = match rest.strip_prefix(['(', '[']) {
@@ -167,36 +167,36 @@ fn links(text: &str) -> Vec<&str> {
                 let attribute = rest.trim_start().strip_prefix('.');
                 match attribute.map(|name| (name, word(name))) {
                     Some((name, length)) if length > 0 => rest.len() - name.len() + length,
-                    _ => return links,
+                    _ => return chain_parts,
                 }
             }
         };
-        links.push(&rest[..length]);
+        chain_parts.push(&rest[..length]);
         end += length;
     }
 }
 
-/// The value with `{}` in place of all parents that are undefined, except those before a method.
-fn with_optional_parents(links: &[&str]) -> String {
+/// Rewrites an access chain so that undefined parents default to `{}`, except for the receivers of method calls.
+fn with_optional_parents(chain_parts: &[&str]) -> String {
     let mut value = String::new();
-    for (at, link) in links.iter().enumerate() {
-        let is_method = links.get(at + 1).is_some_and(|next| next.starts_with('('));
-        if at > 0 && !is_method && !link.starts_with('(') {
+    for (at, part) in chain_parts.iter().enumerate() {
+        let is_method = chain_parts.get(at + 1).is_some_and(|next| next.starts_with('('));
+        if at > 0 && !is_method && !part.starts_with('(') {
             value = format!("({value}|default({{}}))");
         }
-        let is_closed = link.len() > 1 && link.ends_with([')', ']', '}']);
-        match link.starts_with(['(', '[', '{']) && is_closed {
+        let is_closed = part.len() > 1 && part.ends_with([')', ']', '}']);
+        match part.starts_with(['(', '[', '{']) && is_closed {
             true => {
-                let last = link.len() - 1;
-                value.extend([&link[..1], &code(&link[1..last]), &link[last..]]);
+                let last = part.len() - 1;
+                value.extend([&part[..1], &code(&part[1..last]), &part[last..]]);
             }
-            false => value.push_str(link),
+            false => value.push_str(part),
         }
     }
     value
 }
 
-/// The end of the brackets that the text begins with.
+/// The end offset of the bracketed group at the start of the text.
 pub fn group_end(text: &str) -> usize {
     let (mut depth, mut at) = (0usize, 0);
     while let Some(c) = text[at..].chars().next() {
@@ -224,7 +224,7 @@ fn is_filter_or_test_next(before: &str) -> bool {
     before.ends_with('|') || is_test(before) || before.strip_suffix("not").is_some_and(is_test)
 }
 
-/// The end of the string that the text begins with.
+/// The end offset of the string literal at the start of the text.
 pub fn string_end(text: &str) -> usize {
     let open = text.chars().next().unwrap_or('"');
     let mut is_escaped = false;

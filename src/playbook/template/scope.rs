@@ -49,7 +49,7 @@ pub struct TaskContext {
     pub dialect: Dialect,
     /// The answers of the operator's machine, for [`ScopeData::answer`].
     pub answers: Arc<Answers>,
-    /// The number of the task, for requests to the operator's machine: where files are looked for depends on it.
+    /// The index of the task, which determines the search path for files.
     pub task: usize,
     pub random: Arc<Random>,
     /// The variables for `hostvars` of the task's own host.
@@ -58,10 +58,10 @@ pub struct TaskContext {
     pub allows_any_condition: bool,
 }
 
-/// All variables that hold for one task on one host; the first layer wins.
+/// All variables of one task on one host; the first layer wins.
 ///
-/// Values of templates keep the data in memory, but not the scope. So the scope ends when its last user drops it, and
-/// empties the caches, which frees the data. Its methods return JSON, so none of these values is in use then.
+/// minijinja values hold references to the [`ScopeData`], but not to the `Scope`. Dropping the `Scope` clears the
+/// caches, which breaks the reference cycles. Its methods return JSON, so no minijinja value is in use at that point.
 pub struct Scope(Arc<ScopeData>);
 
 impl Scope {
@@ -124,7 +124,8 @@ impl ScopeData {
         Arc::new(Self { layers, context, cache, caches, nesting, nested, rendering })
     }
 
-    /// The same variables for the templates of items. It counts how deep they are, since a list can contain itself.
+    /// The same variables at the next nesting depth, for rendering items. The depth detects lists that contain
+    /// themselves.
     pub(super) fn nested(&self) -> &Arc<Self> {
         self.nested.get_or_init(|| {
             let (layers, context) = (self.layers.clone(), self.context.clone());
@@ -153,7 +154,7 @@ impl ScopeData {
         self.derived(layers, context, self.caches.create()).root()
     }
 
-    /// A variable with its templates, and whether they are rendered. It can be an internal one.
+    /// The unrendered value of a variable, and whether its layer allows templates. Also finds internal variables.
     pub fn raw(&self, name: &str) -> Option<(&Json, bool)> {
         self.layers.iter().find_map(|layer| Some((layer.vars.get(name)?, layer.is_template)))
     }
@@ -194,8 +195,8 @@ impl ScopeData {
                     items.iter().map(|item| self.render(item)).collect::<Result<Vec<_>, _>>()?;
                 Json::Array(items.into_iter().filter(|item| *item != OMIT).collect())
             }
-            Json::Object(map) if is_marked(map) => {
-                self.rendering.checked(marked(map).and_then(|value| to_json(&value)))?
+            Json::Object(map) if is_tagged(map) => {
+                self.rendering.checked(tagged_value(map).and_then(|value| to_json(&value)))?
             }
             Json::Object(map) => {
                 let mut rendered = Map::new();
@@ -246,7 +247,7 @@ impl ScopeData {
             environment.template_from_named_str(name, source::without_last_newline(&text));
         let rendered = template.and_then(|template| template.render_captured(self.root()));
         let rendered = self.rendering.checked(rendered)?;
-        // As in Ansible, nothing follows a single number or list, or an empty text.
+        // As in Ansible, no trailing newline is restored if the result is a single number or list, or is empty.
         let is_text =
             self.context.dialect == Dialect::Legacy || value_of(&rendered).as_str().is_some();
         let rendered = match is_text {
@@ -319,8 +320,8 @@ impl ScopeData {
 
     /// A variable as a template sees it.
     pub(super) fn variable(self: &Arc<Self>, name: &str) -> Option<Value> {
-        if let Some(known) = self.cache.get(name, self.nesting) {
-            return Some(known);
+        if let Some(cached) = self.cache.get(name, self.nesting) {
+            return Some(cached);
         }
         let raw = self.raw(name);
         let value = match (raw, name) {
@@ -343,7 +344,7 @@ impl ScopeData {
         }
         // After an error, values can be wrong.
         if !self.rendering.has_failed() {
-            let nesting = has_variables(&value, raw).then_some(self.nesting);
+            let nesting = may_refer_to_scope(&value, raw).then_some(self.nesting);
             self.cache.add(name, nesting, value.clone());
         }
         Some(value)
@@ -355,7 +356,7 @@ impl ScopeData {
         match json {
             Json::String(text) if is_template(text) => rendering
                 .value(|| rendering.nested(self.nesting, text, || self.evaluate_text(text))),
-            Json::Object(map) if is_marked(map) => rendering.value(|| marked(map)),
+            Json::Object(map) if is_tagged(map) => rendering.value(|| tagged_value(map)),
             Json::Array(_) | Json::Object(_) if has_template(json) => {
                 Value::from_object(Lazy { json: json.clone(), scope: Arc::clone(self) })
             }
@@ -364,14 +365,14 @@ impl ScopeData {
     }
 }
 
-/// Whether a value can have variables in it. `raw`: the variable as [`ScopeData::raw`] returns it.
-fn has_variables(value: &Value, raw: Option<(&Json, bool)>) -> bool {
+/// Whether a value may hold a reference to a scope. `raw` is the variable as [`ScopeData::raw`] returns it.
+fn may_refer_to_scope(value: &Value, raw: Option<(&Json, bool)>) -> bool {
     let is_lazy = || value.downcast_object_ref::<Lazy>().is_some();
     value.as_object().is_some()
         && raw.is_none_or(|(json, is_template)| is_template && (json.is_string() || is_lazy()))
 }
 
-/// Marks templates in a value from a host, so that they are not rendered among variables whose templates are.
+/// Marks the templates in a value from a host as unsafe, so that they are never rendered, even in a template layer.
 pub fn unsafe_value(value: Json) -> Json {
     match value {
         Json::String(text) if is_template(&text) => json!({ UNSAFE: text }),
@@ -384,7 +385,7 @@ pub fn unsafe_value(value: Json) -> Json {
 }
 
 /// The text of an unsafe value, or an error for an encrypted one.
-fn marked(map: &Map<String, Json>) -> Result<Value, Error> {
+fn tagged_value(map: &Map<String, Json>) -> Result<Value, Error> {
     match map.get(UNSAFE) {
         Some(text) => Ok(from_json(text)),
         None => Err(Error::new(
@@ -396,7 +397,7 @@ fn marked(map: &Map<String, Json>) -> Result<Value, Error> {
 }
 
 /// Whether the mapping stands for an unsafe or encrypted text.
-fn is_marked(map: &Map<String, Json>) -> bool {
+fn is_tagged(map: &Map<String, Json>) -> bool {
     map.len() == 1 && (map.contains_key(UNSAFE) || map.contains_key(VAULT))
 }
 
@@ -404,7 +405,7 @@ fn has_template(json: &Json) -> bool {
     match json {
         Json::String(text) => is_template(text),
         Json::Array(items) => items.iter().any(has_template),
-        Json::Object(map) => is_marked(map) || map.values().any(has_template),
+        Json::Object(map) => is_tagged(map) || map.values().any(has_template),
         _ => false,
     }
 }

@@ -18,7 +18,7 @@ pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
     subtraction::rewrite_template(text, delimiters)
 }
 
-/// The same for an expression without its braces.
+/// Like [`prepared`], for an expression without its braces.
 pub fn prepared_code(code: &str) -> String {
     subtraction::rewrite_expression(rewrite::expression(code))
 }
@@ -42,11 +42,11 @@ pub fn single_expression(text: &str) -> Option<&str> {
     if end + 2 != inner.len() {
         return None;
     }
-    Some(without_marks(&inner[..end]))
+    Some(strip_whitespace_control(&inner[..end]))
 }
 
-/// The code between `{{-` and `-}}`.
-fn without_marks(code: &str) -> &str {
+/// Strips the whitespace control characters, as in `{{-` and `-}}`.
+fn strip_whitespace_control(code: &str) -> &str {
     let code = code.strip_prefix(['-', '+']).unwrap_or(code);
     code.strip_suffix(['-', '+']).unwrap_or(code).trim()
 }
@@ -67,7 +67,7 @@ pub fn embedded(text: &str) -> Option<Vec<Part<'_>>> {
     while let Some((code, inner)) = rest.split_once("{{") {
         quote = quote_after(code, quote);
         let end = end_of_expression(inner, "}}")?;
-        let expression = without_marks(&inner[..end]);
+        let expression = strip_whitespace_control(&inner[..end]);
         parts.push(Part::Code(code));
         parts.push(Part::Template { expression, is_in_quotes: quote.is_some() });
         rest = &inner[end + 2..];
@@ -76,8 +76,8 @@ pub fn embedded(text: &str) -> Option<Vec<Part<'_>>> {
     Some(parts)
 }
 
-/// The position of the mark that closes an expression, such as `}}`. Strings and mappings before it can contain the same
-/// characters.
+/// The position of the delimiter that closes an expression, such as `}}`. Strings and mappings before it can contain
+/// the same characters.
 pub(super) fn end_of_expression(text: &str, close: &str) -> Option<usize> {
     let (mut depth, mut quote, mut is_escaped) = (0usize, None, false);
     for (at, c) in text.char_indices() {
@@ -127,7 +127,7 @@ pub fn escaped(source: &str) -> String {
     out
 }
 
-/// The same for an expression without its braces.
+/// Like [`escaped`], for an expression without its braces.
 pub fn escaped_code(code: &str) -> String {
     let (mut out, mut quote) = (String::with_capacity(code.len() + 8), None);
     let mut chars = code.chars();

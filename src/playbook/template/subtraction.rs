@@ -7,31 +7,31 @@ use super::rewrite::{KEYWORDS, group_end, map_code, string_end};
 pub const FUNCTION: &str = "__mesoform_difference";
 
 /// Templates without any of these words do not subtract times.
-const WORDS: &[&str] = &[".days", ".seconds", "now(", "to_datetime", "total_seconds"];
+const TIME_MARKERS: &[&str] = &[".days", ".seconds", "now(", "to_datetime", "total_seconds"];
 
-/// Rewrites the differences in a text with templates.
+/// Rewrites the subtractions in a text with templates.
 pub fn rewrite_template(source: String, delimiters: Delimiters<'_>) -> String {
     match has_times(&source) {
-        // The code can begin with the mark of `{{-`.
+        // The code can begin with the whitespace control character of `{{-`.
         true => map_code(&source, delimiters, |code| match code.strip_prefix(['-', '+']) {
-            Some(rest) => format!("{}{}", &code[..1], differences(rest)),
-            None => differences(code),
+            Some(rest) => format!("{}{}", &code[..1], rewrite_subtractions(rest)),
+            None => rewrite_subtractions(code),
         }),
         false => source,
     }
 }
 
-/// Rewrites the differences in an expression without braces.
+/// Rewrites the subtractions in an expression without braces.
 pub fn rewrite_expression(source: String) -> String {
-    if has_times(&source) { differences(&source) } else { source }
+    if has_times(&source) { rewrite_subtractions(&source) } else { source }
 }
 
 fn has_times(source: &str) -> bool {
-    WORDS.iter().any(|word| source.contains(word))
+    TIME_MARKERS.iter().any(|word| source.contains(word))
 }
 
 /// Rewrites `a - b` to a call of the function.
-fn differences(code: &str) -> String {
+fn rewrite_subtractions(code: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let (mut sum, mut rest) = (Sum::default(), code);
     while let Some(c) = rest.chars().next() {
@@ -45,7 +45,7 @@ fn differences(code: &str) -> String {
         rest = after;
         match c {
             '(' | '[' | '{' if token[1..].ends_with([')', ']', '}']) => {
-                let inner = differences(&token[1..end - 1]);
+                let inner = rewrite_subtractions(&token[1..end - 1]);
                 sum.code.extend([&token[..1], &inner, &token[end - 1..]]);
             }
             '-' if sum.has_operand() => sum.subtract(),
@@ -68,12 +68,12 @@ fn differences(code: &str) -> String {
 struct Sum {
     code: String,
     begin: usize,
-    /// The position behind the last minus, whose right side is not complete.
+    /// The position after the last minus, whose right side is not complete.
     minus: Option<usize>,
 }
 
 impl Sum {
-    /// Whether a minus would follow a value, and not be a sign.
+    /// Whether a minus at this point is a binary operator, and not a sign.
     fn has_operand(&self) -> bool {
         let operand = self.code[self.minus.unwrap_or(self.begin)..].trim_end();
         !operand.is_empty() && !operand.ends_with(['+', '*', '/', '%', '~', '|'])
@@ -89,7 +89,7 @@ impl Sum {
         let right = self.code.split_off(minus);
         let left = self.code.split_off(self.begin);
         self.code += &match right.trim() {
-            // The mark of `-}}`.
+            // The minus is the whitespace control character of `-}}`.
             "" => format!("{left}-{right}"),
             right => format!(" {FUNCTION}({}, {right}) ", left.trim()),
         };
@@ -105,7 +105,7 @@ impl Sum {
 
 #[cfg(test)]
 mod tests {
-    use super::{Delimiters, differences, rewrite_expression, rewrite_template};
+    use super::{Delimiters, rewrite_subtractions, rewrite_expression, rewrite_template};
 
     #[test]
     fn differences_become_calls() {
@@ -120,7 +120,7 @@ mod tests {
             ("a[-1] * -b", "a[-1]*-b"),
             ("(a - é", "(a-é"),
         ] {
-            let rewritten = differences(code).replace("__mesoform_difference", "D");
+            let rewritten = rewrite_subtractions(code).replace("__mesoform_difference", "D");
             let (rewritten, expected) = (rewritten.replace(' ', ""), expected.replace(' ', ""));
             assert_eq!(rewritten, expected, "{code}");
         }

@@ -23,19 +23,19 @@ const TESTS: &[(&[&str], Test)] = &[
     // As in Ansible, a task without `async` has started and finished.
     (&["started"], |value, _| Ok(value.get("started").is_none_or(is_truthy))),
     (&["finished"], |value, _| Ok(value.get("finished").is_none_or(is_truthy))),
-    (&["match"], |value, given| matches(value, given, r"\A(?:", ")")),
-    (&["search"], |value, given| matches(value, given, "(?:", ")")),
-    (&["regex"], |value, given| {
-        let kind = given.text(3, "match_type").unwrap_or_else(|| "search".to_owned());
+    (&["match"], |value, call_args| matches(value, call_args, r"\A(?:", ")")),
+    (&["search"], |value, call_args| matches(value, call_args, "(?:", ")")),
+    (&["regex"], |value, call_args| {
+        let kind = call_args.text(3, "match_type").unwrap_or_else(|| "search".to_owned());
         let (begin, end) = match kind.as_str() {
             "match" => (r"\A(?:", ")"),
             "fullmatch" => (r"\A(?:", r")\Z"),
             _ => ("(?:", ")"),
         };
-        matches(value, given, begin, end)
+        matches(value, call_args, begin, end)
     }),
-    (&["contains"], |value, given| {
-        let item = given.values.first().cloned().unwrap_or_default();
+    (&["contains"], |value, call_args| {
+        let item = call_args.values.first().cloned().unwrap_or_default();
         Ok(match value {
             Json::Array(items) => items.contains(&item),
             Json::Object(map) => item.as_str().is_some_and(|key| map.contains_key(key)),
@@ -43,32 +43,32 @@ const TESTS: &[(&[&str], Test)] = &[
             _ => false,
         })
     }),
-    (&["version", "version_compare"], |value, given| version(value, given, Dialect::Modern)),
-    (&["subset", "issubset"], |value, given| Ok(is_subset(Some(value), given.values.first()))),
-    (&["superset", "issuperset"], |value, given| Ok(is_subset(given.values.first(), Some(value)))),
+    (&["version", "version_compare"], |value, call_args| version(value, call_args, Dialect::Modern)),
+    (&["subset", "issubset"], |value, call_args| Ok(is_subset(Some(value), call_args.values.first()))),
+    (&["superset", "issuperset"], |value, call_args| Ok(is_subset(call_args.values.first(), Some(value)))),
     (&["all"], |value, _| Ok(value.as_array().is_some_and(|items| items.iter().all(is_truthy)))),
     (&["any"], |value, _| Ok(value.as_array().is_some_and(|items| items.iter().any(is_truthy)))),
-    (&["truthy"], |value, given| Ok(is_true(value, given))),
-    (&["falsy"], |value, given| Ok(!is_true(value, given))),
+    (&["truthy"], |value, call_args| Ok(is_true(value, call_args))),
+    (&["falsy"], |value, call_args| Ok(!is_true(value, call_args))),
     // JSON has no NaN.
     (&["nan", "isnan"], |_, _| Ok(false)),
     (&["abs", "is_abs"], |value, _| Ok(value.as_str().is_some_and(|path| path.starts_with('/')))),
     (&["vault_encrypted"], |value, _| {
         Ok(value.as_str().is_some_and(mesoform_inventory::vault::is_encrypted))
     }),
-    (&["uri"], |value, given| Ok(uri(value, given).is_some())),
-    (&["url"], |value, given| {
-        Ok(uri(value, given).is_some_and(|(scheme, rest)| {
+    (&["uri"], |value, call_args| Ok(uri(value, call_args).is_some())),
+    (&["url"], |value, call_args| {
+        Ok(uri(value, call_args).is_some_and(|(scheme, rest)| {
             let host = rest.strip_prefix("//").unwrap_or_default();
             scheme == "file" || !(host.is_empty() || host.starts_with(['/', '?', '#']))
         }))
     }),
-    (&["urn"], |value, given| Ok(uri(value, given).is_some_and(|(scheme, _)| scheme == "urn"))),
+    (&["urn"], |value, call_args| Ok(uri(value, call_args).is_some_and(|(scheme, _)| scheme == "urn"))),
 ];
 
 /// Tests that have other results in old playbooks.
 const OLD_TESTS: &[(&[&str], Test)] =
-    &[(&["version", "version_compare"], |value, given| version(value, given, Dialect::Legacy))];
+    &[(&["version", "version_compare"], |value, call_args| version(value, call_args, Dialect::Legacy))];
 
 /// Tests of files on the operator's machine.
 const PATH_TESTS: &[&str] = &[
@@ -93,8 +93,8 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
         for name in *names {
             let test = *test;
             environment.add_test(*name, move |value: &Value, args: Rest<Value>, kwargs: Kwargs| {
-                let given = Arguments::new(args, &kwargs)?;
-                test(&to_json(value)?, &given).map_err(failed)
+                let call_args = Arguments::new(args, &kwargs)?;
+                test(&to_json(value)?, &call_args).map_err(failed)
             });
         }
     }
@@ -117,15 +117,15 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     }
 }
 
-fn version(value: &Json, given: &Arguments, dialect: Dialect) -> Result<bool, String> {
-    let (value, other) = (text_of(value), given.text(0, "version").unwrap_or_default());
+fn version(value: &Json, call_args: &Arguments, dialect: Dialect) -> Result<bool, String> {
+    let (value, other) = (text_of(value), call_args.text(0, "version").unwrap_or_default());
     if value.is_empty() || other.is_empty() {
         return Err("version needs two versions, and one of them is empty".to_owned());
     }
-    let operator = given.text(1, "operator").unwrap_or_else(|| "eq".to_owned());
-    let kind = given.text(3, "version_type").filter(|kind| !kind.is_empty());
-    let usual = if given.flag(2, "strict") { "strict" } else { "loose" };
-    let order = match kind.as_deref().unwrap_or(usual) {
+    let operator = call_args.text(1, "operator").unwrap_or_else(|| "eq".to_owned());
+    let kind = call_args.text(3, "version_type").filter(|kind| !kind.is_empty());
+    let default_kind = if call_args.flag(2, "strict") { "strict" } else { "loose" };
+    let order = match kind.as_deref().unwrap_or(default_kind) {
         "loose" if dialect == Dialect::Legacy => versions::compare_as_python_2(&value, &other),
         kind => versions::compare_as(kind, &value, &other)?,
     };
@@ -133,20 +133,20 @@ fn version(value: &Json, given: &Arguments, dialect: Dialect) -> Result<bool, St
     holds.ok_or_else(|| format!("'{operator}' is not an operator for versions"))
 }
 
-fn matches(value: &Json, given: &Arguments, begin: &str, end: &str) -> Result<bool, String> {
+fn matches(value: &Json, call_args: &Arguments, begin: &str, end: &str) -> Result<bool, String> {
     let text = text_of(value);
-    let regex = given.text(0, "pattern").ok_or("a pattern is missing")?;
+    let regex = call_args.text(0, "pattern").ok_or("a pattern is missing")?;
     let pattern = pattern_with_flags(
         &format!("{begin}{regex}{end}"),
-        given.flag(1, "ignorecase"),
-        given.flag(2, "multiline"),
+        call_args.flag(1, "ignorecase"),
+        call_args.flag(2, "multiline"),
     )?;
     Ok(pattern.is_match(&text))
 }
 
-/// The scheme of a URI in lower case, and the text behind it. As in Ansible, the scheme may be missing, but it must be one
-/// of those that the test names. `None`: the value is no such URI.
-fn uri<'v>(value: &'v Json, given: &Arguments) -> Option<(String, &'v str)> {
+/// The scheme of a URI in lower case, and the rest of the URI. As in Ansible, the scheme may be missing, but it must be
+/// one of those that the test names. `None`: the value is not such a URI.
+fn uri<'v>(value: &'v Json, call_args: &Arguments) -> Option<(String, &'v str)> {
     let text = value.as_str()?;
     let is_scheme = |text: &str| {
         text.starts_with(|c: char| c.is_ascii_alphabetic())
@@ -155,14 +155,14 @@ fn uri<'v>(value: &'v Json, given: &Arguments) -> Option<(String, &'v str)> {
     let (scheme, rest) =
         text.split_once(':').filter(|(scheme, _)| is_scheme(scheme)).unwrap_or(("", text));
     let scheme = scheme.to_lowercase();
-    let schemes = given.get(0, "schemes").and_then(Json::as_array).filter(|all| !all.is_empty());
-    let is_accepted = schemes.is_none_or(|schemes| schemes.iter().any(|known| *known == scheme));
+    let schemes = call_args.get(0, "schemes").and_then(Json::as_array).filter(|all| !all.is_empty());
+    let is_accepted = schemes.is_none_or(|schemes| schemes.iter().any(|allowed| *allowed == scheme));
     is_accepted.then_some((scheme, rest))
 }
 
 /// With `convert_bool`, words such as `no` have the truth value that they name.
-fn is_true(value: &Json, given: &Arguments) -> bool {
-    let named = Some(value).filter(|_| given.flag(0, "convert_bool")).and_then(truth_of);
+fn is_true(value: &Json, call_args: &Arguments) -> bool {
+    let named = Some(value).filter(|_| call_args.flag(0, "convert_bool")).and_then(truth_of);
     named.unwrap_or_else(|| is_truthy(value))
 }
 

@@ -15,10 +15,10 @@ use std::sync::Arc;
 
 pub fn add(environment: &mut Environment<'static>) {
     environment.add_function("now", |state: &State<'_, '_>, args: Rest<Value>, kwargs: Kwargs| {
-        let given = Arguments::new(args, &kwargs)?;
+        let call_args = Arguments::new(args, &kwargs)?;
         let now = operators_time(&scope(state)?, None)?;
-        let now = if given.flag(0, "utc") { now.with_time_zone(TimeZone::UTC) } else { now };
-        match given.text(1, "fmt") {
+        let now = if call_args.flag(0, "utc") { now.with_time_zone(TimeZone::UTC) } else { now };
+        match call_args.text(1, "fmt") {
             Some(format) => formatted(&format, &now).map(Value::from),
             None => Ok(Value::from_object(DateTime(now))),
         }
@@ -26,11 +26,11 @@ pub fn add(environment: &mut Environment<'static>) {
     environment.add_filter(
         "strftime",
         |state: &State<'_, '_>, format: String, args: Rest<Value>, kwargs: Kwargs| {
-            let given = Arguments::new(args, &kwargs)?;
-            let second = given.get(0, "second").filter(|second| !second.is_null());
+            let call_args = Arguments::new(args, &kwargs)?;
+            let second = call_args.get(0, "second").filter(|second| !second.is_null());
             let second = second.map(|second| number(second).ok_or_else(|| not_a_time(second)));
             let time = operators_time(&scope(state)?, second.transpose()?)?;
-            let is_utc = given.flag(1, "utc");
+            let is_utc = call_args.flag(1, "utc");
             formatted(&format, &if is_utc { time.with_time_zone(TimeZone::UTC) } else { time })
         },
     );
@@ -88,7 +88,7 @@ fn not_a_time(value: &Json) -> Error {
     failed(format!("Invalid value for epoch value ({value})"))
 }
 
-/// A time as JSON has it. `None` for other objects.
+/// Formats a `datetime` as ISO 8601. `None` for other objects.
 pub fn iso(value: &Value) -> Option<String> {
     value.downcast_object_ref::<DateTime>()?.text('T').ok()
 }
@@ -98,7 +98,7 @@ pub fn iso(value: &Value) -> Option<String> {
 struct DateTime(Zoned);
 
 impl DateTime {
-    /// With microseconds, unless there are none.
+    /// Formats the time, with microseconds unless they are zero.
     fn text(&self, separator: char) -> Result<String, Error> {
         let fraction = if self.0.subsec_nanosecond() == 0 { "" } else { ".%6f" };
         formatted(&format!("%Y-%m-%d{separator}%H:%M:%S{fraction}"), &self.0)

@@ -288,7 +288,7 @@ fn text_that_is_no_code_stays() {
     assert_eq!(rendered, "{{ a.b | default('x') }} d");
 }
 
-/// Jinja2 reads all line breaks as those of Unix.
+/// Jinja2 reads all line breaks as `\n`.
 #[test]
 fn templates_can_come_from_windows() {
     let scope = scope(json!({"v": "1\r\n2"}), Dialect::Modern);
@@ -304,7 +304,7 @@ fn templates_can_come_from_windows() {
     }
 }
 
-/// The answers of ansible-core 2.19.
+/// Expected values are from ansible-core 2.19.
 #[test]
 fn rendered_files_end_like_their_templates() {
     let scope = scope(json!({"lines": "a\nb\n", "s": "a"}), Dialect::Modern);

@@ -81,22 +81,22 @@ fn strict(version: &str) -> Result<Pep440, String> {
     }
 }
 
-/// The numbers of a version such as `1.2.3-rc.1+build`, whether it is final, and the identifiers behind `-`. `Ok` is less
-/// than `Err`, and numbers are older than words.
+/// The sort key of a version such as `1.2.3-rc.1+build`: its numbers, whether it is a final release, and its
+/// pre-release identifiers. Numeric identifiers are `Ok`, so that they sort before alphanumeric ones, which are `Err`.
 type Semantic = (Vec<u128>, bool, Vec<Result<u128, String>>);
 
 fn semantic(version: &str) -> Result<Semantic, String> {
     let without_build = version.split_once('+').map_or(version, |(version, _)| version);
-    let (numbers, early) = match without_build.split_once('-') {
-        Some((numbers, early)) => (numbers, Some(early)),
+    let (numbers, pre_release) = match without_build.split_once('-') {
+        Some((numbers, pre_release)) => (numbers, Some(pre_release)),
         None => (without_build, None),
     };
     let numbers = numbers.split('.').map(str::parse::<u128>).collect::<Result<Vec<_>, _>>();
     let numbers = numbers.ok().filter(|numbers| numbers.len() == 3);
     let numbers = numbers.ok_or_else(|| format!("invalid semantic version '{version}'"))?;
     let identifier = |text: &str| text.parse::<u128>().map_err(|_| text.to_owned());
-    let identifiers: Option<Vec<_>> = early.map(|early| early.split('.').map(identifier).collect());
-    Ok((numbers, early.is_none(), identifiers.unwrap_or_default()))
+    let identifiers: Option<Vec<_>> = pre_release.map(|pre_release| pre_release.split('.').map(identifier).collect());
+    Ok((numbers, pre_release.is_none(), identifiers.unwrap_or_default()))
 }
 
 /// A version of a Python package, such as `1!2.0rc1.post2.dev3+local`. The fields are compared in this order.
@@ -106,9 +106,9 @@ struct Pep440 {
     /// Without zeros at the end.
     release: Vec<u128>,
     /// The kind of a pre-release and its number.
-    early: (Stage, u128),
+    pre_release: (Stage, u128),
     post: Option<u128>,
-    /// Whether it is no development release, and the number of one.
+    /// `(false, N)` for `.devN`, otherwise `(true, 0)`, so that development releases sort first.
     dev: (bool, u128),
     local: Option<Vec<Part>>,
 }
@@ -154,8 +154,8 @@ impl Pep440 {
             Some(_) => Stage::Candidate,
         };
         let local = text(10).map(|text| text.split(['.', '_', '-']).map(part).collect());
-        let (early, dev) = ((stage, number_at(4)), (!is_dev, number_at(9)));
-        Ok(Self { epoch: number_at(1), release, early, post, dev, local })
+        let (pre_release, dev) = ((stage, number_at(4)), (!is_dev, number_at(9)));
+        Ok(Self { epoch: number_at(1), release, pre_release, post, dev, local })
     }
 }
 
@@ -176,7 +176,7 @@ pub fn holds(order: Ordering, operator: &str) -> Option<bool> {
 mod tests {
     use super::{compare, compare_as, holds};
 
-    /// Answers of ansible-core 2.19.
+    /// Expected values are from ansible-core 2.19.
     #[test]
     fn versions_are_compared_as_in_ansible() {
         for (kind, one, operator, other) in [

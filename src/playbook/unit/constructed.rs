@@ -67,7 +67,7 @@ fn load(folder: &Path) -> Result<Inventory, String> {
     options.load("").map_err(|(errors, _)| errors.to_string())
 }
 
-/// Texts of plugins are marked by `ansible-inventory`, since they are no templates.
+/// Removes the `__ansible_unsafe` wrappers that `ansible-inventory` puts around strings from plugins.
 fn without_marks(value: Value) -> Value {
     match value {
         Value::Object(mut map) => match map.shift_remove("__ansible_unsafe") {

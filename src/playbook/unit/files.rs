@@ -372,7 +372,7 @@ fn other_files_beside_own_modules_are_ignored() {
     assert_eq!(site.run("a\n").plain().text(), "run: a=ok\nsee: a=new\n");
 }
 
-/// They would be written with other bytes.
+/// Lossy decoding would corrupt such files.
 #[test]
 fn only_text_can_be_the_content_of_a_file() {
     let site = Site::new(&[

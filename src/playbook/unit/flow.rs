@@ -203,7 +203,7 @@ handle: a=x
     }
 }
 
-/// The operator leaves out the second task and a handler.
+/// The operator skips the second task and a handler.
 #[test]
 fn the_operator_confirms_each_task() {
     let site = Site::with_handlers(
@@ -286,7 +286,7 @@ fn keywords_with_omit_have_no_effect() {
     assert!(test_hosts.calls.lock().unwrap().is_empty(), "the task runs on its own hosts");
 }
 
-/// Each answer to the lookup `pipe` holds for one item.
+/// Each answer to the lookup `pipe` is valid for one loop item only.
 #[test]
 fn keywords_can_have_lookups() {
     let site = Site::with_handlers(

@@ -22,7 +22,7 @@ impl Site {
         Self(folder)
     }
 
-    /// A play without facts. `tasks` and `handlers` are lines of YAML, indented by two blanks.
+    /// A play without facts. `tasks` and `handlers` are lines of YAML, indented by two spaces.
     pub fn with_handlers(tasks: &str, handlers: &str) -> Self {
         let play = format!(
             "\

@@ -28,7 +28,7 @@ pub struct TestHosts {
     pub boots: Mutex<usize>,
     /// The number of segments that hosts have received.
     pub exchanges: Mutex<usize>,
-    /// The files of check mode, by host.
+    /// The files that check mode predicts, by host.
     pub predicted: Mutex<BTreeMap<String, Arc<Mutex<Predicted>>>>,
 }
 

@@ -145,7 +145,8 @@ fn old_keywords_set_the_method_of_become() {
     }
 }
 
-/// In current versions, the role runs once, and the last handler counts. Only the last task shows that the playbook is old.
+/// In current versions, the role runs once, and the last handler wins. Only the last task shows that the playbook is
+/// old.
 #[test]
 fn plays_run_roles_as_often_as_they_name_them() {
     let run = |last: &str| {

@@ -305,7 +305,7 @@ fn prompted_variables_replace_vars_but_not_facts() {
     assert_eq!(site.run("a\n").plain().text(), "set: a=ok\nsee: a=asked set\n");
 }
 
-/// The tests have no terminal, so that the defaults count.
+/// The tests have no terminal, so the defaults are used.
 #[test]
 fn questions_belong_to_their_play() {
     let see = "tasks: [{name: see, debug: {msg: '{{ x }}'}}]";

@@ -21,7 +21,7 @@ pub const VAULT: &str = mesoform_inventory::vault::VAULT;
 /// A document that is not empty.
 pub struct Document {
     pub top: Node,
-    /// Warnings about keys that a mapping has twice.
+    /// Warnings about duplicate keys.
     pub warnings: Vec<String>,
 }
 

@@ -70,7 +70,7 @@ impl Node {
         }
     }
 
-    /// The node as JSON. The last of equal keys wins.
+    /// The node as JSON. The last duplicate key wins.
     pub fn value(&self) -> Value {
         match &self.yaml {
             Yaml::Scalar(value) => value.clone(),

@@ -1,4 +1,4 @@
-//! The quotes of a text in YAML, as PyYAML chooses them.
+//! Chooses the quoting style of a YAML string, as PyYAML does.
 
 use mesoform_yaml::plain_scalar;
 use serde_json::Value;
@@ -12,7 +12,7 @@ pub enum Quotes {
 }
 
 impl Quotes {
-    /// `is_in_flow`: the text is in a list or mapping with brackets. `is_key`: it is a key, which must be on one line.
+    /// `is_in_flow`: the text is in a flow-style collection. `is_key`: it is a key, which must be on one line.
     pub fn of(text: &str, is_in_flow: bool, is_key: bool) -> Self {
         let chars: Vec<char> = text.chars().collect();
         let has_breaks = chars.contains(&'\n');
@@ -66,7 +66,7 @@ fn has_indicators(chars: &[char], is_in_flow: bool) -> bool {
         || chars.iter().enumerate().any(is_indicator)
 }
 
-/// Whether the text without quotes is not a number, a boolean, a time and so on.
+/// Whether the unquoted text is parsed as a string, and not as a number, boolean or timestamp.
 fn is_read_as_text(text: &str) -> bool {
     plain_scalar(text) == Value::String(text.to_owned())
         && !matches!(text, "" | "=" | "<<")

@@ -8,10 +8,10 @@ use serde_json::{Map, Number, Value};
 #[derive(Debug, Clone, Copy)]
 pub struct YamlStyle {
     pub indent: usize,
-    /// Behind this column, texts and lists continue on the next line.
+    /// Strings and flow-style collections are wrapped after this column.
     pub width: usize,
     pub is_sorted: bool,
-    /// Whether lists and mappings have brackets (`default_flow_style`). `None`: those that contain no others.
+    /// Whether collections use flow style (`default_flow_style`). `None`: only those without nested collections.
     pub is_flow: Option<bool>,
 }
 
@@ -41,7 +41,7 @@ struct Writer {
     style: YamlStyle,
     out: String,
     column: usize,
-    /// The number of lists and mappings with brackets around the current value.
+    /// The number of flow-style collections around the current value.
     flow_depth: usize,
     /// The next word needs no blank before it.
     is_after_blank: bool,
@@ -73,9 +73,9 @@ impl Writer {
     /// value of a key.
     fn node(&mut self, value: &Value, indent: Option<usize>, is_below_key: bool) {
         let step = self.style.indent;
-        // For the next lines of a text, or of a list with brackets.
+        // Indentation for the continuation lines of a string or a flow-style collection.
         let continued = indent.map_or(step, |indent| indent + step);
-        // For the items of a list with dashes, and the keys of a mapping without brackets.
+        // Indentation for the items and keys of a block-style collection.
         let items_at = indent.map_or(0, |indent| indent + step);
         match value {
             Value::Array(items) if self.is_flow(value) => {
@@ -154,7 +154,7 @@ impl Writer {
         }
     }
 
-    /// Writes a text, which continues on further lines if it is no key.
+    /// Writes a text, which may be wrapped unless it is a key.
     fn text(&mut self, text: &str, indent: usize, is_key: bool) {
         // PyYAML writes the keys true and false without quotes, since they are booleans. In JSON, all keys are texts.
         let quotes = match is_key && matches!(text, "true" | "false") {
@@ -172,7 +172,7 @@ impl Writer {
         for (at, c) in chars.iter().copied().enumerate() {
             let next = chars.get(at + 1).copied();
             let is_inside = quotes == Quotes::None || (at > 0 && next.is_some());
-            // Lines end at single blanks, and within double quotes also at the first of several.
+            // Wrap at single spaces, and within double quotes also at the first of several spaces.
             let can_end_line =
                 before != Some(' ') && (quotes == Quotes::Double || next != Some(' '));
             let can_fold = c == ' ' && !is_key && is_inside && can_end_line;

@@ -61,11 +61,11 @@ fn skeleton(boot: &BootConfig, context: &RenderContext) -> Result<Value, RenderE
     let (cluster, host) = (boot.cluster.as_str(), boot.host.as_str());
     let variables = Context { cluster, host, hostname: boot.hostname.as_deref() };
     let text = context.templates.render(SKELETON, variables)?;
-    let wrong = |cause: String| RenderError::Skeleton { name: SKELETON.to_owned(), cause };
-    match serde_saphyr::from_str(&text).map_err(|e| wrong(e.to_string()))? {
+    let skeleton_error = |cause: String| RenderError::Skeleton { name: SKELETON.to_owned(), cause };
+    match serde_saphyr::from_str(&text).map_err(|e| skeleton_error(e.to_string()))? {
         Value::Null => Ok(Value::Object(serde_json::Map::new())),
         document @ Value::Object(_) => Ok(document),
-        _ => Err(wrong("it does not render a mapping".to_owned())),
+        _ => Err(skeleton_error("it does not render a mapping".to_owned())),
     }
 }
 
@@ -87,8 +87,8 @@ fn users(users: &[User]) -> Vec<UserEntry> {
 
 pub(super) fn write_file(file: &File, packed: Option<&Rc<str>>) -> WriteFile {
     let Ownership { user, group, mode } = &file.ownership;
-    let is_roots = |name: &str| matches!(name, "" | "root");
-    let has_other_owner = !is_roots(user) || !is_roots(group);
+    let is_root = |name: &str| matches!(name, "" | "root");
+    let has_other_owner = !is_root(user) || !is_root(group);
     let name = |name: &str| if name.is_empty() { "root".to_owned() } else { name.to_owned() };
     WriteFile {
         path: file.path.display().to_string(),

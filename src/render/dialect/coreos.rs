@@ -83,7 +83,7 @@ impl Unit {
     }
 }
 
-/// An item of `write_files`, with an additional key.
+/// An item of `write_files`, without the key `defer`.
 #[derive(Serialize)]
 struct CoreosFile {
     path: String,
@@ -159,7 +159,7 @@ fn with_address_variable(file: &File, address: Option<IpAddr>) -> File {
     File { content: replace_address(&file.content, &address.to_string(), variable), ..file.clone() }
 }
 
-/// Shared addresses of network providers (100.64.0.0/10) count as private.
+/// Carrier-grade NAT addresses (100.64.0.0/10) count as private.
 fn is_private(address: Ipv4Addr) -> bool {
     let [a, b, ..] = address.octets();
     address.is_private() || (a == 100 && (64..128).contains(&b))

@@ -31,7 +31,7 @@ impl fmt::Display for Dialect {
     }
 }
 
-/// Writes a document of at most `limit` bytes. Equal configurations give equal documents.
+/// Writes a document of at most `limit` bytes. The output is deterministic.
 ///
 /// # Errors
 /// The document is too large, a template cannot be rendered, or the format does not support a part

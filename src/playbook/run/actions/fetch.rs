@@ -25,9 +25,9 @@ impl Interpreter<'_> {
         }
         let source = args.get("src").map(text_of).unwrap_or_default();
         let path = destination(&args, &source, &self.segment.host)?;
-        // The task is evaluated twice. The first time, the host reads the file, and requests that the operator's machine
-        // stores it (below). The second time, there is an answer to this request, which is kept without the content.
-        let request = ControllerRequest::Store { path: path.clone(), content: String::new() };
+        // The task is evaluated twice. The first time, `slurp` reads the file, and the task asks the operator's machine
+        // to store it (below). The second time, the answer is cached under this request with an empty `content`.
+        let request = ControllerRequest::StoreFetchedFile { path: path.clone(), content: String::new() };
         match self.answer(request) {
             Ok(Answer::Value(Value::Object(result))) => return Ok(result),
             Ok(other) => return Ok(unexpected(&other)),
@@ -47,7 +47,7 @@ impl Interpreter<'_> {
                 })),
             });
         };
-        Err(EvalError::Unanswered(Box::new(ControllerRequest::Store {
+        Err(EvalError::Unanswered(Box::new(ControllerRequest::StoreFetchedFile {
             path,
             content: content.clone(),
         })))

@@ -79,10 +79,10 @@ impl Interpreter<'_> {
             other => return Ok(unexpected(&other)),
         };
         for (name, value) in vars.iter_mut().filter(|_| merges) {
-            if let Some((known, is_template)) = scope.raw(name) {
-                let known = known.clone();
-                let known = if is_template { known } else { unsafe_value(known) };
-                *value = merged_value(&known, value);
+            if let Some((existing, is_template)) = scope.raw(name) {
+                let existing = existing.clone();
+                let existing = if is_template { existing } else { unsafe_value(existing) };
+                *value = merged_value(&existing, value);
             }
         }
         Ok(fields(json!({ "ansible_facts": vars, "ansible_included_var_files": files })))

@@ -115,7 +115,8 @@ impl Interpreter<'_> {
         }
     }
 
-    /// The answer of the operator's machine. Without one, the task ends, and is evaluated again with the answer.
+    /// Returns the cached answer. If there is none, the task stops, and is evaluated again once the answer is
+    /// available.
     fn answer(&self, request: ControllerRequest) -> Result<Answer> {
         match self.segment.answers.get(&request) {
             Some(Answer::Failed(cause)) => Err(EvalError::Failed(cause)),
@@ -127,7 +128,7 @@ impl Interpreter<'_> {
 
     /// Requests an action that concerns other hosts or the whole run, such as `add_host`.
     pub(super) fn control(&self, action: &str, args: Fields) -> Result<Fields> {
-        self.action_result(ControllerRequest::Control { action: action.to_owned(), args })
+        self.action_result(ControllerRequest::GlobalAction { action: action.to_owned(), args })
     }
 
     /// The answer to a request about an action, which is the result of the task.
@@ -158,10 +159,10 @@ impl Interpreter<'_> {
             return self.call_module(task, at, scope, call);
         }
         let user = self.user(task, scope)?;
-        self.action_result(ControllerRequest::Connect { call: Box::new(call), user })
+        self.action_result(ControllerRequest::RebootOrWait { call: Box::new(call), user })
     }
 
-    /// Whether the task only predicts its changes.
+    /// Whether the task runs in check mode.
     fn is_check(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
         match task.settings.get("check_mode") {
             Some(_) => task.flag(scope, "check_mode"),
@@ -185,7 +186,7 @@ impl Interpreter<'_> {
     }
 }
 
-/// The argument `verbosity` of `debug`, which can be the text of a number.
+/// The argument `verbosity` of `debug`, which can be a numeric string.
 fn min_verbosity(task: &Task, scope: &Arc<Scope>) -> Result<i64> {
     let Some(value) = task.args.get("verbosity") else { return Ok(0) };
     let value = scope.render(value)?;

@@ -28,7 +28,7 @@ impl Interpreter<'_> {
         let module = module_name(&task.action);
         let runs_on_host = self.delegate_host(task, scope)?.is_none()
             && !self.is_for_operators_machine(task, scope)?;
-        // A host that runs ahead sends its results, so that the task needs no call.
+        // A host that runs ahead has already run the module, so use its result.
         if runs_on_host
             && let Some(result) = self.runner.receive_result(&self.call_id(at, &module))?
         {
@@ -167,9 +167,9 @@ impl Interpreter<'_> {
         if let Some(host) = self.delegate_host(task, scope)? {
             let elevation = self.elevation(task, scope)?;
             let connection = task.connection_of_delegate(scope)?;
-            let user = RemoteUser::OfHost { task: at.task, elevation, connection };
+            let user = RemoteUser::Delegated { task: at.task, elevation, connection };
             let delegate_facts = task.flag(scope, "delegate_facts")?;
-            return self.action_result(ControllerRequest::Run {
+            return self.action_result(ControllerRequest::RunModule {
                 host,
                 call: Box::new(call),
                 user,
@@ -177,9 +177,9 @@ impl Interpreter<'_> {
             });
         }
         if self.is_for_operators_machine(task, scope)? {
-            let user = RemoteUser::Known(self.elevation(task, scope)?.for_host(scope)?);
+            let user = RemoteUser::LocalConnection(self.elevation(task, scope)?.for_host(scope)?);
             let (host, call) = ("localhost".to_owned(), Box::new(call));
-            return self.action_result(ControllerRequest::Run {
+            return self.action_result(ControllerRequest::RunModule {
                 host,
                 call,
                 user,

@@ -24,14 +24,14 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<Option<Task>> {
         let Action::Template(template) = &task.action else { return Ok(None) };
-        let wrong = |cause: &str| {
+        let invalid_module = |cause: &str| {
             EvalError::Failed(format!(
                 "the module '{template}' must follow from variables of the playbook or the inventory: {cause}"
             ))
         };
         let rendered = |scope: &Arc<Scope>| -> Result<String> {
             match scope.render(&json!(template)) {
-                Err(EvalError::Undefined(cause) | EvalError::Failed(cause)) => Err(wrong(&cause)),
+                Err(EvalError::Undefined(cause) | EvalError::Failed(cause)) => Err(invalid_module(&cause)),
                 name => Ok(short_name(text_of(&name?).trim())),
             }
         };
@@ -40,7 +40,7 @@ impl Interpreter<'_> {
         let without_results = HostState { included, file_vars, ..HostState::default() };
         let module = rendered(&self.scope_with(&without_results, &[], task, at))?;
         if rendered(scope)? != module {
-            return Err(wrong("facts or results of tasks change it"));
+            return Err(invalid_module("facts or results of tasks change it"));
         }
         let is_action = ACTIONS.contains(&module.as_str()) && module != "meta";
         if !is_action && mesoform_modules::find(&module).is_none() {

@@ -12,8 +12,8 @@ use mesoform_modules::{CHANGED_PACKAGES, PACKAGE_ARGUMENTS};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Modules for packages.
-const MODULES: &[&str] = &["apk", "apt", "dnf", "package", "pacman", "yum", "zypper"];
+/// Package manager modules.
+const PACKAGE_MODULES: &[&str] = &["apk", "apt", "dnf", "package", "pacman", "yum", "zypper"];
 
 impl Interpreter<'_> {
     /// Changes the packages of all items of a loop, and stores the results for the items. Other loops stay as they are.
@@ -83,14 +83,14 @@ impl Interpreter<'_> {
 fn can_share_call(task: &Task, looped: &Loop, scope: &Scope) -> bool {
     let variable = looped.control.loop_var.as_deref().unwrap_or("item");
     scope.context.dialect == Dialect::Legacy
-        && matches!(&task.action, Action::Module(name) if MODULES.contains(&name.as_str()))
+        && matches!(&task.action, Action::Module(name) if PACKAGE_MODULES.contains(&name.as_str()))
         && looped.control.break_when.is_none()
         && !task.settings.contains_key("async")
         && !json!([task.settings, task.environment]).to_string().contains(variable)
 }
 
-/// The results of the items whose packages a call has changed. `result`: that of the call. `chosen`: the numbers of these
-/// items, and their packages.
+/// Splits the result of the combined call into one result per loop item. `chosen` has the index and the packages of
+/// each item that was part of the call.
 fn results_of_items(
     mut result: Fields,
     chosen: &[(usize, Vec<String>)],
@@ -99,12 +99,12 @@ fn results_of_items(
     let changed = result.shift_remove(CHANGED_PACKAGES);
     let mut results = vec![None; item_count];
     for (index, names) in chosen {
-        let mut own = result.clone();
+        let mut item_result = result.clone();
         if let Some(Value::Array(changed)) = &changed {
             let is_changed = names.iter().any(|name| changed.contains(&json!(name)));
-            own.insert("changed".to_owned(), is_changed.into());
+            item_result.insert("changed".to_owned(), is_changed.into());
         }
-        results[*index] = Some(own);
+        results[*index] = Some(item_result);
         // Only the first item has the output of the package manager, which can be long.
         for (name, empty) in [("results", json!([])), ("stderr", json!("")), ("stdout", json!(""))]
         {

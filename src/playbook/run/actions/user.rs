@@ -53,7 +53,7 @@ impl Elevation {
     /// # Errors
     /// A variable cannot be rendered.
     pub(in crate::run) fn for_host(&self, scope: &Arc<Scope>) -> Result<Option<Become>> {
-        // As in Ansible, the last one that is set counts.
+        // As in Ansible, the last variable that is set wins.
         let variable = |names: &[&str]| -> Result<Option<String>> {
             match names.iter().rfind(|name| scope.raw(name).is_some()) {
                 Some(name) => {

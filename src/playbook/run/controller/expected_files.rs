@@ -1,4 +1,4 @@
-//! Reads the files of tasks before their hosts need them, since each request interrupts the tasks of a host.
+//! Prefetches the files of `copy` and `template` tasks, since each request for a file makes the host wait.
 
 use super::Controller;
 use crate::run::barrier::changes_files;
@@ -8,13 +8,13 @@ use crate::{Program, Task};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value};
 
-/// Bytes of files for all hosts together. Each host has a copy.
+/// Maximum bytes of prefetched files for all hosts together. Each host has a copy.
 const MAX_SIZE: usize = 16 * 1024 * 1024;
-/// Bytes of files for one host. Each segment is sent with them.
+/// Maximum bytes of prefetched files per host. They are resent whenever the host resumes the play.
 const MAX_SIZE_PER_HOST: usize = 128 * 1024;
 
 impl Controller<'_> {
-    /// The small files of tasks without conditions, for each of the hosts. Ends at the first task that may change
+    /// Reads the small files of unconditional tasks into a cache for each host. Stops at the first task that may change
     /// files of the operator's machine, since later tasks must read the changed files.
     pub fn expected_files(&self, host_count: usize) -> Answers {
         let (program, answers) = (self.program(), Answers::default());
@@ -23,7 +23,7 @@ impl Controller<'_> {
         if handlers.any(|task| files_may_change_during(task)) || runs_commands(&program) {
             return answers;
         }
-        let mut left = MAX_SIZE_PER_HOST.min(MAX_SIZE / host_count.max(1));
+        let mut remaining_bytes = MAX_SIZE_PER_HOST.min(MAX_SIZE / host_count.max(1));
         for number in tasks_in_order(&program) {
             let Some(task) = program.tasks.get(number).filter(|task| task.is_selected) else {
                 continue;
@@ -32,8 +32,8 @@ impl Controller<'_> {
                 break;
             }
             for (kind, name) in files_of(task, &program) {
-                if let Some(answer) = self.small_file(number, kind, &name, left) {
-                    left -= answer.size();
+                if let Some(answer) = self.small_file(number, kind, &name, remaining_bytes) {
+                    remaining_bytes -= answer.size();
                     answers.add(ControllerRequest::File { task: number, kind, name }, answer);
                 }
             }
@@ -89,7 +89,7 @@ fn files_of(task: &Task, program: &Program) -> Vec<(FileKind, String)> {
     };
     let Value::Array(items) = &looped.items else { return Vec::new() };
     let flat = |item: &Value| match (&looped.lookup, item) {
-        // `with_items` joins lists.
+        // `with_items` flattens nested lists.
         (Some(_), Value::Array(items)) => items.clone(),
         _ => vec![item.clone()],
     };

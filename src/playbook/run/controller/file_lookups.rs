@@ -1,4 +1,7 @@
-//! Lookups that search for files of the operator's machine, or for values in them.
+//! The lookups `fileglob`, `first_found`, `ini` and `csvfile`, which read files on the operator's machine.
+//!
+//! `task` is the index of the calling task, which determines the search path. `terms` are the lookup's positional
+//! arguments, and `options` its keyword arguments.
 
 use super::{Controller, Result};
 use crate::template::is_truthy;
@@ -9,7 +12,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 impl Controller<'_> {
-    /// `fileglob`: the files whose names match, of the first folder that has any.
+    /// The `fileglob` lookup. For each pattern, returns the matches from the first folder in the search path that has
+    /// any.
     pub(super) fn glob(&self, task: usize, terms: &[String]) -> Value {
         let mut found: Vec<String> = Vec::new();
         for term in terms {
@@ -26,13 +30,15 @@ impl Controller<'_> {
         found.into()
     }
 
+    /// The `first_found` lookup. Returns the first candidate path that exists, or with `skip` an empty list if none
+    /// does.
     pub(super) fn first_found(
         &self,
         task: usize,
         terms: &[Value],
         options: &Map<String, Value>,
     ) -> Result<Value> {
-        let names = |value: Option<&Value>, separators: &[char]| -> Vec<String> {
+        let split_list = |value: Option<&Value>, separators: &[char]| -> Vec<String> {
             match value {
                 Some(Value::Array(items)) => items.iter().map(text_of).collect(),
                 Some(Value::String(text)) => {
@@ -41,29 +47,29 @@ impl Controller<'_> {
                 _ => Vec::new(),
             }
         };
-        let flat = |term: &Value| match term {
+        let flatten = |term: &Value| match term {
             Value::Array(terms) => terms.clone(),
             one => vec![one.clone()],
         };
-        let mut terms: Vec<Value> = terms.iter().flat_map(flat).collect();
+        let mut terms: Vec<Value> = terms.iter().flat_map(flatten).collect();
         if terms.is_empty() {
             terms.push(options.clone().into());
         }
-        let is_skipped = |options: &Map<String, Value>| options.get("skip").is_some_and(is_truthy);
-        let mut skips = is_skipped(options);
+        let has_skip_option = |options: &Map<String, Value>| options.get("skip").is_some_and(is_truthy);
+        let mut skip_missing = has_skip_option(options);
         let mut candidates: Vec<PathBuf> = Vec::new();
         for term in &terms {
-            let given = term.as_object().unwrap_or(options);
-            skips |= is_skipped(given);
+            let term_options = term.as_object().unwrap_or(options);
+            skip_missing |= has_skip_option(term_options);
             let files = match term {
-                Value::Object(_) => names(given.get("files"), &[',', ';']),
+                Value::Object(_) => split_list(term_options.get("files"), &[',', ';']),
                 name => vec![text_of(name)],
             };
-            let folders = names(given.get("paths"), &[',', ':', ';']);
+            let folders = split_list(term_options.get("paths"), &[',', ':', ';']);
             if folders.is_empty() {
                 candidates.extend(files.iter().map(PathBuf::from));
             }
-            // All files are searched in the first folder, then in the next one.
+            // Try all file names in one folder before moving to the next folder.
             for folder in folders {
                 candidates.extend(files.iter().map(|file| Path::new(&folder).join(file)));
             }
@@ -77,7 +83,7 @@ impl Controller<'_> {
                 }
             }
         }
-        match skips {
+        match skip_missing {
             true => Ok(json!([])),
             false => {
                 let names = candidates.join(", ");
@@ -86,29 +92,29 @@ impl Controller<'_> {
         }
     }
 
-    /// `key section=s file=f.ini`: the value of the key. With `re=yes`, the key is a regular expression, and the result has
-    /// the values of all keys that begin with a match.
+    /// The `ini` lookup, with a term such as `key section=s file=f.ini`. Returns the value of the key. With `re=yes`,
+    /// the key is a regular expression anchored at the start, and the values of all matching keys are returned.
     pub(super) fn ini(
         &self,
         task: usize,
         term: &str,
         options: &Map<String, Value>,
     ) -> Result<Vec<Value>> {
-        let (key, given) = key_and_options(term, options)?;
+        let (key, term_options) = key_and_options(term, options)?;
         let option =
-            |name: &str, usual: &str| given.get(name).map_or_else(|| usual.to_owned(), text_of);
-        let is_on = |name: &str| given.get(name).and_then(truth_of) == Some(true);
+            |name: &str, default: &str| term_options.get(name).map_or_else(|| default.to_owned(), text_of);
+        let is_enabled = |name: &str| term_options.get(name).and_then(truth_of) == Some(true);
         let path = self.find_path(task, "files", &option("file", "ansible.ini"))?;
         let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
-        // As Python reads names in lower case, a regular expression must match these.
-        let cased = |name: &str| {
-            if is_on("case_sensitive") { name.to_owned() } else { name.to_lowercase() }
+        // Python's configparser lowercases keys, so regular expressions are matched against the lowercased key.
+        let normalize_case = |name: &str| {
+            if is_enabled("case_sensitive") { name.to_owned() } else { name.to_lowercase() }
         };
-        let pattern = is_on("re").then(|| Pattern::new(&format!("^(?:{key})"))).transpose();
+        let pattern = is_enabled("re").then(|| Pattern::new(&format!("^(?:{key})"))).transpose();
         let pattern = pattern.map_err(|error| error.to_string())?;
-        let is_wanted = |name: &str| match &pattern {
-            Some(pattern) => pattern.is_match(&cased(name)),
-            None => cased(name) == cased(&key),
+        let matches_key = |name: &str| match &pattern {
+            Some(pattern) => pattern.is_match(&normalize_case(name)),
+            None => normalize_case(name) == normalize_case(&key),
         };
         let wanted_section = option("section", "global");
         let has_sections = option("type", "ini") != "properties";
@@ -119,7 +125,7 @@ impl Controller<'_> {
                 section = name.to_owned();
             } else if let Some((name, value)) = line.split_once(['=', ':'])
                 && (section == wanted_section || !has_sections)
-                && is_wanted(name.trim())
+                && matches_key(name.trim())
             {
                 values.push(value.trim().into());
                 if pattern.is_none() {
@@ -133,19 +139,19 @@ impl Controller<'_> {
         Ok(values)
     }
 
-    /// `key file=f.csv delimiter=, col=1 keycol=0`: the field in the column `col` of the first line with the key in the
-    /// column `keycol`.
+    /// The `csvfile` lookup, with a term such as `key file=f.csv delimiter=, col=1 keycol=0`. Finds the first row whose
+    /// column `keycol` equals the key, and returns its column `col`.
     pub(super) fn csv(
         &self,
         task: usize,
         term: &str,
         options: &Map<String, Value>,
     ) -> Result<Value> {
-        let (key, given) = key_and_options(term, options)?;
+        let (key, term_options) = key_and_options(term, options)?;
         let option =
-            |name: &str, usual: &str| given.get(name).map_or_else(|| usual.to_owned(), text_of);
-        let column = |name: &str, usual: &str| {
-            let number = option(name, usual).parse::<usize>();
+            |name: &str, default: &str| term_options.get(name).map_or_else(|| default.to_owned(), text_of);
+        let column = |name: &str, default: &str| {
+            let number = option(name, default).parse::<usize>();
             number.map_err(|_| format!("{name} must be a number"))
         };
         let path = self.find_path(task, "files", &option("file", "ansible.csv"))?;
@@ -161,13 +167,13 @@ impl Controller<'_> {
                 return Ok(fields.swap_remove(column).into());
             }
         }
-        Ok(given.get("default").cloned().unwrap_or_default())
+        Ok(term_options.get("default").cloned().unwrap_or_default())
     }
 }
 
-/// The path of a file from the root folder. A link keeps its name, which tasks may use.
+/// Returns the absolute path. Does not resolve a final symlink, since tasks may use its name.
 fn absolute(path: PathBuf) -> PathBuf {
-    // The parent of a mere file name is an empty path, which `canonicalize` refuses.
+    // The parent of a bare file name is the empty path, which `canonicalize` rejects.
     let folder = path.parent().and_then(|folder| Path::new(".").join(folder).canonicalize().ok());
     match (folder, path.file_name()) {
         (Some(folder), Some(name)) => folder.join(name),
@@ -175,7 +181,7 @@ fn absolute(path: PathBuf) -> PathBuf {
     }
 }
 
-/// The sorted paths of the files in a folder whose names match. As in a shell, `*` matches no hidden files.
+/// The sorted paths of the files in `folder` that match `glob`. As in a shell, `*` does not match dotfiles.
 fn matching_files(folder: &Path, glob: &str) -> Vec<String> {
     let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
@@ -191,7 +197,7 @@ fn matching_files(folder: &Path, glob: &str) -> Vec<String> {
     paths
 }
 
-/// The fields of a line. Delimiters in quotes belong to the field, and two quotes stand for one.
+/// Splits a CSV line. A quoted field may contain the delimiter, and `""` inside it is an escaped quote.
 fn csv_fields(line: &str, delimiter: char) -> Vec<String> {
     let (mut fields, mut is_quoted) = (vec![String::new()], false);
     let mut chars = line.chars().peekable();
@@ -217,14 +223,13 @@ fn csv_fields(line: &str, delimiter: char) -> Vec<String> {
     fields
 }
 
-/// Splits the term of a lookup such as `key file=f.ini` into the key and the options. `options`: the named arguments, which
-/// have priority.
+/// Splits a term such as `key file=f.ini` into the key and its inline options. `options` override the inline options.
 pub(super) fn key_and_options(
     term: &str,
     options: &Map<String, Value>,
 ) -> Result<(String, Map<String, Value>)> {
-    let mut given = crate::words::arguments(term)?;
-    let key = given.remove(crate::words::RAW).map(|key| text_of(&key).trim().to_owned());
-    given.extend(options.clone());
-    Ok((key.unwrap_or_default(), given))
+    let mut term_options = crate::words::arguments(term)?;
+    let key = term_options.remove(crate::words::RAW).map(|key| text_of(&key).trim().to_owned());
+    term_options.extend(options.clone());
+    Ok((key.unwrap_or_default(), term_options))
 }

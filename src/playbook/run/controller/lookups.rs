@@ -1,5 +1,4 @@
-//! Lookups that read something of the operator's machine. `file_lookups` has those that search for files or values in
-//! them.
+//! Lookups that run on the operator's machine. `fileglob`, `first_found`, `ini` and `csvfile` are in `file_lookups`.
 
 use super::password::password;
 use super::{Controller, Result, expanded, is_encrypted};
@@ -12,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 impl Controller<'_> {
-    /// Evaluates a lookup. To add one, add it here. Names with blanks are requests of filters, tests and
-    /// variables.
+    /// Evaluates a lookup. To add one, add it here. Plugin names with a space are internal: filters, tests and
+    /// variables use them.
     pub(super) fn lookup(
         &self,
         task: usize,
@@ -27,13 +26,13 @@ impl Controller<'_> {
         };
         match plugin {
             "env" => each(&|name| {
-                let usual = options.get("default").cloned().unwrap_or_else(|| json!(""));
-                Ok(std::env::var(name).map_or(usual, Value::String))
+                let default = options.get("default").cloned().unwrap_or_else(|| json!(""));
+                Ok(std::env::var(name).map_or(default, Value::String))
             }),
             "file" | "unvault" => each(&|name| {
                 let decrypts = true;
                 let (content, _) = self.read(&self.find_path(task, "files", name)?, decrypts)?;
-                // A text with replaced bytes would damage the files that tasks write with it.
+                // Lossy decoding would corrupt the files that tasks write from this text.
                 let text = String::from_utf8(content);
                 let text =
                     text.map_err(|_| format!("{name} is not UTF-8 text; use copy with src"))?;
@@ -82,7 +81,7 @@ impl Controller<'_> {
             "now" => Ok(local_time(None)),
             "local time" => Ok(local_time(terms.first().and_then(Value::as_f64))),
             "search path" => Ok(self.search_path(task)),
-            "template file" => about_template(&terms_text),
+            "template file" => template_file_vars(&terms_text),
             "config" => each(&|name| Err(format!("the setting {name} has no meaning here"))),
             "is file" => test_path(&terms_text, |path| path.is_file()),
             "is dir" | "is directory" => test_path(&terms_text, |path| path.is_dir()),
@@ -121,7 +120,7 @@ impl Controller<'_> {
     }
 }
 
-/// A time, or now, in seconds since 1970, and the difference of this machine's time zone from UTC in seconds.
+/// A Unix timestamp (by default the current time), and this machine's UTC offset at that time in seconds.
 fn local_time(second: Option<f64>) -> Value {
     let now = jiff::Timestamp::now();
     let second = second.unwrap_or(now.as_microsecond() as f64 / 1e6);
@@ -130,9 +129,9 @@ fn local_time(second: Option<f64>) -> Value {
     json!({ "second": second, "offset": offset })
 }
 
-/// The variables that a template has about its file. `terms`: the path, and the setting `ansible_managed`, whose
+/// The variables that describe a template's source file. `terms`: the path, and the setting `ansible_managed`, whose
 /// `{file}` is replaced when the template is rendered.
-fn about_template(terms: &[String]) -> Result<Value> {
+fn template_file_vars(terms: &[String]) -> Result<Value> {
     let [path, managed] = terms else { return Err("a path and a text are needed".to_owned()) };
     let file = fs::metadata(path).map_err(|error| format!("{path}: {error}"))?;
     let time = jiff::Timestamp::from_second(file.mtime()).map_err(|error| error.to_string())?;
@@ -155,7 +154,8 @@ fn test_path(paths: &[String], test: impl Fn(&Path) -> bool) -> Result<Value> {
     Ok(paths.first().is_some_and(|path| test(&expanded(path))).into())
 }
 
-/// Whether something is mounted at the path. `mounts`: the text of `/proc/self/mounts`, which has codes for blanks.
+/// Whether something is mounted at the path. `mounts`: the text of `/proc/self/mounts`, which escapes whitespace in
+/// octal.
 fn has_mount(mounts: &str, path: &Path) -> bool {
     let is_here = |point: &str| {
         let point = point.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n");

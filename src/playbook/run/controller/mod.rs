@@ -30,10 +30,10 @@ type Included = (usize, Map<String, Value>, usize);
 /// The operator's machine, which answers the requests of tasks for all hosts of a play.
 pub struct Controller<'a> {
     options: &'a LoadOptions,
-    /// With the files that were included so far.
+    /// The play's tasks, extended by the files that were included so far.
     program: Mutex<Arc<Program>>,
     included: Mutex<Vec<Included>>,
-    /// The hosts that a pattern means.
+    /// Returns the hosts that match a pattern.
     select: &'a (dyn Fn(&str) -> Vec<String> + Sync),
 }
 
@@ -62,15 +62,15 @@ impl<'a> Controller<'a> {
             ControllerRequest::Lookup { task, plugin, terms, options } => {
                 self.lookup(*task, plugin, terms, options).map(Answer::Value)
             }
-            ControllerRequest::Store { path, content } => {
+            ControllerRequest::StoreFetchedFile { path, content } => {
                 store_fetched(&self.program().playbook_dir.join(expanded(path)), content)
                     .map(Answer::Value)
             }
-            // The run answers these, since it has the connections to all hosts.
+            // `Run` answers these, since it has the connections to all hosts.
             ControllerRequest::HostVars { .. }
-            | ControllerRequest::Run { .. }
-            | ControllerRequest::Connect { .. }
-            | ControllerRequest::Control { .. } => Err("it depends on other hosts".to_owned()),
+            | ControllerRequest::RunModule { .. }
+            | ControllerRequest::RebootOrWait { .. }
+            | ControllerRequest::GlobalAction { .. } => Err("it depends on other hosts".to_owned()),
         };
         answer.unwrap_or_else(Answer::Failed)
     }
@@ -79,8 +79,8 @@ impl<'a> Controller<'a> {
     fn add_included(&self, task: usize, args: &Map<String, Value>) -> Result<Answer> {
         let mut included = lock(&self.included);
         let name = args.get("file").or_else(|| args.get("name")).map(text_of).unwrap_or_default();
-        let known = included.iter().find(|(known, given, _)| *known == task && given == args);
-        if let Some((.., block)) = known {
+        let existing = included.iter().find(|(id, given, _)| *id == task && given == args);
+        if let Some((.., block)) = existing {
             return Ok(Answer::Block { block: *block, path: self.shown_path(task, &name) });
         }
         let mut program = lock(&self.program);
@@ -158,8 +158,7 @@ impl<'a> Controller<'a> {
             let value = task.as_ref().and_then(|task| task.args.get(name));
             value.and_then(truth_of) != Some(false)
         };
-        // With `decrypt: no`, files of Ansible Vault are copied as they are, and with `local_follow: no` the links in
-        // folders.
+        // `decrypt: no` copies Vault files encrypted. `local_follow: no` copies symlinks in folders as symlinks.
         let mut files = self.attachments(&path, is_on("decrypt"), is_on("local_follow"))?;
         // The first attachment is the folder itself.
         if path.is_dir() {
@@ -188,7 +187,7 @@ impl<'a> Controller<'a> {
     }
 
     /// Reads a file, or a folder with its contents. `decrypts`: whether files of Ansible Vault are decrypted.
-    /// `follows_links`: whether links in the folder are replaced by their targets.
+    /// `follows_links`: whether symlinks in the folder are replaced by their targets.
     fn attachments(
         &self,
         path: &Path,
@@ -200,11 +199,11 @@ impl<'a> Controller<'a> {
         Ok(files)
     }
 
-    /// Adds a file, or a folder with its contents, to `files`. `below`: its path within the folder that is sent.
+    /// Adds a file, or a folder with its contents, to `files`. `relative_path` is relative to the requested folder.
     fn attach(
         &self,
         path: &Path,
-        below: &str,
+        relative_path: &str,
         files: &mut Vec<Attachment>,
         decrypts: bool,
         follows_links: bool,
@@ -224,7 +223,7 @@ impl<'a> Controller<'a> {
             let link = target.into_os_string().into_string().map_err(|_| {
                 format!("{} cannot be copied, since its target is not UTF-8 text", path.display())
             })?;
-            let (path, link) = (below.to_owned(), Some(link));
+            let (path, link) = (relative_path.to_owned(), Some(link));
             files.push(Attachment { path, content: None, mode: 0o777, is_secret: false, link });
             return Ok(());
         }
@@ -232,12 +231,12 @@ impl<'a> Controller<'a> {
         let mode = found.permissions().mode() & 0o7777;
         if !found.is_dir() {
             let (content, is_secret) = self.read(path, decrypts)?;
-            let (path, content) = (below.to_owned(), Some(content));
+            let (path, content) = (relative_path.to_owned(), Some(content));
             files.push(Attachment { path, content, mode, is_secret, link: None });
             return Ok(());
         }
         files.push(Attachment {
-            path: below.to_owned(),
+            path: relative_path.to_owned(),
             content: None,
             mode,
             is_secret: false,
@@ -253,7 +252,7 @@ impl<'a> Controller<'a> {
         }
         names.sort();
         for name in names {
-            let inner = if below.is_empty() { name.clone() } else { format!("{below}/{name}") };
+            let inner = if relative_path.is_empty() { name.clone() } else { format!("{relative_path}/{name}") };
             let path = path.join(&name);
             self.attach(&path, &inner, files, decrypts, follows_links, depth + 1)?;
         }
@@ -336,13 +335,13 @@ fn files_with_vars(folder: &Path, args: &Map<String, Value>) -> Result<Vec<PathB
     if extensions.is_empty() {
         extensions = ["yaml", "yml", "json"].map(str::to_owned).to_vec();
     }
-    // Without a depth, or with 0, all inner folders count.
+    // A missing depth, or 0, means all subfolders.
     let depth: Option<usize> = args.get("depth").and_then(|depth| text_of(depth).parse().ok());
     let depth = depth.filter(|depth| *depth > 0).unwrap_or(MAX_DEPTH);
     Ok(files_below(folder, depth, &|path| {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let extension = path.extension().unwrap_or_default().to_string_lossy();
-        extensions.iter().any(|known| *known == extension)
+        extensions.iter().any(|allowed| *allowed == extension)
             && wanted.as_ref().is_none_or(|pattern| pattern.is_match(&name))
             && !ignored.iter().any(|pattern| pattern.is_match(&name))
     }))
@@ -362,8 +361,8 @@ fn search_folders(program: &Program, task: &Task, kind: &str) -> Vec<PathBuf> {
         folders.extend([role.path.join(kind), role.path.clone()]);
         folders.extend([role.path.join("tasks").join(kind), role.path.join("tasks")]);
     }
-    let beside = task.location.folder();
-    folders.extend([beside.join(kind), beside.to_owned()]);
+    let task_dir = task.location.folder();
+    folders.extend([task_dir.join(kind), task_dir.to_owned()]);
     folders.extend([program.playbook_dir.join(kind), program.playbook_dir.clone()]);
     without_duplicates(folders)
 }
@@ -378,7 +377,7 @@ fn without_duplicates(folders: Vec<PathBuf>) -> Vec<PathBuf> {
     unique
 }
 
-/// Stores a file that was fetched from a host. `path` can be a link to a file, or a device.
+/// Stores a file that was fetched from a host. `path` can be a symlink to a file, or a device.
 fn store_fetched(path: &Path, content: &str) -> Result<Value> {
     let content = STANDARD.decode(content).map_err(|error| error.to_string())?;
     let fail = |error: std::io::Error| format!("{}: {error}", path.display());

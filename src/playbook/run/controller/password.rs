@@ -10,7 +10,7 @@ use std::{fs, io};
 
 const LETTERS: &str = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-/// Hosts ask at the same time, and must get the same password from a file.
+/// Hosts evaluate the lookup concurrently, and must get the same password from a file.
 static PASSWORD_FILES: Mutex<()> = Mutex::new(());
 
 /// `path length=12 chars=ascii_letters,digits encrypt=sha512_crypt`: the password in the file, which is created if it is
@@ -21,17 +21,17 @@ pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) 
     if option("seed").is_some() {
         return Err("the option seed is not supported".to_owned());
     }
-    let is_kept = path != "/dev/null";
+    let is_persistent = path != "/dev/null";
     let file = folder.join(expanded(&path));
     let _guard = PASSWORD_FILES.lock().unwrap_or_else(PoisonError::into_inner);
     let fail = |error: io::Error| format!("{}: {error}", file.display());
     // `/dev/null` is read as an empty file.
-    let known = match fs::read_to_string(&file) {
+    let stored = match fs::read_to_string(&file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        known => Some(known.map_err(fail)?),
+        stored => Some(stored.map_err(fail)?),
     };
-    // An empty line is no password.
-    let line = known.as_deref().and_then(|text| text.lines().next());
+    // An empty line counts as a missing password.
+    let line = stored.as_deref().and_then(|text| text.lines().next());
     let line = line.filter(|line| !line.trim().is_empty());
     let (password, mut salt) = match line {
         Some(line) => {
@@ -48,7 +48,7 @@ pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) 
     if needs_salt {
         salt = random_text(LETTERS, 16)?;
     }
-    if is_kept && (line.is_none() || needs_salt) {
+    if is_persistent && (line.is_none() || needs_salt) {
         let salt = if salt.is_empty() { String::new() } else { format!(" salt={salt}") };
         let parent = file.parent().unwrap_or(Path::new("."));
         let line = format!("{password}{salt}\n");
@@ -99,8 +99,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let make = |term: &str, options: Value| -> String {
             let options: Map<String, Value> = options.as_object().cloned().unwrap();
-            let made = password(term, &options, folder.path()).unwrap();
-            made.as_str().unwrap().to_owned()
+            let generated = password(term, &options, folder.path()).unwrap();
+            generated.as_str().unwrap().to_owned()
         };
         let first = make("keys/db length=12 chars=digits", json!({}));
         assert!(first.len() == 12 && first.bytes().all(|byte| byte.is_ascii_digit()), "{first}");

@@ -10,27 +10,26 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The arguments of `add_host` that are no variables of the host.
+/// The arguments of `add_host` that are not host variables.
 const HOST_NAME: &[&str] = &["name", "hostname", "host", RAW];
 const GROUP_NAMES: &[&str] = &["groupname", "groups", "group"];
 
-/// Facts that tasks of other hosts have set, by the host that the tasks were delegated to, which takes them over before its
-/// next task.
+/// Pending facts from `delegate_facts`, by target host. They are merged into the host's state before its next task.
 pub type FactsByHost = BTreeMap<String, DelegatedFacts>;
 
 /// Facts that tasks of other hosts have set for a host.
 #[derive(Debug, Clone, Default)]
 pub struct DelegatedFacts {
     /// From the results of modules.
-    pub of_modules: Map<String, Value>,
+    pub from_modules: Map<String, Value>,
     /// From `set_fact`. These have priority over the variables of a play.
     pub set: Map<String, Value>,
 }
 
 impl DelegatedFacts {
     pub fn add_to(self, state: &mut HostState) {
-        if !self.of_modules.is_empty() {
-            add_facts(Arc::make_mut(&mut state.facts), self.of_modules);
+        if !self.from_modules.is_empty() {
+            add_facts(Arc::make_mut(&mut state.facts), self.from_modules);
         }
         if !self.set.is_empty() {
             Arc::make_mut(&mut state.set).extend(self.set);
@@ -47,7 +46,7 @@ impl RunInventory {
         Self(Mutex::new(Arc::new(inventory)))
     }
 
-    /// The inventory at this time. Later additions do not change it.
+    /// A snapshot of the inventory. Later additions do not change it.
     pub fn current(&self) -> Arc<Inventory> {
         Arc::clone(&self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -56,7 +55,7 @@ impl RunInventory {
     /// one of its variables or its membership in a group is new.
     ///
     /// # Errors
-    /// The host has no name, or a file with its variables or those of a group has mistakes.
+    /// The host has no name, or a file with its variables or those of a group is invalid.
     pub fn add_host(&self, args: &Map<String, Value>) -> Result<Value, String> {
         let argument = |names: &[&str]| names.iter().find_map(|name| args.get(*name));
         let name = argument(HOST_NAME).map(text_of);
@@ -86,7 +85,7 @@ impl RunInventory {
     /// `group_by`: adds a host to the group `key`, and this group to its `parents`.
     ///
     /// # Errors
-    /// The group has no name, a file with its variables has mistakes, or a parent is below it.
+    /// The group has no name, a file with its variables is invalid, or the groups would form a cycle.
     pub fn group_by(&self, host: &str, args: &Map<String, Value>) -> Result<Value, String> {
         let group_name = |value: &Value| text_of(value).replace(' ', "-");
         let key = args.get("key").or_else(|| args.get(RAW)).map(group_name);
@@ -100,7 +99,7 @@ impl RunInventory {
         self.add(result, |inventory| inventory.add_to_group(host, &key, &parents))
     }
 
-    /// Adds something to the inventory, and completes the result of the task.
+    /// Applies `add` to the inventory, and sets `changed` and `warnings` in the task's result.
     fn add(
         &self,
         mut result: Value,

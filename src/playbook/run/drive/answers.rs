@@ -82,7 +82,7 @@ impl Run<'_> {
         controller: &Controller<'_>,
     ) -> Answer {
         match request {
-            ControllerRequest::Control { action, args } => {
+            ControllerRequest::GlobalAction { action, args } => {
                 self.control(&hosts[host].name, action, args, facts)
             }
             other => self.run_delegated(other, host, hosts, facts, controller),
@@ -98,43 +98,43 @@ impl Run<'_> {
         facts: &FactsByHost,
         controller: &Controller<'_>,
     ) -> Answer {
-        let ControllerRequest::Run { host: other, call, user: remote_user, .. } = request else {
+        let ControllerRequest::RunModule { host: other, call, user: remote_user, .. } = request else {
             return Answer::Failed(
                 "only module calls can be delegated to a host; this is a bug".to_owned(),
             );
         };
-        match self.user_on(other, remote_user, &hosts[host], hosts, facts, controller) {
-            Ok((user, is_here)) => self.run_on(other, call, remote_user, user, is_here),
+        match self.resolve_user(other, remote_user, &hosts[host], hosts, facts, controller) {
+            Ok((user, runs_locally)) => self.run_on(other, call, remote_user, user, runs_locally),
             Err(cause) => Answer::Failed(cause),
         }
     }
 
-    /// The user of a module call on another host, and whether the call runs on this machine. If the task is delegated, the
-    /// variables of the other host count.
-    fn user_on(
+    /// The user of a module call on another host, and whether the call runs on this machine. For a delegated task, the
+    /// variables of the target host apply.
+    fn resolve_user(
         &self,
         other: &str,
         remote_user: &RemoteUser,
-        asking: &BatchHost,
+        requesting_host: &BatchHost,
         hosts: &[BatchHost],
         facts: &FactsByHost,
         controller: &Controller<'_>,
     ) -> Result<(Option<Become>, bool), String> {
         let (task, elevation, keyword) = match remote_user {
-            RemoteUser::Known(user) => return Ok((user.clone(), true)),
-            RemoteUser::OfHost { task, elevation, connection } => (*task, elevation, connection),
+            RemoteUser::LocalConnection(user) => return Ok((user.clone(), true)),
+            RemoteUser::Delegated { task, elevation, connection } => (*task, elevation, connection),
         };
         let program = controller.program();
-        let Some(of_task) = program.tasks.get(task) else { return Ok((None, false)) };
+        let Some(task_definition) = program.tasks.get(task) else { return Ok((None, false)) };
         let magic = json!({ "inventory_hostname": other });
         let magic = Arc::new(magic.as_object().cloned().unwrap_or_default());
         let connection = Vars::default();
-        let common = CommonData { magic, connection, ..(*asking.common).clone() };
+        let common = CommonData { magic, connection, ..(*requesting_host.common).clone() };
         let empty = HostState::default();
         let vars = inventory_vars(&self.inventory.current(), other);
         let state = self.state_of(other, hosts).unwrap_or(&empty);
         let variables = HostVariables { state, common: &common, inventory: &vars };
-        let layers = variables.of_task(of_task, &[], &program);
+        let layers = variables.of_task(task_definition, &[], &program);
         let context = TaskContext { dialect: program.dialect, task, ..TaskContext::default() };
         let answer = |request: &ControllerRequest| match request {
             ControllerRequest::HostVars { host } => {
@@ -164,10 +164,10 @@ impl Run<'_> {
         call: &Call,
         remote_user: &RemoteUser,
         user: Option<Become>,
-        is_here: bool,
+        runs_locally: bool,
     ) -> Answer {
-        let is_delegated = matches!(remote_user, RemoteUser::OfHost { .. });
-        let remote = (!is_here).then_some(host);
+        let is_delegated = matches!(remote_user, RemoteUser::Delegated { .. });
+        let remote = (!runs_locally).then_some(host);
         if is_reboot_or_wait(call) {
             return reboot_or_wait(self.hosts, remote, call, user);
         }
@@ -199,11 +199,11 @@ impl Run<'_> {
                 let host = args.get("host").map(text_of).unwrap_or_default();
                 let delegated = json!({ "ansible_delegated_host": host });
                 let vars = args.get("vars").and_then(Value::as_object).cloned().unwrap_or_default();
-                let known = facts.entry(host).or_default();
+                let host_facts = facts.entry(host).or_default();
                 if args.get("are_facts") == Some(&Value::Bool(true)) {
-                    add_facts(&mut known.of_modules, fact_vars(&vars));
+                    add_facts(&mut host_facts.from_modules, fact_vars(&vars));
                 }
-                known.set.extend(vars);
+                host_facts.set.extend(vars);
                 Ok(json!({ "changed": false, "_ansible_delegated_vars": delegated }))
             }
             "pause" => self.pause(args),

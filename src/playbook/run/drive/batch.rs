@@ -4,14 +4,14 @@ use super::connection::reboot_or_wait;
 use super::{Event, Hosts, Observer};
 use crate::model::Vars;
 use crate::run::{
-    Answer, Answers, CommonData, Controller, ControllerRequest, Cursor, End, EndReason, HostState,
+    Answer, Answers, CommonData, Controller, ControllerRequest, Cursor, SegmentEnd, EndReason, HostState,
     Permit, Position, Recap, Report, ReportQueue, Segment, interpret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-/// Stack size in bytes. Templates are rendered within others. Unused pages take no memory.
+/// Stack size in bytes. Rendering a template recurses into other templates. Unused pages take no memory.
 pub const STACK_SIZE: usize = 256 * 1024 * 1024;
 
 /// Maximum number of bytes of a task's files. In a request they are encoded as base64, which takes a third more.
@@ -27,9 +27,9 @@ pub struct BatchHost {
     pub answers: Arc<Answers>,
     /// A request that depends on other hosts, until it is answered.
     pub request: Option<ControllerRequest>,
-    /// The task of its last request.
+    /// The position of the task that made the host's last request.
     pub asked_at: Position,
-    /// The task that it has run last, if each task waits for all hosts.
+    /// The task that the host ran last, if each task waits for all hosts.
     pub last_task: (Position, Cursor),
 }
 
@@ -56,13 +56,13 @@ impl<'a> ReportSink<'a> {
         self.queue.into_inner().unwrap_or_else(PoisonError::into_inner).1
     }
 
-    /// These hosts continue from the tasks at which they have waited.
+    /// Marks these hosts as running again after a wait.
     fn start<'h>(&self, hosts: impl Iterator<Item = &'h str>) {
         let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
         hosts.for_each(|host| queue.0.start(host));
     }
 
-    /// Changes the queue, and passes the reports on that can be printed afterwards.
+    /// Updates the queue, and forwards the reports that have become printable.
     fn forward(&self, change: impl FnOnce(&mut ReportQueue) -> Vec<(String, Report)>) {
         let mut queue = self.queue.lock().unwrap_or_else(PoisonError::into_inner);
         let ready = change(&mut queue.0);
@@ -99,7 +99,7 @@ impl HostRunner<'_> {
     pub fn run(&self, hosts: &mut [BatchHost], runs: Vec<(usize, Permit)>) -> Vec<Ended> {
         let mut permits: BTreeMap<usize, Permit> = runs.into_iter().collect();
         self.sink.start(permits.keys().map(|host| hosts[*host].name.as_str()));
-        let mut without_thread = Vec::new();
+        let mut spawn_failures = Vec::new();
         let (send, ended) = channel();
         std::thread::scope(|scope| {
             for (number, host) in hosts.iter_mut().enumerate() {
@@ -108,12 +108,12 @@ impl HostRunner<'_> {
                 let work = move || drop(send.send((number, self.run_host(host, &permit))));
                 let thread =
                     std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, work);
-                without_thread.extend(thread.err().map(|error| (number, error)));
+                spawn_failures.extend(thread.err().map(|error| (number, error)));
             }
             drop(send);
         });
         let mut all: Vec<Ended> = ended.into_iter().collect();
-        for (number, error) in without_thread {
+        for (number, error) in spawn_failures {
             let host = &hosts[number];
             let cause = format!("cannot start a thread: {error}");
             let report = Report::unreachable(&host.state, &cause);
@@ -139,7 +139,7 @@ impl HostRunner<'_> {
             };
             let mut forward =
                 |report: Report| self.sink.forward(|queue| queue.add(&host.name, report));
-            let End { state, reason } =
+            let SegmentEnd { state, reason } =
                 self.slots.within(|| interpret(segment, &mut *runner, &mut forward));
             host.state = state;
             let (position, request) = match reason {
@@ -168,13 +168,13 @@ impl HostRunner<'_> {
 
     fn answer(&self, host: &BatchHost, mut request: ControllerRequest) {
         let mut answer = match &request {
-            ControllerRequest::Connect { call, user } => {
+            ControllerRequest::RebootOrWait { call, user } => {
                 let remote = (!host.common.is_local).then_some(host.name.as_str());
                 reboot_or_wait(self.hosts, remote, call, user.clone())
             }
             other => self.controller.answer(other),
         };
-        if let ControllerRequest::Store { content, .. } = &mut request {
+        if let ControllerRequest::StoreFetchedFile { content, .. } = &mut request {
             // The host does not need its file back.
             content.clear();
             host.answers.mark_outdated();
@@ -184,7 +184,7 @@ impl HostRunner<'_> {
                          (get_url)";
             answer = Answer::Failed(cause.to_owned());
         }
-        host.answers.make_room(answer.size(), MAX_SENT_SIZE);
+        host.answers.evict_to_fit(answer.size(), MAX_SENT_SIZE);
         host.answers.add(request, answer);
     }
 }
@@ -208,9 +208,9 @@ impl Slots {
         }
         *free -= 1;
         drop(free);
-        let done = work();
+        let result = work();
         *self.free.lock().unwrap_or_else(PoisonError::into_inner) += 1;
         self.freed.notify_one();
-        done
+        result
     }
 }

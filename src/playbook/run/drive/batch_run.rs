@@ -1,4 +1,4 @@
-//! Carries out what the director decides for the hosts of a batch.
+//! Executes the decisions of the [`Director`], which schedules the hosts of a batch.
 
 use super::Run;
 use super::additions::{FactsByHost, groups_of};
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// Modules that wait or take long. If several hosts delegate them, they run at the same time. Other modules run one
 /// after the other, since they may change the same file.
-const SLOW: &[&str] = &[
+const SLOW_MODULES: &[&str] = &[
     "command",
     "expect",
     "get_url",
@@ -138,7 +138,7 @@ impl<'a> BatchRun<'a> {
         runs
     }
 
-    /// Lets a task fail on all hosts, after it has failed on one of them. As in Ansible, they continue with the same
+    /// Fails a task on all hosts, after it has failed on one of them. As in Ansible, they continue with the same
     /// `rescue` or `always`. Hosts that did not run the rescued block continue with their next task.
     fn fail_all(&mut self, error: &FatalError) {
         let program = self.controller.program();
@@ -158,7 +158,7 @@ impl<'a> BatchRun<'a> {
             if is_affected && (!has_completed || can_return) {
                 host.state.cursor = cursor.clone();
                 // The failed task can be a handler that this host did not run. Its last block has ended then, so that
-                // no `rescue` follows. Without a position, another host was lost between two tasks.
+                // no `rescue` follows. Without a position, another host became unreachable between two tasks.
                 if !error.position.is_empty() {
                     host.state.cursor.leave_other_blocks(&error.position);
                 }
@@ -178,7 +178,7 @@ impl<'a> BatchRun<'a> {
             _ => None,
         });
         let is_slow = |request: &ControllerRequest| match request {
-            ControllerRequest::Run { call, .. } => SLOW.contains(&call.module.as_str()),
+            ControllerRequest::RunModule { call, .. } => SLOW_MODULES.contains(&call.module.as_str()),
             _ => false,
         };
         std::thread::scope(|scope| {
@@ -210,9 +210,9 @@ impl<'a> BatchRun<'a> {
         }
     }
 
-    /// Answers the request of a host. `known`: the answer, if the module has run in [`Self::run_slow_modules`].
-    fn answer(&mut self, host: usize, request: ControllerRequest, known: Option<Answer>) {
-        let mut answer = match known {
+    /// Answers the request of a host. `precomputed`: the answer, if the module has run in [`Self::run_slow_modules`].
+    fn answer(&mut self, host: usize, request: ControllerRequest, precomputed: Option<Answer>) {
+        let mut answer = match precomputed {
             Some(answer) => answer,
             None => {
                 let facts = &mut self.facts;
@@ -220,20 +220,20 @@ impl<'a> BatchRun<'a> {
             }
         };
         match &request {
-            ControllerRequest::Control { action, .. } if action == "clear_host_errors" => {
+            ControllerRequest::GlobalAction { action, .. } if action == "clear_host_errors" => {
                 let hosts = 0..self.hosts.len();
                 self.cleared = Some(hosts.filter(|host| self.director.is_failed(*host)).collect());
             }
-            ControllerRequest::Control { action, .. }
+            ControllerRequest::GlobalAction { action, .. }
                 if matches!(action.as_str(), "add_host" | "group_by") =>
             {
                 self.has_new_groups |=
                     matches!(&answer, Answer::Value(result) if result["changed"] == true);
             }
-            ControllerRequest::Run { host: other, delegate_facts, .. } => {
+            ControllerRequest::RunModule { host: other, delegate_facts, .. } => {
                 if *delegate_facts {
                     let facts = self.facts.entry(other.clone()).or_default();
-                    move_facts(&mut answer, &mut facts.of_modules);
+                    move_facts(&mut answer, &mut facts.from_modules);
                 }
                 // The module may have changed files of this machine.
                 self.hosts[host].answers.mark_outdated();
@@ -243,7 +243,7 @@ impl<'a> BatchRun<'a> {
         self.hosts[host].answers.add(request, answer);
     }
 
-    /// Shows facts that were delegated to hosts of the play to their next tasks.
+    /// Makes delegated facts visible to the next tasks of their target hosts.
     fn publish_facts(&mut self) {
         for host in &mut self.hosts {
             if let Some(facts) = self.facts.remove(&host.name) {
@@ -252,7 +252,7 @@ impl<'a> BatchRun<'a> {
         }
     }
 
-    /// Shows hosts and groups that tasks have added, and the variables of these groups, to the next tasks of the play.
+    /// Makes added hosts and groups, and the variables of these groups, visible to the next tasks of the play.
     fn publish_inventory(&mut self) {
         let inventory = self.run.inventory.current();
         let vars = self.hosts.iter().map(|host| inventory_vars(&inventory, &host.name));

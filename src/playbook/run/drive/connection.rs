@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 type Fields = Map<String, Value>;
 
 /// The kernel creates a new id at each boot.
-const BOOT_ID: &str = "cat /proc/sys/kernel/random/boot_id";
+const BOOT_ID_COMMAND: &str = "cat /proc/sys/kernel/random/boot_id";
 /// Maximum pause between attempts to connect to a host that reboots.
 const MAX_PAUSE: Duration = Duration::from_secs(12);
 
@@ -19,7 +19,7 @@ pub fn is_reboot_or_wait(call: &Call) -> bool {
     matches!(call.module.as_str(), "reboot" | "wait_for_connection")
 }
 
-/// Carries out the call for a host. `None`: this machine. `user`: who reboots it.
+/// Runs `reboot` or `wait_for_connection` as `user`. `host` is `None` for this machine.
 pub fn reboot_or_wait(
     hosts: &dyn Hosts,
     host: Option<&str>,
@@ -49,7 +49,7 @@ struct Target<'a> {
 
 impl Target<'_> {
     fn reboot(&self) -> Fields {
-        let old_boot_id = match self.output(BOOT_ID) {
+        let old_boot_id = match self.output(BOOT_ID_COMMAND) {
             Ok(id) => id,
             Err(cause) => return failed(&cause, json!({ "rebooted": false })),
         };
@@ -75,14 +75,14 @@ impl Target<'_> {
         let limit = self.seconds("reboot_timeout", 600);
         let is_new = |id: &String| !id.is_empty() && *id != old_boot_id;
         let pauses = (Duration::from_secs(1), MAX_PAUSE);
-        let boot = repeat(limit, pauses, "last boot time check", || {
+        let boot = retry(limit, pauses, "last boot time check", || {
             self.reconnect()?;
-            let id = self.output(BOOT_ID)?;
+            let id = self.output(BOOT_ID_COMMAND)?;
             is_new(&id).then_some(()).ok_or_else(|| "boot time has not changed".to_owned())
         });
         let test = self.text("test_command").unwrap_or_else(|| "whoami".to_owned());
         let tested = boot.and_then(|()| {
-            repeat(limit, pauses, "post-reboot test command", || {
+            retry(limit, pauses, "post-reboot test command", || {
                 let tested = self.output(&test);
                 // The host may have rebooted once more.
                 tested.map(drop).inspect_err(|_| drop(self.reconnect()))
@@ -104,7 +104,7 @@ impl Target<'_> {
             answer.map(drop).map_err(|Unreachable(cause)| cause)
         };
         let (limit, pause) = (self.seconds("timeout", 600), self.seconds("sleep", 1));
-        let reached = repeat(limit, (pause, pause), "ping module test", || {
+        let reached = retry(limit, (pause, pause), "ping module test", || {
             ping().or_else(|_| self.reconnect().and_then(|()| ping()))
         });
         let elapsed = start.elapsed().as_secs();
@@ -118,7 +118,7 @@ impl Target<'_> {
         self.hosts.reconnect(self.host).map_err(|Unreachable(cause)| cause)
     }
 
-    /// The output of a command.
+    /// Runs a shell command, and returns its stdout.
     fn output(&self, line: &str) -> Result<String, String> {
         let result = self.shell(line).map_err(|Unreachable(cause)| cause)?;
         match result.get("rc").and_then(Value::as_i64) {
@@ -137,15 +137,15 @@ impl Target<'_> {
         self.arguments.get(name).map(text_of).filter(|text| !text.is_empty())
     }
 
-    fn seconds(&self, name: &str, usual: u64) -> Duration {
+    fn seconds(&self, name: &str, default: u64) -> Duration {
         // Old versions have names such as `reboot_timeout_sec`.
         let text = self.text(name).or_else(|| self.text(&format!("{name}_sec")));
-        Duration::from_secs(text.and_then(|text| text.trim().parse().ok()).unwrap_or(usual))
+        Duration::from_secs(text.and_then(|text| text.trim().parse().ok()).unwrap_or(default))
     }
 }
 
-/// Repeats an attempt until it succeeds. `pauses`: the first and the longest.
-fn repeat(
+/// Retries `attempt` until it succeeds or `limit` has passed. The backoff doubles from `pause` up to `longest`.
+fn retry(
     limit: Duration,
     (mut pause, longest): (Duration, Duration),
     name: &str,

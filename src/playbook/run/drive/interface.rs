@@ -1,4 +1,4 @@
-//! What the command line provides for a run, and what it receives.
+//! The interface between a run and the command line: options, host connections, events and the outcome.
 
 use crate::run::{Elevation, ModuleRunner, Recap, Report, Unreachable};
 use crate::{LoadOptions, VarsPrompt};
@@ -45,7 +45,7 @@ pub trait Observer: Sync {
 pub enum Event<'a> {
     Play {
         name: &'a str,
-        /// Its hosts in the order of the play, also those of other batches.
+        /// All hosts of the play in order, including those of other batches.
         hosts: &'a [String],
     },
     /// The play's pattern matches no host.

@@ -1,6 +1,6 @@
-//! A run from its first play to its last.
+//! Drives a run through all its plays.
 //!
-//! - `interface`: what the command line provides, and what it receives.
+//! - `interface`: the options, traits and events for the command line.
 //! - `play_keywords`: the keywords of a play, such as `hosts`.
 //! - `selection`: the hosts and tasks of a play.
 //! - `variables`: the variables of a host that are known before its tasks run.
@@ -198,7 +198,7 @@ impl Run<'_> {
     }
 
     fn ask_for_vars(&mut self, play: &Play) -> Result<(), String> {
-        // The answers of an earlier play do not hold for this one.
+        // The answers of an earlier play do not apply to this play.
         self.prompted.clear();
         for prompt in &play.prompts {
             if self.options.load.extra_vars.contains_key(&prompt.name) {
@@ -360,10 +360,10 @@ impl Run<'_> {
         let has_fatal_tasks = program.tasks.iter().any(is_fatal);
         let any_errors_fatal =
             has_fatal_tasks && program.tasks.iter().filter(|task| !task.is_implicit).all(is_fatal);
-        let most = match &play.max_fail_percentage {
-            Some(most) => {
-                let most = text_of(&self.rendered(play, most)?);
-                let number = most.trim_end_matches('%').trim().parse::<f64>();
+        let percentage = match &play.max_fail_percentage {
+            Some(percentage) => {
+                let percentage = text_of(&self.rendered(play, percentage)?);
+                let number = percentage.trim_end_matches('%').trim().parse::<f64>();
                 Some(number.map_err(|_| {
                     format!("{}: max_fail_percentage must be a number", play.location)
                 })?)
@@ -376,8 +376,8 @@ impl Run<'_> {
         let is_linear = matches!(play.strategy.as_deref(), Some("debug" | "linear"));
         let asks_before_tasks = self.asks_before_tasks.load(Ordering::Relaxed);
         let is_stepwise =
-            has_fatal_tasks || most.is_some() || has_few_forks || is_linear || asks_before_tasks;
-        Ok(Limits { is_stepwise, any_errors_fatal, max_fail_percentage: most })
+            has_fatal_tasks || percentage.is_some() || has_few_forks || is_linear || asks_before_tasks;
+        Ok(Limits { is_stepwise, any_errors_fatal, max_fail_percentage: percentage })
     }
 }
 

@@ -19,7 +19,7 @@ pub struct PlayKeywords<'a> {
 }
 
 impl<'a> PlayKeywords<'a> {
-    /// For a play that has not asked its questions yet: their answers are the defaults.
+    /// For use before the play has prompted the operator: `vars_prompt` variables have their default values.
     pub fn before_run(
         play: &'a Play,
         inventory: &'a Inventory,
@@ -57,7 +57,7 @@ impl<'a> PlayKeywords<'a> {
         render_early(value, &layers, &program.playbook_dir, &self.options.load, self.lookups)
     }
 
-    /// The name of the play. As in Ansible, one that cannot be rendered stays as it is written.
+    /// The name of the play. As in Ansible, a name that cannot be rendered is returned unchanged.
     pub fn name(&self) -> String {
         match self.render(&json!(self.play.name)) {
             Ok(Value::Array(hosts)) => python_text(&Value::Array(hosts)),

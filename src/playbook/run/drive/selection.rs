@@ -129,7 +129,7 @@ fn delegate_hosts(
         };
         let variable = task.looped.as_ref().and_then(|looped| looped.control.loop_var.clone());
         let variable = variable.unwrap_or_else(|| "item".to_owned());
-        // Loops such as `with_items` join inner lists.
+        // Loops such as `with_items` flatten nested lists.
         let flat = |item: Value| match item {
             Value::Array(items) => items,
             one => vec![one],

@@ -6,7 +6,7 @@ use crate::{Program, VarsPrompt};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
-/// The answers of the operator, by the position and the number of the task. Hosts can include different files, and then
+/// The answers of the operator, by task position and index. Hosts can include different files, and then
 /// have different tasks at the same position.
 #[derive(Debug, Default)]
 pub(super) struct ConfirmedTasks(BTreeMap<(Position, usize), bool>);
@@ -20,7 +20,7 @@ impl ConfirmedTasks {
         state: &mut HostState,
         position: &Position,
     ) -> bool {
-        // After `continue`, the earlier answers still hold for hosts that reach those tasks later.
+        // After `continue`, the earlier answers still apply to hosts that reach those tasks later.
         if self.0.is_empty() && !run.asks_before_tasks.load(Ordering::Relaxed) {
             return true;
         }
@@ -46,7 +46,7 @@ impl Run<'_> {
         if !self.asks_before_tasks.load(Ordering::Relaxed) {
             return true;
         }
-        // The words of Ansible.
+        // Same prompt as in Ansible.
         let prompt = format!("Perform task: TASK: {title} (N)o/(y)es/(c)ontinue");
         let answer = self.observer.ask(&VarsPrompt { prompt, ..VarsPrompt::default() });
         match answer.unwrap_or_default().trim().to_lowercase().as_str() {

@@ -134,7 +134,7 @@ impl Run<'_> {
     }
 }
 
-/// The path from the root folder, also if the file does not exist.
+/// Returns the absolute path. The file need not exist.
 fn absolute(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     path.display().to_string()

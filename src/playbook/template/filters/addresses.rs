@@ -7,16 +7,16 @@ use serde_json::{Value as Json, json};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 pub const FILTERS: &[(&str, Filter)] = &[
-    ("ipaddr", |value, given| each(&value, given, None)),
-    ("ipmath", |value, given| {
+    ("ipaddr", |value, call_args| apply_query(&value, call_args, None)),
+    ("ipmath", |value, call_args| {
         let address = Address::read(&value).ok_or("ipmath takes an address")?;
-        let number = given.number(0, "amount").ok_or("ipmath takes a number")?;
-        let sum = address.ip.checked_add_signed(number.into()).filter(|sum| *sum <= address.ones());
+        let number = call_args.number(0, "amount").ok_or("ipmath takes a number")?;
+        let sum = address.ip.checked_add_signed(number.into()).filter(|sum| *sum <= address.max_address());
         Ok(address.text(sum.ok_or("ipmath: there is no such address")?).into())
     }),
     ("ipsubnet", subnet),
-    ("ipv4", |value, given| each(&value, given, Some(32))),
-    ("ipv6", |value, given| each(&value, given, Some(128))),
+    ("ipv4", |value, call_args| apply_query(&value, call_args, Some(32))),
+    ("ipv6", |value, call_args| apply_query(&value, call_args, Some(128))),
     ("ipwrap", |value, _| {
         Ok(match Address::read(&value) {
             Some(address) if address.width == 128 => {
@@ -26,18 +26,18 @@ pub const FILTERS: &[(&str, Filter)] = &[
             _ => value,
         })
     }),
-    ("nthhost", |value, given| {
+    ("nthhost", |value, call_args| {
         let address = Address::read(&value).ok_or("nthhost takes a network")?;
-        let number = given.number(0, "query").ok_or("nthhost takes a number")?;
+        let number = call_args.number(0, "query").ok_or("nthhost takes a number")?;
         Ok(address.nth(number).map_or(json!(false), |ip| address.text(ip).into()))
     }),
 ];
 
-/// An address, which may have the length of its network prefix.
+/// An IP address with an optional prefix length.
 #[derive(Debug, Clone, Copy)]
 struct Address {
     ip: u128,
-    /// Bits of an address: 32 or 128.
+    /// Address size in bits: 32 or 128.
     width: u32,
     length: Option<u32>,
 }
@@ -66,12 +66,12 @@ impl Address {
     }
 
     /// The largest address.
-    fn ones(&self) -> u128 {
+    fn max_address(&self) -> u128 {
         u128::MAX >> (128 - self.width)
     }
 
     fn host_mask(&self) -> u128 {
-        self.ones().checked_shr(self.prefix_length()).unwrap_or(0)
+        self.max_address().checked_shr(self.prefix_length()).unwrap_or(0)
     }
 
     fn network(&self) -> u128 {
@@ -101,7 +101,7 @@ impl Address {
         ip.filter(|ip| (self.network()..=self.broadcast()).contains(ip))
     }
 
-    /// A network with one or two addresses has none, so that hosts can use them all.
+    /// Networks with one or two addresses have no broadcast address, so all their addresses are usable.
     fn has_broadcast(&self) -> bool {
         self.host_mask() > 1
     }
@@ -136,15 +136,15 @@ impl Address {
     }
 }
 
-/// `255.255.255.0`
+/// The prefix length of a netmask such as `255.255.255.0`.
 fn length_of_mask(mask: &str) -> Option<u32> {
     let mask = u32::from(mask.parse::<Ipv4Addr>().ok()?);
     (mask.leading_ones() + mask.trailing_zeros() >= 32).then_some(mask.leading_ones())
 }
 
 /// Applies a query to one value, or to all addresses of a list.
-fn each(value: &Json, given: &Arguments, width: Option<u32>) -> Result<Json, String> {
-    let query = given.text(0, "query").unwrap_or_default();
+fn apply_query(value: &Json, call_args: &Arguments, width: Option<u32>) -> Result<Json, String> {
+    let query = call_args.text(0, "query").unwrap_or_default();
     let one = |value: &Json| match Address::read(value) {
         Some(address) if width.is_none_or(|width| width == address.width) => {
             evaluate(&address, value, &query)
@@ -191,7 +191,7 @@ fn evaluate(address: &Address, value: &Json, query: &str) -> Result<Json, String
         "loopback" | "lo" => itself(address.is_in(LOOPBACK)),
         "multicast" => itself(address.is_in(MULTICAST)),
         "net" => itself(is_network),
-        "netmask" => text(address.ones() & !address.host_mask()),
+        "netmask" => text(address.max_address() & !address.host_mask()),
         "network" => when(!is_single, text(address.network())),
         "network/prefix" | "subnet" | "cidr" => address.with_length(address.network()),
         "network_id" => text(address.network()),
@@ -222,9 +222,9 @@ fn evaluate(address: &Address, value: &Json, query: &str) -> Result<Json, String
 }
 
 /// `ipsubnet(26)`: the number of such subnets, `ipsubnet(26, 0)`: the first of them.
-fn subnet(value: Json, given: &Arguments) -> Result<Json, String> {
+fn subnet(value: Json, call_args: &Arguments) -> Result<Json, String> {
     let Some(address) = Address::read(&value) else { return Ok(json!(false)) };
-    let Some(query) = given.text(0, "query") else { return Ok(value) };
+    let Some(query) = call_args.text(0, "query") else { return Ok(value) };
     let length = query.parse::<u32>().ok().filter(|length| *length <= address.width);
     let length =
         length.ok_or_else(|| format!("ipsubnet takes the length of a prefix, not {query}"))?;
@@ -232,9 +232,9 @@ fn subnet(value: Json, given: &Arguments) -> Result<Json, String> {
     if address.is_single() {
         return Ok(subnet.with_length(subnet.network()));
     }
-    let Some(more) = length.checked_sub(address.prefix_length()) else { return Ok(json!(false)) };
-    let count = 1u128.checked_shl(more).ok_or("ipsubnet: there are too many subnets")?;
-    let Some(index) = list(given.get(1, "index")).first().and_then(Json::as_i64) else {
+    let Some(extra_bits) = length.checked_sub(address.prefix_length()) else { return Ok(json!(false)) };
+    let count = 1u128.checked_shl(extra_bits).ok_or("ipsubnet: there are too many subnets")?;
+    let Some(index) = list(call_args.get(1, "index")).first().and_then(Json::as_i64) else {
         return Ok(count.to_string().into());
     };
     let index = match u128::try_from(index) {
@@ -242,7 +242,7 @@ fn subnet(value: Json, given: &Arguments) -> Result<Json, String> {
         Err(_) => count.checked_add_signed(index.into()),
     };
     let Some(index) = index.filter(|index| *index < count) else { return Ok(json!(false)) };
-    // Only `::/0` has no size, and it is the first and only one.
+    // `size` overflows only for `::/0`, where the index is 0.
     Ok(subnet.with_length(address.network() + index * subnet.size().unwrap_or(0)))
 }
 
@@ -252,7 +252,7 @@ mod tests {
     use crate::template::environment::Arguments;
     use serde_json::{Value, json};
 
-    /// Answers of Ansible 2.7 with netaddr.
+    /// Expected values are from Ansible 2.7 with netaddr.
     #[test]
     fn addresses_have_the_parts_that_ansible_gives() {
         let call = |name: &str, value: Value, args: Value| {

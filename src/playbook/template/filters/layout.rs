@@ -9,8 +9,8 @@ use serde_json::{Value as Json, json};
 use std::collections::VecDeque;
 
 pub const FILTERS: &[(&str, Filter)] = &[
-    ("center", |value, given| {
-        let width = given.number(0, "width").and_then(|width| usize::try_from(width).ok());
+    ("center", |value, call_args| {
+        let width = call_args.number(0, "width").and_then(|width| usize::try_from(width).ok());
         Ok(centered(&text_of(&value), width.unwrap_or(80), " ").into())
     }),
     ("indent", indent),
@@ -24,12 +24,12 @@ pub const FILTERS: &[(&str, Filter)] = &[
 ];
 
 /// `indent(width, first, blank)` of Jinja2.
-fn indent(value: Json, given: &Arguments) -> Result<Json, String> {
-    let width = match given.get(0, "width") {
+fn indent(value: Json, call_args: &Arguments) -> Result<Json, String> {
+    let width = match call_args.get(0, "width") {
         Some(Json::String(width)) => width.clone(),
         width => " ".repeat(width.and_then(Json::as_u64).unwrap_or(4).min(1000) as usize),
     };
-    let (first, blank) = (given.flag(1, "first"), given.flag(2, "blank"));
+    let (first, blank) = (call_args.flag(1, "first"), call_args.flag(2, "blank"));
     let mut text = String::new();
     for (at, line) in text_of(&value).split('\n').enumerate() {
         let is_indented = if at == 0 { first } else { blank || !line.is_empty() };
@@ -41,20 +41,20 @@ fn indent(value: Json, given: &Arguments) -> Result<Json, String> {
 }
 
 /// `truncate(length, killwords, end, leeway)` of Jinja2: cuts a text between words or, with `killwords`, within them.
-/// A text that exceeds `length` by at most `leeway` characters stays.
-fn truncate(value: Json, given: &Arguments) -> Result<Json, String> {
+/// A text that exceeds `length` by at most `leeway` characters is not truncated.
+fn truncate(value: Json, call_args: &Arguments) -> Result<Json, String> {
     let text = text_of(&value);
-    let size = |at, name: &str, usual: usize| {
-        given.number(at, name).and_then(|size| usize::try_from(size).ok()).unwrap_or(usual)
+    let size = |at, name: &str, default: usize| {
+        call_args.number(at, name).and_then(|size| usize::try_from(size).ok()).unwrap_or(default)
     };
     let (length, leeway) = (size(0, "length", 255), size(3, "leeway", 5));
-    let end = given.text(2, "end").unwrap_or_else(|| "...".to_owned());
+    let end = call_args.text(2, "end").unwrap_or_else(|| "...".to_owned());
     if text.chars().count() <= length.saturating_add(leeway) {
         return Ok(text.into());
     }
     let kept = length.saturating_sub(end.chars().count());
     let mut short: String = text.chars().take(kept).collect();
-    if !given.flag(1, "killwords")
+    if !call_args.flag(1, "killwords")
         && let Some((words, _)) = short.rsplit_once(' ')
     {
         short = words.to_owned();
@@ -63,15 +63,15 @@ fn truncate(value: Json, given: &Arguments) -> Result<Json, String> {
 }
 
 /// `wordwrap(width, break_long_words, wrapstring, break_on_hyphens)` of Jinja2. Each line is wrapped on its own.
-fn wordwrap(value: Json, given: &Arguments) -> Result<Json, String> {
-    let width = given.number(0, "width").and_then(|width| usize::try_from(width).ok());
-    let is_on = |at, name: &str| given.get(at, name).is_none_or(is_truthy);
+fn wordwrap(value: Json, call_args: &Arguments) -> Result<Json, String> {
+    let width = call_args.number(0, "width").and_then(|width| usize::try_from(width).ok());
+    let is_on = |at, name: &str| call_args.get(at, name).is_none_or(is_truthy);
     let wrapper = Wrapper {
         width: width.unwrap_or(79).max(1),
         breaks_words: is_on(1, "break_long_words"),
         breaks_at_hyphens: is_on(3, "break_on_hyphens"),
     };
-    let newline = given.get(2, "wrapstring").filter(|newline| !newline.is_null());
+    let newline = call_args.get(2, "wrapstring").filter(|newline| !newline.is_null());
     let newline = newline.map_or_else(|| "\n".to_owned(), text_of);
     let text = text_of(&value);
     let lines = text.lines().map(|line| wrapper.wrapped(line).join(&newline));
@@ -152,7 +152,7 @@ mod tests {
     use crate::template::environment::Arguments;
     use serde_json::{Value, json};
 
-    /// Answers of Jinja2.
+    /// Expected values are from Jinja2.
     #[test]
     fn words_are_arranged_as_in_jinja() {
         let call = |name: &str, text: &str, values: Value| {

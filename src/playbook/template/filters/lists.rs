@@ -9,61 +9,61 @@ use serde_json::{Map, Value as Json, json};
 
 pub const FILTERS: &[(&str, Filter)] = &[
     ("combine", combine),
-    ("dict2items", |value, given| {
+    ("dict2items", |value, call_args| {
         let map = value.as_object().ok_or("dict2items requires a dictionary")?;
         let name =
-            |at, name: &str, usual: &str| given.text(at, name).unwrap_or_else(|| usual.to_owned());
+            |at, name: &str, default: &str| call_args.text(at, name).unwrap_or_else(|| default.to_owned());
         let (key, item) = (name(0, "key_name", "key"), name(1, "value_name", "value"));
         Ok(map.iter().map(|(k, v)| json!({ key.clone(): k, item.clone(): v })).collect())
     }),
-    ("combinations", |value, given| {
-        let size = given.number(0, "r").and_then(|size| usize::try_from(size).ok());
+    ("combinations", |value, call_args| {
+        let size = call_args.number(0, "r").and_then(|size| usize::try_from(size).ok());
         let keeps_order = true;
         selections(&list(Some(&value)), size.unwrap_or(2), keeps_order)
     }),
-    ("dict_kv", |value, given| Ok(json!({ given.text(0, "key").unwrap_or_default(): value }))),
-    ("difference", |value, given| {
-        let other = list(given.get(0, "b"));
+    ("dict_kv", |value, call_args| Ok(json!({ call_args.text(0, "key").unwrap_or_default(): value }))),
+    ("difference", |value, call_args| {
+        let other = list(call_args.get(0, "b"));
         Ok(set(list(Some(&value)).into_iter().filter(|item| !other.contains(item))).into())
     }),
-    ("flatten", |value, given| {
-        let levels = given.number(0, "levels").unwrap_or(i64::MAX);
-        let skip = given.get(1, "skip_nulls").is_none_or(is_truthy);
+    ("flatten", |value, call_args| {
+        let levels = call_args.number(0, "levels").unwrap_or(i64::MAX);
+        let skip = call_args.get(1, "skip_nulls").is_none_or(is_truthy);
         let mut flat = Vec::new();
         // One level more, for the list itself.
         flatten(&value, levels.saturating_add(1), skip, &mut flat);
         Ok(flat.into())
     }),
-    ("intersect", |value, given| {
-        let other = list(given.get(0, "b"));
+    ("intersect", |value, call_args| {
+        let other = list(call_args.get(0, "b"));
         Ok(set(list(Some(&value)).into_iter().filter(|item| other.contains(item))).into())
     }),
-    ("items2dict", |value, given| {
+    ("items2dict", |value, call_args| {
         let name =
-            |at, name: &str, usual: &str| given.text(at, name).unwrap_or_else(|| usual.to_owned());
+            |at, name: &str, default: &str| call_args.text(at, name).unwrap_or_else(|| default.to_owned());
         let (key, item) = (name(0, "key_name", "key"), name(1, "value_name", "value"));
         let pair = |entry: Json| Some((text_of(entry.get(&key)?), entry.get(&item)?.clone()));
         let map: Option<Map<String, Json>> = list(Some(&value)).into_iter().map(pair).collect();
         map.map(Json::Object)
             .ok_or_else(|| format!("items2dict needs '{key}' and '{item}' in each item"))
     }),
-    ("json_query", |value, given| {
-        crate::template::query::search(&value, &given.text(0, "expr").unwrap_or_default())
+    ("json_query", |value, call_args| {
+        crate::template::query::search(&value, &call_args.text(0, "expr").unwrap_or_default())
     }),
-    ("keep_keys", |value, given| {
+    ("keep_keys", |value, call_args| {
         let keeps_targets = true;
-        filter_keys(value, given, keeps_targets)
+        filter_keys(value, call_args, keeps_targets)
     }),
-    ("permutations", |value, given| {
+    ("permutations", |value, call_args| {
         let items = list(Some(&value));
-        let size = given.number(0, "r").and_then(|size| usize::try_from(size).ok());
+        let size = call_args.number(0, "r").and_then(|size| usize::try_from(size).ok());
         let keeps_order = false;
         selections(&items, size.unwrap_or(items.len()), keeps_order)
     }),
-    ("product", |value, given| {
+    ("product", |value, call_args| {
         let mut rows = vec![Vec::new()];
         for list in
-            std::iter::once(list(Some(&value))).chain(given.values.iter().map(|v| list(Some(v))))
+            std::iter::once(list(Some(&value))).chain(call_args.values.iter().map(|v| list(Some(v))))
         {
             let with = |row: &Vec<Json>| {
                 list.iter()
@@ -74,8 +74,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
         }
         Ok(rows.into_iter().map(Json::Array).collect())
     }),
-    ("rekey_on_member", |value, given| {
-        let key = given.text(0, "key").unwrap_or_default();
+    ("rekey_on_member", |value, call_args| {
+        let key = call_args.text(0, "key").unwrap_or_default();
         let items: Vec<Json> = match value {
             Json::Object(map) => map.into_iter().map(|(_, item)| item).collect(),
             other => list(Some(&other)),
@@ -84,27 +84,27 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let map: Option<Map<String, Json>> = items.into_iter().map(pair).collect();
         map.map(Json::Object).ok_or_else(|| format!("Key {key} was not found"))
     }),
-    ("remove_keys", |value, given| {
+    ("remove_keys", |value, call_args| {
         let keeps_targets = false;
-        filter_keys(value, given, keeps_targets)
+        filter_keys(value, call_args, keeps_targets)
     }),
-    ("subelements", |value, given| {
+    ("subelements", |value, call_args| {
         let mut terms = vec![value];
-        terms.extend(given.get(0, "subelements").cloned());
-        terms.push(json!({ "skip_missing": given.flag(1, "skip_missing") }));
+        terms.extend(call_args.get(0, "subelements").cloned());
+        terms.push(json!({ "skip_missing": call_args.flag(1, "skip_missing") }));
         crate::template::lookups::subelements(&terms).map(Json::Array)
     }),
-    ("symmetric_difference", |value, given| {
-        let (one, other) = (list(Some(&value)), list(given.get(0, "b")));
+    ("symmetric_difference", |value, call_args| {
+        let (one, other) = (list(Some(&value)), list(call_args.get(0, "b")));
         let only = one.iter().filter(|item| !other.contains(item));
         Ok(set(only.chain(other.iter().filter(|item| !one.contains(item))).cloned()).into())
     }),
-    ("union", |value, given| {
-        Ok(set(list(Some(&value)).into_iter().chain(list(given.get(0, "b")))).into())
+    ("union", |value, call_args| {
+        Ok(set(list(Some(&value)).into_iter().chain(list(call_args.get(0, "b")))).into())
     }),
-    ("unique", |value, given| {
-        let key = given.named.get("attribute").map(text_of);
-        let is_exact = given.flag(0, "case_sensitive");
+    ("unique", |value, call_args| {
+        let key = call_args.named.get("attribute").map(text_of);
+        let is_exact = call_args.flag(0, "case_sensitive");
         let mut found = Vec::new();
         let mut items = list(Some(&value));
         items.retain(|item| {
@@ -118,18 +118,18 @@ pub const FILTERS: &[(&str, Filter)] = &[
         });
         Ok(items.into())
     }),
-    ("version_sort", |value, given| {
+    ("version_sort", |value, call_args| {
         let mut items = list(Some(&value));
         items.sort_by(|one, other| versions::compare(&text_of(one), &text_of(other)));
-        if given.flag(0, "reverse") {
+        if call_args.flag(0, "reverse") {
             items.reverse();
         }
         Ok(items.into())
     }),
-    ("zip_longest", |value, given| {
-        let fill = given.named.get("fillvalue").cloned().unwrap_or_default();
+    ("zip_longest", |value, call_args| {
+        let fill = call_args.named.get("fillvalue").cloned().unwrap_or_default();
         let lists: Vec<Vec<Json>> =
-            std::iter::once(&value).chain(&given.values).map(|value| list(Some(value))).collect();
+            std::iter::once(&value).chain(&call_args.values).map(|value| list(Some(value))).collect();
         let longest = lists.iter().map(Vec::len).max().unwrap_or(0);
         let row = |at: usize| -> Vec<Json> {
             lists.iter().map(|list| list.get(at).unwrap_or(&fill).clone()).collect()
@@ -139,20 +139,20 @@ pub const FILTERS: &[(&str, Filter)] = &[
 ];
 
 /// Maximum number of combinations and permutations.
-const MOST_SELECTIONS: usize = 100_000;
+const MAX_SELECTIONS: usize = 100_000;
 
 /// All ways to take `size` items, in their order (combinations) or in any order (permutations).
 fn selections(items: &[Json], size: usize, keeps_order: bool) -> Result<Json, String> {
     let mut rows: Vec<Vec<usize>> = vec![Vec::new()];
-    // No selection is longer than the list, so one step more than it has items leaves no rows.
+    // Cap the loop: after `items.len() + 1` iterations there are no rows left.
     for _ in 0..size.min(items.len() + 1) {
         let mut longer = Vec::new();
         for row in &rows {
             let first = if keeps_order { row.last().map_or(0, |last| last + 1) } else { 0 };
             let next = (first..items.len()).filter(|at| !row.contains(at));
             longer.extend(next.map(|at| [&row[..], &[at]].concat()));
-            if longer.len() > MOST_SELECTIONS {
-                return Err(format!("there are more than {MOST_SELECTIONS} selections"));
+            if longer.len() > MAX_SELECTIONS {
+                return Err(format!("there are more than {MAX_SELECTIONS} selections"));
             }
         }
         rows = longer;
@@ -164,9 +164,9 @@ fn selections(items: &[Json], size: usize, keeps_order: bool) -> Result<Json, St
 }
 
 /// Keeps or removes the entries of mappings whose keys match `target`.
-fn filter_keys(value: Json, given: &Arguments, keeps_targets: bool) -> Result<Json, String> {
-    let targets: Vec<String> = list(given.get(0, "target")).iter().map(text_of).collect();
-    let kind = given.text(1, "matching_parameter").unwrap_or_else(|| "equal".to_owned());
+fn filter_keys(value: Json, call_args: &Arguments, keeps_targets: bool) -> Result<Json, String> {
+    let targets: Vec<String> = list(call_args.get(0, "target")).iter().map(text_of).collect();
+    let kind = call_args.text(1, "matching_parameter").unwrap_or_else(|| "equal".to_owned());
     let regex = match (kind.as_str(), &targets[..]) {
         ("equal" | "starts_with" | "ends_with", _) => None,
         ("regex", [regex]) => Some(pattern(&format!("^(?:{regex})"))?),
@@ -196,8 +196,8 @@ fn filter_keys(value: Json, given: &Arguments, keeps_targets: bool) -> Result<Js
     })
 }
 
-/// Removes duplicates. Integers are sorted, since Ansible uses Python's sets, which usually return small ones in this
-/// order.
+/// Removes duplicates. Integers are sorted, since Ansible uses Python's sets, which usually iterate over small
+/// integers in ascending order.
 fn set(items: impl Iterator<Item = Json>) -> Vec<Json> {
     let mut set = Vec::new();
     for item in items {
@@ -223,13 +223,13 @@ fn flatten(value: &Json, levels: i64, skip: bool, flat: &mut Vec<Json>) {
     }
 }
 
-fn combine(value: Json, given: &Arguments) -> Result<Json, String> {
-    let is_recursive = given.named.get("recursive").is_some_and(is_truthy);
-    let list_merge = given.named.get("list_merge").map_or_else(|| "replace".to_owned(), text_of);
+fn combine(value: Json, call_args: &Arguments) -> Result<Json, String> {
+    let is_recursive = call_args.named.get("recursive").is_some_and(is_truthy);
+    let list_merge = call_args.named.get("list_merge").map_or_else(|| "replace".to_owned(), text_of);
     let first = list_of_maps(value)?;
     let mut merged = Map::new();
     for map in first.into_iter().chain(
-        given.values.iter().cloned().map(list_of_maps).collect::<Result<Vec<_>, _>>()?.concat(),
+        call_args.values.iter().cloned().map(list_of_maps).collect::<Result<Vec<_>, _>>()?.concat(),
     ) {
         merge(&mut merged, map, is_recursive, &list_merge);
     }
@@ -237,14 +237,14 @@ fn combine(value: Json, given: &Arguments) -> Result<Json, String> {
 }
 
 fn list_of_maps(value: Json) -> Result<Vec<Map<String, Json>>, String> {
-    let wrong = || "combine takes mappings".to_owned();
+    let type_error = || "combine takes mappings".to_owned();
     match value {
         Json::Object(map) => Ok(vec![map]),
         Json::Array(items) => items
             .into_iter()
-            .map(|item| if let Json::Object(map) = item { Ok(map) } else { Err(wrong()) })
+            .map(|item| if let Json::Object(map) = item { Ok(map) } else { Err(type_error()) })
             .collect(),
-        _ => Err(wrong()),
+        _ => Err(type_error()),
     }
 }
 

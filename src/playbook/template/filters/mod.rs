@@ -34,8 +34,8 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
     for (name, filter) in tables.into_iter().flatten() {
         let filter = *filter;
         environment.add_filter(*name, move |value: &Value, args: Rest<Value>, kwargs: Kwargs| {
-            let given = Arguments::new(args, &kwargs)?;
-            filter(to_json(value)?, &given).map(|json| from_json(&json)).map_err(failed)
+            let call_args = Arguments::new(args, &kwargs)?;
+            filter(to_json(value)?, &call_args).map(|json| from_json(&json)).map_err(failed)
         });
     }
     for name in ["default", "d"] {
@@ -70,7 +70,7 @@ fn default(value: &Value, args: Rest<Value>, kwargs: Kwargs) -> Result<Value, Er
     Ok(if is_kept { value.clone() } else { other })
 }
 
-/// Renders the items before minijinja sorts them. An error in between would contradict earlier comparisons, which can
+/// Renders the items before minijinja sorts them. An error during the sort would make the order inconsistent, which can
 /// cause a panic.
 fn sort(state: &State<'_, '_>, value: Value, kwargs: Kwargs) -> Result<Value, Error> {
     if matches!(value.kind(), ValueKind::Seq | ValueKind::Iterable) && !kwargs.has("attribute") {

@@ -1,4 +1,4 @@
-//! Tests that were filters, too, before Ansible 2.9: `result|failed`.
+//! Tests that could also be used as filters before Ansible 2.9: `result|failed`.
 
 use crate::template::blocks::Delimiters;
 use crate::template::is_template;
@@ -46,7 +46,7 @@ pub fn add(environment: &mut Environment<'static>) {
     }
 }
 
-/// The first such filter in a text. `is_code`: the text is an expression, and not a text with templates.
+/// Finds the first test that is used as a filter. `is_code`: the text is an expression, and not a text with templates.
 pub fn old_filter(text: &str, is_code: bool) -> Option<&'static str> {
     if !text.contains('|') {
         return None;

@@ -27,19 +27,19 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("normpath", |value, _| {
         let text = text_of(&value);
         let path = text_of_path(&clean(Path::new(&text)));
-        // In POSIX, exactly two slashes at the beginning can have a meaning of their own.
+        // In POSIX, exactly two leading slashes are implementation-defined, so keep them.
         let has_two_slashes = text.starts_with("//") && !text.starts_with("///");
         let path = if has_two_slashes { format!("/{path}") } else { path };
         Ok(path.into())
     }),
-    ("path_join", |value, given| {
+    ("path_join", |value, call_args| {
         let mut path = PathBuf::new();
-        let parts = list(Some(&value)).into_iter().chain(given.values.iter().cloned());
+        let parts = list(Some(&value)).into_iter().chain(call_args.values.iter().cloned());
         parts.for_each(|part| path.push(text_of(&part)));
         Ok(path.display().to_string().into())
     }),
-    ("relpath", |value, given| {
-        let start = given.text(0, "start").unwrap_or_else(|| ".".to_owned());
+    ("relpath", |value, call_args| {
+        let start = call_args.text(0, "start").unwrap_or_else(|| ".".to_owned());
         let (path, start) = (clean(Path::new(&text_of(&value))), clean(Path::new(&start)));
         let common = path.components().zip(start.components()).take_while(|(a, b)| a == b).count();
         let mut relative: PathBuf =
@@ -71,7 +71,7 @@ fn part_of(value: &Json, part: impl Fn(&str) -> String) -> Json {
     part(&text_of(value)).into()
 }
 
-/// The folder and the name of a path of Windows, like `ntpath.split` of Python.
+/// Splits a Windows path into folder and name, like Python's `ntpath.split`.
 fn split_windows_path(path: &str) -> (&str, &str) {
     const SLASHES: [char; 2] = ['\\', '/'];
     let (drive, rest) = split_drive(path);
@@ -82,7 +82,7 @@ fn split_windows_path(path: &str) -> (&str, &str) {
     (&path[..drive.len() + folder.len()], name)
 }
 
-/// The drive of a path of Windows, such as `c:` or `\\server\share`, and the rest, like `ntpath.splitdrive` of Python.
+/// Splits a Windows path into the drive (`c:` or `\\server\share`) and the rest, like Python's `ntpath.splitdrive`.
 fn split_drive(path: &str) -> (&str, &str) {
     let normal = path.replace('/', r"\");
     let end = if normal.starts_with(r"\\") {
@@ -102,7 +102,7 @@ fn texts(value: &Json) -> Vec<String> {
     list(Some(value)).iter().map(text_of).collect()
 }
 
-fn urlsplit(value: Json, given: &Arguments) -> Result<Json, String> {
+fn urlsplit(value: Json, call_args: &Arguments) -> Result<Json, String> {
     let text = text_of(&value);
     let (rest, fragment) = text.split_once('#').unwrap_or((&text, ""));
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -120,14 +120,14 @@ fn urlsplit(value: Json, given: &Arguments) -> Result<Json, String> {
         }
         _ => (host, None),
     };
-    // The address is between brackets if it is one of IPv6.
+    // IPv6 addresses are in brackets.
     let name = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
     let some = |text: &str| if text.is_empty() { Json::Null } else { json!(text) };
     let parts = json!({
         "fragment": fragment, "hostname": some(&name.to_lowercase()), "netloc": netloc, "password": some(password),
         "path": path, "port": port, "query": query, "scheme": scheme, "username": some(user),
     });
-    match given.text(0, "query") {
+    match call_args.text(0, "query") {
         Some(part) => parts
             .get(&part)
             .cloned()
@@ -164,10 +164,10 @@ mod tests {
     /// The results of ansible-core 2.19.
     #[test]
     fn paths_of_windows_are_split_as_in_python() {
-        let given = Arguments { values: Vec::new(), named: serde_json::Map::new() };
+        let call_args = Arguments { values: Vec::new(), named: serde_json::Map::new() };
         let filter = |name: &str, path: &str| {
             let (_, filter) = FILTERS.iter().find(|(known, _)| *known == name).unwrap();
-            filter(json!(path), &given).unwrap()
+            filter(json!(path), &call_args).unwrap()
         };
         for (path, folder, name, drive) in [
             (r"c:\dir\file.txt", r"c:\dir", "file.txt", "c:"),

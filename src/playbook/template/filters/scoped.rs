@@ -15,32 +15,32 @@ use std::sync::Arc;
 type ScopedFilter = fn(&Arc<ScopeData>, Json, &Arguments) -> Result<Json, Error>;
 
 const FILTERS: &[(&str, ScopedFilter)] = &[
-    ("expanduser", |scope, value, _| one(looked_up(scope, "expanduser", value)?)),
-    ("expandvars", |scope, value, _| one(looked_up(scope, "expandvars", value)?)),
-    ("fileglob", |scope, value, _| looked_up(scope, "fileglob", value).map(Json::Array)),
-    ("password_hash", |scope, value, given| {
-        let kind = given.text(0, "hashtype").unwrap_or_else(|| "sha512".to_owned());
-        let salt = given.text(1, "salt");
+    ("expanduser", |scope, value, _| first_result(run_lookup(scope, "expanduser", value)?)),
+    ("expandvars", |scope, value, _| first_result(run_lookup(scope, "expandvars", value)?)),
+    ("fileglob", |scope, value, _| run_lookup(scope, "fileglob", value).map(Json::Array)),
+    ("password_hash", |scope, value, call_args| {
+        let kind = call_args.text(0, "hashtype").unwrap_or_else(|| "sha512".to_owned());
+        let salt = call_args.text(1, "salt");
         let salt = salt.unwrap_or_else(|| scope.context.random.text(LETTERS, 16));
-        let rounds = given.named.get("rounds").and_then(Json::as_u64);
+        let rounds = call_args.named.get("rounds").and_then(Json::as_u64);
         let hash = password_hash(&text_of(&value), &kind, &salt, rounds);
         hash.map(Json::String).map_err(failed)
     }),
     ("random", random),
-    ("random_mac", |scope, value, given| {
+    ("random_mac", |scope, value, call_args| {
         let start = text_of(&value).to_lowercase();
         let missing = 6usize.saturating_sub(start.split(':').count());
         // The smallest number with ten hexadecimal digits, which are enough for five bytes.
         let lowest = 1u64 << 36;
-        let number = lowest + numbers(scope, given.get(0, "seed"))((1 << 40) - lowest);
+        let number = lowest + random_generator(scope, call_args.get(0, "seed"))((1 << 40) - lowest);
         let digits = format!("{number:x}");
         let more = (0..missing).filter_map(|at| digits.get(2 * at..2 * at + 2));
         Ok(std::iter::once(start.as_str()).chain(more).collect::<Vec<_>>().join(":").into())
     }),
-    ("realpath", |scope, value, _| one(looked_up(scope, "realpath", value)?)),
-    ("shuffle", |scope, value, given| {
+    ("realpath", |scope, value, _| first_result(run_lookup(scope, "realpath", value)?)),
+    ("shuffle", |scope, value, call_args| {
         let mut items = super::list(Some(&value));
-        let mut below = numbers(scope, given.get(0, "seed"));
+        let mut below = random_generator(scope, call_args.get(0, "seed"));
         for last in (1..items.len()).rev() {
             items.swap(last, below(last as u64 + 1) as usize);
         }
@@ -54,15 +54,15 @@ pub fn add(environment: &mut Environment<'static>) {
         environment.add_filter(
             *name,
             move |state: &State<'_, '_>, value: &Value, args: Rest<Value>, kwargs: Kwargs| {
-                let given = Arguments::new(args, &kwargs)?;
-                filter(&scope(state)?, to_json(value)?, &given).map(|json| from_json(&json))
+                let call_args = Arguments::new(args, &kwargs)?;
+                filter(&scope(state)?, to_json(value)?, &call_args).map(|json| from_json(&json))
             },
         );
     }
     environment.add_filter("extract", extract);
 }
 
-/// The item of a container with this key, and the item of that for each further key. Only these are rendered: a host in
+/// Returns `container[key]`, indexed further by each key in `more`. Only that item is rendered: a host in
 /// `hostvars` may have other variables whose templates fail.
 fn extract(key: &Value, container: &Value, more: Option<Value>) -> Result<Value, Error> {
     let mut found = container.get_item(key)?;
@@ -78,8 +78,8 @@ fn extract(key: &Value, container: &Value, more: Option<Value>) -> Result<Value,
     Ok(found)
 }
 
-/// Random numbers below a limit: Python's for a seed, else those of the task.
-fn numbers<'a>(scope: &'a Arc<ScopeData>, seed: Option<&Json>) -> Box<dyn FnMut(u64) -> u64 + 'a> {
+/// Returns a generator of random numbers below a limit: Python's if there is a seed, otherwise the task's.
+fn random_generator<'a>(scope: &'a Arc<ScopeData>, seed: Option<&Json>) -> Box<dyn FnMut(u64) -> u64 + 'a> {
     match seed.filter(|seed| !seed.is_null()) {
         Some(seed) => {
             let mut random = PythonRandom::new(seed);
@@ -89,11 +89,11 @@ fn numbers<'a>(scope: &'a Arc<ScopeData>, seed: Option<&Json>) -> Box<dyn FnMut(
     }
 }
 
-fn random(scope: &Arc<ScopeData>, value: Json, given: &Arguments) -> Result<Json, Error> {
-    let mut below = numbers(scope, given.get(2, "seed"));
+fn random(scope: &Arc<ScopeData>, value: Json, call_args: &Arguments) -> Result<Json, Error> {
+    let mut below = random_generator(scope, call_args.get(2, "seed"));
     if let Some(end) = value.as_i64() {
-        let start = given.number(0, "start").unwrap_or(0);
-        let step = given.number(1, "step").unwrap_or(1).max(1);
+        let start = call_args.number(0, "start").unwrap_or(0);
+        let step = call_args.number(1, "step").unwrap_or(1).max(1);
         let range = end.saturating_sub(start).saturating_add(step - 1) / step;
         let number = below(u64::try_from(range).unwrap_or(0)) as i64;
         return Ok(json!(start.saturating_add(step.saturating_mul(number))));
@@ -106,7 +106,7 @@ fn random(scope: &Arc<ScopeData>, value: Json, given: &Arguments) -> Result<Json
 }
 
 /// The results of a lookup on the operator's machine.
-fn looked_up(scope: &Arc<ScopeData>, name: &str, value: Json) -> Result<Vec<Json>, Error> {
+fn run_lookup(scope: &Arc<ScopeData>, name: &str, value: Json) -> Result<Vec<Json>, Error> {
     match lookups::evaluate(scope, name, vec![value], Map::new()) {
         Ok(found) => Ok(found),
         Err(EvalError::Unanswered(request)) => Err(scope.request(*request)),
@@ -115,6 +115,6 @@ fn looked_up(scope: &Arc<ScopeData>, name: &str, value: Json) -> Result<Vec<Json
 }
 
 /// The first result of a lookup.
-fn one(found: Vec<Json>) -> Result<Json, Error> {
+fn first_result(found: Vec<Json>) -> Result<Json, Error> {
     Ok(found.into_iter().next().unwrap_or_default())
 }

@@ -12,17 +12,17 @@ use std::path::Path;
 use std::sync::Arc;
 
 pub const FILTERS: &[(&str, Filter)] = &[
-    ("b64decode", |value, given| {
+    ("b64decode", |value, call_args| {
         // As in Python, line breaks such as those of the program `base64` do not matter.
         let digits: String = text_of(&value).split_whitespace().collect();
-        let bytes = base64_engine(given)?.decode(digits);
+        let bytes = base64_engine(call_args)?.decode(digits);
         let bytes = bytes.map_err(|error| error.to_string())?;
         String::from_utf8(bytes).map(Json::String).map_err(|_| {
             "b64decode: the result is not UTF-8 text; to copy such a file, use fetch and copy"
                 .to_owned()
         })
     }),
-    ("b64encode", |value, given| Ok(base64_engine(given)?.encode(text_of(&value)).into())),
+    ("b64encode", |value, call_args| Ok(base64_engine(call_args)?.encode(text_of(&value)).into())),
     ("checksum", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
     ("comment", comment),
     ("from_json", |value, _| {
@@ -33,8 +33,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let text = text_of(&value);
         documents(&text).into_iter().map(from_yaml).collect::<Result<Json, _>>()
     }),
-    ("hash", |value, given| {
-        let name = given.text(0, "hashtype").unwrap_or_else(|| "sha1".to_owned());
+    ("hash", |value, call_args| {
+        let name = call_args.text(0, "hashtype").unwrap_or_else(|| "sha1".to_owned());
         let hash = mesoform_modules::digest(&name, text_of(&value).as_bytes());
         hash.map(Json::String).ok_or_else(|| format!("the hash {name} is not supported"))
     }),
@@ -48,9 +48,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
         };
         Ok(quoted.into())
     }),
-    ("regex_escape", |value, given| {
+    ("regex_escape", |value, call_args| {
         // For `python`, the characters that `re.escape` escapes.
-        let kind = given.text(0, "re_type").unwrap_or_else(|| "python".to_owned());
+        let kind = call_args.text(0, "re_type").unwrap_or_else(|| "python".to_owned());
         let special = match kind.as_str() {
             "python" => "()[]{}?*+-|^$\\.&~# \t\n\r\u{b}\u{c}",
             "posix_basic" => "[]^$.*\\",
@@ -66,8 +66,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
         }
         Ok(escaped.into())
     }),
-    ("regex_findall", |value, given| {
-        let pattern = regex(given)?;
+    ("regex_findall", |value, call_args| {
+        let pattern = regex(call_args)?;
         let text = text_of(&value);
         let found = pattern.captures_iter(&text).map(|captures| {
             let group = |at: usize| json!(captures.get(at).map_or("", |group| group.as_str()));
@@ -79,16 +79,16 @@ pub const FILTERS: &[(&str, Filter)] = &[
         });
         Ok(found.collect())
     }),
-    ("regex_replace", |value, given| {
-        let replacement = given.text(1, "replacement").unwrap_or_default();
+    ("regex_replace", |value, call_args| {
+        let replacement = call_args.text(1, "replacement").unwrap_or_default();
         let count = |at, name: &str| {
-            given.number(at, name).and_then(|count| usize::try_from(count).ok()).unwrap_or(0)
+            call_args.number(at, name).and_then(|count| usize::try_from(count).ok()).unwrap_or(0)
         };
-        let ignores_case = given.flag(2, "ignorecase");
+        let ignores_case = call_args.flag(2, "ignorecase");
         let pattern = pattern_with_flags(
-            &given.text(0, "pattern").unwrap_or_default(),
+            &call_args.text(0, "pattern").unwrap_or_default(),
             ignores_case,
-            given.flag(3, "multiline"),
+            call_args.flag(3, "multiline"),
         )?;
         let (text, found) = pattern.replace(&text_of(&value), &replacement, count(4, "count"));
         match count(5, "mandatory_count") {
@@ -98,9 +98,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
             _ => Ok(text.into()),
         }
     }),
-    ("regex_search", |value, given| {
-        let regex = given.text(0, "regex").unwrap_or_default();
-        let named = |name: &str| given.named.get(name).is_some_and(is_truthy);
+    ("regex_search", |value, call_args| {
+        let regex = call_args.text(0, "regex").unwrap_or_default();
+        let named = |name: &str| call_args.named.get(name).is_some_and(is_truthy);
         let pattern = pattern_with_flags(&regex, named("ignorecase"), named("multiline"))?;
         let text = text_of(&value);
         let Some(captures) = pattern.captures(&text) else { return Ok(Json::Null) };
@@ -112,39 +112,39 @@ pub const FILTERS: &[(&str, Filter)] = &[
                 false => Err(format!("regex_search: '{group}' is no group such as '\\1'")),
             }
         };
-        match given.values.get(1..) {
+        match call_args.values.get(1..) {
             Some(groups) if !groups.is_empty() => groups.iter().map(group).collect(),
             _ => Ok(json!(captures.get(0).map_or("", |group| group.as_str()))),
         }
     }),
-    ("replace", |value, given| {
-        let (text, old) = (text_of(&value), given.text(0, "old").unwrap_or_default());
-        let new = given.text(1, "new").unwrap_or_default();
-        let count = given.number(2, "count").and_then(|count| usize::try_from(count).ok());
+    ("replace", |value, call_args| {
+        let (text, old) = (text_of(&value), call_args.text(0, "old").unwrap_or_default());
+        let new = call_args.text(1, "new").unwrap_or_default();
+        let count = call_args.number(2, "count").and_then(|count| usize::try_from(count).ok());
         Ok(text.replacen(&old, &new, count.unwrap_or(usize::MAX)).into())
     }),
     ("sha1", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
     ("string", |value, _| Ok(python_text(&value).into())),
-    ("to_json", |value, given| {
+    ("to_json", |value, call_args| {
         let indent =
-            given.named.get("indent").and_then(Json::as_u64).and_then(|n| usize::try_from(n).ok());
-        let keeps_unicode = given.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
-        let is_sorted = given.named.get("sort_keys").is_some_and(is_truthy);
+            call_args.named.get("indent").and_then(Json::as_u64).and_then(|n| usize::try_from(n).ok());
+        let keeps_unicode = call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
+        let is_sorted = call_args.named.get("sort_keys").is_some_and(is_truthy);
         Ok(JsonStyle { indent, is_sorted, keeps_unicode }.write(&value).into())
     }),
-    ("to_nice_json", |value, given| {
-        let indent = given.number(0, "indent").and_then(|n| usize::try_from(n).ok()).unwrap_or(4);
-        let keeps_unicode = given.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
-        let is_sorted = given.get(1, "sort_keys").is_none_or(is_truthy);
+    ("to_nice_json", |value, call_args| {
+        let indent = call_args.number(0, "indent").and_then(|n| usize::try_from(n).ok()).unwrap_or(4);
+        let keeps_unicode = call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
+        let is_sorted = call_args.get(1, "sort_keys").is_none_or(is_truthy);
         Ok(JsonStyle { indent: Some(indent), is_sorted, keeps_unicode }.write(&value).into())
     }),
-    ("to_nice_yaml", |value, given| {
-        let indent = given.number(0, "indent").unwrap_or(4);
-        Ok(yaml(&value, given, indent, Some(false)).into())
+    ("to_nice_yaml", |value, call_args| {
+        let indent = call_args.number(0, "indent").unwrap_or(4);
+        Ok(yaml(&value, call_args, indent, Some(false)).into())
     }),
-    ("to_uuid", |value, given| {
+    ("to_uuid", |value, call_args| {
         // Version 5, by default in Ansible's name space.
-        let namespace = match given.text(0, "namespace") {
+        let namespace = match call_args.text(0, "namespace") {
             Some(text) => uuid(&text).ok_or_else(|| format!("to_uuid: {text} is no UUID"))?,
             None => 0x361e_6d51_faec_444a_9079_3413_86da_8e2e,
         };
@@ -161,16 +161,16 @@ pub const FILTERS: &[(&str, Filter)] = &[
         )
         .into())
     }),
-    ("to_yaml", |value, given| {
-        let indent = given.named.get("indent").and_then(Json::as_i64).unwrap_or(2);
-        Ok(yaml(&value, given, indent, None).into())
+    ("to_yaml", |value, call_args| {
+        let indent = call_args.named.get("indent").and_then(Json::as_i64).unwrap_or(2);
+        Ok(yaml(&value, call_args, indent, None).into())
     }),
     ("type_debug", |value, _| Ok(type_name(&value).into())),
     ("urlencode", |value, _| {
         let Json::Object(map) = &value else {
             return Ok(url_encoded(&python_text(&value), "_.-~/").into());
         };
-        // In the query of a URL, blanks are plus signs.
+        // In the query of a URL, spaces are encoded as `+`.
         let encoded = |text: &str| url_encoded(text, "_.-~ ").replace(' ', "+");
         let pairs = map
             .iter()
@@ -180,15 +180,15 @@ pub const FILTERS: &[(&str, Filter)] = &[
 ];
 
 /// A value as YAML, with the named arguments of PyYAML.
-fn yaml(value: &Json, given: &Arguments, indent: i64, default_flow_style: Option<bool>) -> String {
+fn yaml(value: &Json, call_args: &Arguments, indent: i64, default_flow_style: Option<bool>) -> String {
     let indent =
         usize::try_from(indent).ok().filter(|indent| (2..10).contains(indent)).unwrap_or(2);
-    let width = given.named.get("width").and_then(Json::as_f64);
+    let width = call_args.named.get("width").and_then(Json::as_f64);
     let style = YamlStyle {
         indent,
         width: width.map(|width| width as usize).filter(|width| *width > 2 * indent).unwrap_or(80),
-        is_sorted: given.named.get("sort_keys").is_none_or(is_truthy),
-        is_flow: match given.named.get("default_flow_style") {
+        is_sorted: call_args.named.get("sort_keys").is_none_or(is_truthy),
+        is_flow: match call_args.named.get("default_flow_style") {
             Some(Json::Null) => None,
             Some(style) => Some(is_truthy(style)),
             None => default_flow_style,
@@ -196,7 +196,7 @@ fn yaml(value: &Json, given: &Arguments, indent: i64, default_flow_style: Option
     };
     let text = style.write(value);
     let is_block = (value.is_array() || value.is_object()) && !text.starts_with(['[', '{']);
-    match given.named.get("explicit_start").is_some_and(is_truthy) {
+    match call_args.named.get("explicit_start").is_some_and(is_truthy) {
         true => format!("---{}{text}", if is_block { "\n" } else { " " }),
         false => text,
     }
@@ -212,21 +212,21 @@ fn url_encoded(text: &str, safe: &str) -> String {
 }
 
 /// The pattern of `regex_findall(regex, multiline, ignorecase)`. Other filters have these arguments in another order.
-fn regex(given: &Arguments) -> Result<Pattern, String> {
-    let text = given.text(0, "regex").unwrap_or_default();
-    pattern_with_flags(&text, given.flag(2, "ignorecase"), given.flag(1, "multiline"))
+fn regex(call_args: &Arguments) -> Result<Pattern, String> {
+    let text = call_args.text(0, "regex").unwrap_or_default();
+    pattern_with_flags(&text, call_args.flag(2, "ignorecase"), call_args.flag(1, "multiline"))
 }
 
 /// The alphabet that `b64encode(encoding, urlsafe)` and `b64decode` use.
-fn base64_engine(given: &Arguments) -> Result<GeneralPurpose, String> {
-    let encoding = given.text(0, "encoding").unwrap_or_default().to_lowercase();
+fn base64_engine(call_args: &Arguments) -> Result<GeneralPurpose, String> {
+    let encoding = call_args.text(0, "encoding").unwrap_or_default().to_lowercase();
     if !matches!(encoding.as_str(), "" | "ascii" | "utf-8" | "utf8") {
         return Err(format!("the encoding {encoding} is not supported; use utf-8"));
     }
-    Ok(if given.flag(1, "urlsafe") { URL_SAFE } else { STANDARD })
+    Ok(if call_args.flag(1, "urlsafe") { URL_SAFE } else { STANDARD })
 }
 
-/// The number of a UUID such as `361e6d51-faec-444a-9079-341386da8e2e`.
+/// Parses a UUID such as `361e6d51-faec-444a-9079-341386da8e2e`.
 fn uuid(text: &str) -> Option<u128> {
     let digits = text.trim_start_matches("urn:uuid:").trim_matches(['{', '}']).replace('-', "");
     let is_uuid = digits.len() == 32 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -235,9 +235,9 @@ fn uuid(text: &str) -> Option<u128> {
 
 /// `comment(style)` with the named arguments `beginning`, `prefix`, `prefix_count`, `decoration`, `postfix`,
 /// `postfix_count`, `end` and `newline`.
-fn comment(value: Json, given: &Arguments) -> Result<Json, String> {
+fn comment(value: Json, call_args: &Arguments) -> Result<Json, String> {
     const MAX_COUNT: usize = 1000;
-    let style = given.text(0, "style").unwrap_or_else(|| "plain".to_owned());
+    let style = call_args.text(0, "style").unwrap_or_else(|| "plain".to_owned());
     let (beginning, decoration, end) = match style.as_str() {
         "plain" => ("", "# ", ""),
         "erlang" => ("", "% ", ""),
@@ -247,7 +247,7 @@ fn comment(value: Json, given: &Arguments) -> Result<Json, String> {
         other => return Err(format!("there is no comment style '{other}'")),
     };
     let option =
-        |name: &str, usual: &str| given.named.get(name).map_or_else(|| usual.to_owned(), text_of);
+        |name: &str, default: &str| call_args.named.get(name).map_or_else(|| default.to_owned(), text_of);
     let count = |name: &str| option(name, "1").parse::<usize>().unwrap_or(0).min(MAX_COUNT);
     let newline = option("newline", "\n");
     let line =
@@ -257,7 +257,7 @@ fn comment(value: Json, given: &Arguments) -> Result<Json, String> {
     let prefix = option("prefix", frame);
     let prefix = if prefix == newline { prefix } else { line(&prefix) };
     let lines = text_of(&value).replace(&newline, &format!("{newline}{decoration}"));
-    // Empty lines get no blanks at their end.
+    // Avoid trailing whitespace on empty lines.
     let lines = format!("{decoration}{lines}")
         .replace(&format!("{decoration}{newline}"), &format!("{frame}{newline}"));
     let postfix = format!("{newline}{}", option("postfix", frame));
@@ -283,7 +283,7 @@ fn documents(text: &str) -> Vec<&str> {
         at += line.len();
     }
     documents.push(&text[begin..]);
-    // The text before the first `---` is no document if it has only comments and directives.
+    // The text before the first `---` is not a document if it has only comments and directives.
     let is_content =
         |line: &str| !matches!(line.trim_start().chars().next(), None | Some('#' | '%'));
     if !documents[0].lines().any(is_content) {

@@ -6,7 +6,7 @@ use std::cmp::Ordering;
 
 /// Calls a function.
 pub(super) fn call(name: &str, arguments: &[Expression], value: &Value) -> Result<Value> {
-    let wrong = || format!("json_query: {name}() does not exist, or its arguments are wrong");
+    let invalid_call = || format!("json_query: {name}() does not exist, or its arguments are wrong");
     let (mut values, mut key) = (Vec::new(), None);
     for argument in arguments {
         match argument {
@@ -15,14 +15,14 @@ pub(super) fn call(name: &str, arguments: &[Expression], value: &Value) -> Resul
         }
     }
     if let Some(key) = key {
-        let [Value::Array(items)] = &values[..] else { return Err(wrong()) };
+        let [Value::Array(items)] = &values[..] else { return Err(invalid_call()) };
         let keys = items.iter().map(|item| key.evaluate(item)).collect::<Result<Vec<_>>>()?;
         return Ok(match name {
             "map" => keys.into(),
-            "sort_by" => sorted(items, &keys).ok_or_else(wrong)?.into(),
-            "min_by" => extreme(items, &keys, Ordering::Less).ok_or_else(wrong)?,
-            "max_by" => extreme(items, &keys, Ordering::Greater).ok_or_else(wrong)?,
-            _ => return Err(wrong()),
+            "sort_by" => sorted(items, &keys).ok_or_else(invalid_call)?.into(),
+            "min_by" => extreme(items, &keys, Ordering::Less).ok_or_else(invalid_call)?,
+            "max_by" => extreme(items, &keys, Ordering::Greater).ok_or_else(invalid_call)?,
+            _ => return Err(invalid_call()),
         });
     }
     Ok(match (name, &values[..]) {
@@ -40,21 +40,21 @@ pub(super) fn call(name: &str, arguments: &[Expression], value: &Value) -> Resul
         ("keys", [Value::Object(map)]) => map.keys().cloned().collect(),
         ("values", [Value::Object(map)]) => map.values().cloned().collect(),
         ("merge", maps) => {
-            let maps = maps.iter().map(|map| map.as_object().cloned().ok_or_else(wrong));
+            let maps = maps.iter().map(|map| map.as_object().cloned().ok_or_else(invalid_call));
             Value::Object(maps.collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
         }
-        ("join", [Value::String(between), Value::Array(items)]) => {
-            let texts = items.iter().map(|item| item.as_str().ok_or_else(wrong));
-            texts.collect::<Result<Vec<_>>>()?.join(between.as_str()).into()
+        ("join", [Value::String(separator), Value::Array(items)]) => {
+            let texts = items.iter().map(|item| item.as_str().ok_or_else(invalid_call));
+            texts.collect::<Result<Vec<_>>>()?.join(separator.as_str()).into()
         }
         ("reverse", [Value::Array(items)]) => items.iter().rev().cloned().collect(),
         ("reverse", [Value::String(text)]) => text.chars().rev().collect::<String>().into(),
-        ("sort", [Value::Array(items)]) => sorted(items, items).ok_or_else(wrong)?.into(),
+        ("sort", [Value::Array(items)]) => sorted(items, items).ok_or_else(invalid_call)?.into(),
         ("min", [Value::Array(items)]) => {
-            extreme(items, items, Ordering::Less).ok_or_else(wrong)?
+            extreme(items, items, Ordering::Less).ok_or_else(invalid_call)?
         }
         ("max", [Value::Array(items)]) => {
-            extreme(items, items, Ordering::Greater).ok_or_else(wrong)?
+            extreme(items, items, Ordering::Greater).ok_or_else(invalid_call)?
         }
         ("sum", [Value::Array(items)]) => {
             match items.iter().try_fold(0_i64, |sum, item| sum.checked_add(item.as_i64()?)) {
@@ -90,7 +90,7 @@ pub(super) fn call(name: &str, arguments: &[Expression], value: &Value) -> Resul
             Value::Array(_) => "array",
             Value::Object(_) => "object",
         }),
-        _ => return Err(wrong()),
+        _ => return Err(invalid_call()),
     })
 }
 
@@ -111,7 +111,7 @@ fn sorted(items: &[Value], keys: &[Value]) -> Option<Vec<Value>> {
     Some(pairs.into_iter().map(|(_, item)| item.clone()).collect())
 }
 
-/// The item with the smallest (`Less`) or largest (`Greater`) key. As in Python, the first one of several. `None`: the
+/// The item with the smallest (`Less`) or largest (`Greater`) key. As in Python, the first one wins a tie. `None`: the
 /// keys have no order.
 fn extreme(items: &[Value], keys: &[Value], wanted: Ordering) -> Option<Value> {
     let mut found = 0;

@@ -25,7 +25,7 @@ enum Expression {
     Index(i64),
     /// Start, end and step.
     Slice([Option<i64>; 3]),
-    /// Joins the lists in a list.
+    /// Flattens one level of nested lists.
     Flatten,
     List(Vec<Expression>),
     Fields(Vec<(String, Expression)>),
@@ -80,19 +80,19 @@ impl Expression {
                     |(name, field): &(String, Self)| Ok((name.clone(), field.evaluate(value)?));
                 Value::Object(fields.iter().map(field).collect::<Result<Map<_, _>>>()?)
             }
-            Self::Chain(both) => both[1].evaluate(&both[0].evaluate(value)?)?,
-            Self::Project(items, both) => project(items, &both[0].evaluate(value)?, &both[1])?,
+            Self::Chain(operands) => operands[1].evaluate(&operands[0].evaluate(value)?)?,
+            Self::Project(items, operands) => project(items, &operands[0].evaluate(value)?, &operands[1])?,
             Self::Not(inner) => (!is_true(&inner.evaluate(value)?)).into(),
-            Self::And(both) => match both[0].evaluate(value)? {
-                left if is_true(&left) => both[1].evaluate(value)?,
+            Self::And(operands) => match operands[0].evaluate(value)? {
+                left if is_true(&left) => operands[1].evaluate(value)?,
                 left => left,
             },
-            Self::Or(both) => match both[0].evaluate(value)? {
+            Self::Or(operands) => match operands[0].evaluate(value)? {
                 left if is_true(&left) => left,
-                _ => both[1].evaluate(value)?,
+                _ => operands[1].evaluate(value)?,
             },
-            Self::Compare(operator, both) => {
-                compare(operator, &both[0].evaluate(value)?, &both[1].evaluate(value)?)
+            Self::Compare(operator, operands) => {
+                compare(operator, &operands[0].evaluate(value)?, &operands[1].evaluate(value)?)
             }
             Self::Call(name, arguments) => functions::call(name, arguments, value)?,
             Self::Reference(_) => return Err("json_query: & is for arguments only".to_owned()),
@@ -115,13 +115,13 @@ fn slice(items: &[Value], [start, end, step]: [Option<i64>; 3]) -> Result<Vec<Va
         return Err("json_query: the step of a slice cannot be 0".to_owned());
     }
     // With a negative step, the position before the first item is -1.
-    let (least, most) = if step > 0 { (0, length) } else { (-1, length - 1) };
-    let bound = |at: Option<i64>, usual: i64| match at {
-        Some(at) if at < 0 => at.saturating_add(length).clamp(least, most),
-        Some(at) => at.min(most),
-        None => usual,
+    let (lower_bound, upper_bound) = if step > 0 { (0, length) } else { (-1, length - 1) };
+    let bound = |at: Option<i64>, default: i64| match at {
+        Some(at) if at < 0 => at.saturating_add(length).clamp(lower_bound, upper_bound),
+        Some(at) => at.min(upper_bound),
+        None => default,
     };
-    let (first, last) = if step > 0 { (least, most) } else { (most, least) };
+    let (first, last) = if step > 0 { (lower_bound, upper_bound) } else { (upper_bound, lower_bound) };
     let (mut at, end) = (bound(start, first), bound(end, last));
     let mut found = Vec::new();
     while (step > 0 && at < end) || (step < 0 && at > end) {
@@ -186,7 +186,7 @@ mod tests {
     use super::search;
     use serde_json::json;
 
-    /// Answers of the Python package `jmespath`.
+    /// Expected values are from the Python package `jmespath`.
     #[test]
     fn expressions_are_evaluated() {
         let value = json!({

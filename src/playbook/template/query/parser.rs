@@ -3,7 +3,7 @@
 use super::{Expression, Items, Result};
 use serde_json::{Value, json};
 
-/// Maximum number of expressions in an expression, which limits how deep they are nested.
+/// Maximum number of subexpressions, which limits the recursion depth.
 const MAX_PARTS: usize = 300;
 
 /// Reads an expression.
@@ -62,7 +62,7 @@ fn tokens(text: &str) -> Result<Vec<Token>> {
     Ok(tokens)
 }
 
-/// Reads `'text'`, `"name"` or `` `JSON` `` at the beginning. Also returns the text behind it.
+/// Reads `'text'`, `"name"` or `` `JSON` `` at the beginning. Also returns the remaining text.
 fn quoted(text: &str) -> Result<(Token, &str)> {
     let mark = text.chars().next().unwrap_or('\'');
     let mut is_escaped = false;
@@ -76,7 +76,7 @@ fn quoted(text: &str) -> Result<(Token, &str)> {
     let token = match mark {
         '\'' => Token::Literal(inner.into()),
         '"' => Token::Name(serde_json::from_str(&text[..=end]).unwrap_or(inner)),
-        // A text needs no quotes of its own.
+        // Invalid JSON in backticks is read as a string.
         _ => Token::Literal(serde_json::from_str(&inner).unwrap_or_else(|_| json!(inner.trim()))),
     };
     Ok((token, &text[end + 1..]))
@@ -90,7 +90,7 @@ struct Parser {
 }
 
 impl Parser {
-    /// The next token, if it is a mark.
+    /// The next token if it is an operator or a bracket, otherwise an empty string.
     fn mark(&self) -> &'static str {
         match self.tokens.get(self.at) {
             Some(Token::Mark(mark)) => mark,
@@ -98,7 +98,7 @@ impl Parser {
         }
     }
 
-    /// Skips a mark. Returns false if another token follows.
+    /// Consumes `mark` if it is the next token, and returns whether it was.
     fn skip(&mut self, mark: &str) -> bool {
         let is_next = self.mark() == mark;
         self.at += usize::from(is_next);
@@ -112,7 +112,7 @@ impl Parser {
     /// Reads an expression up to an operator that does not bind more strongly than `power`.
     fn expression(&mut self, power: u8) -> Result<Expression> {
         let mut left = self.first()?;
-        while power < power_of(self.mark()) {
+        while power < binding_power(self.mark()) {
             left = self.operation(left)?;
         }
         Ok(left)
@@ -139,7 +139,7 @@ impl Parser {
                 self.projection(Items::OfMapping, Expression::Current, STAR)?
             }
             Some(Token::Mark("&")) => Expression::Reference(Box::new(self.expression(0)?)),
-            // More strongly than a dot: `!a.b` is `(!a).b`.
+            // `!` binds more tightly than a dot: `!a.b` is `(!a).b`.
             Some(Token::Mark("!")) => Expression::Not(Box::new(self.expression(NOT)?)),
             Some(Token::Mark("(")) => {
                 let inner = self.expression(0)?;
@@ -158,7 +158,7 @@ impl Parser {
         self.count_part()?;
         let mark = self.mark();
         self.at += 1;
-        let power = power_of(mark);
+        let power = binding_power(mark);
         Ok(match (mark, left) {
             ("(", Expression::Field(name)) => Expression::Call(name, self.items(")")?),
             ("(", _) => return Err("json_query: a function needs a name".to_owned()),
@@ -173,7 +173,7 @@ impl Parser {
     /// Reads the rest of an expression that begins with a bracket.
     fn brackets(&mut self, mark: &str) -> Result<Expression> {
         if mark == "[]" {
-            return self.projection(Items::OfList, Expression::Flatten, power_of("[]"));
+            return self.projection(Items::OfList, Expression::Flatten, binding_power("[]"));
         }
         if mark == "[?" {
             let condition = Box::new(self.expression(0)?);
@@ -181,7 +181,7 @@ impl Parser {
             return self.projection(
                 Items::Matching(condition),
                 Expression::Current,
-                power_of("[?"),
+                binding_power("[?"),
             );
         }
         if self.skip("*") {
@@ -224,7 +224,7 @@ impl Parser {
         Ok(Expression::Project(items, Box::new([source, each])))
     }
 
-    /// Reads expressions between commas up to a closing bracket.
+    /// Reads comma-separated expressions up to a closing bracket.
     fn items(&mut self, end: &str) -> Result<Vec<Expression>> {
         let mut items = Vec::new();
         while !self.skip(end) {
@@ -254,12 +254,12 @@ impl Parser {
     }
 }
 
-/// How strongly the projection of `*` binds, and `!`. [`power_of`] has the other operators.
+/// The binding powers of the `*` projection and of `!`. [`binding_power`] has the other operators.
 const STAR: u8 = 20;
 const NOT: u8 = 45;
 
-/// How strongly an operator binds, as in jmespath.py. 0 for other marks, which end an expression.
-fn power_of(mark: &str) -> u8 {
+/// The binding power of an operator, as in jmespath.py. 0 for other tokens, which end an expression.
+fn binding_power(mark: &str) -> u8 {
     match mark {
         "|" => 1,
         "||" => 2,

@@ -18,7 +18,7 @@ const BINARY: &str = "content of the binary\n";
 const PLANNED_SIZE: u64 = 77;
 
 /// Starts an HTTP server and returns a URL on it. The server answers each request with the next status
-/// and body of `answers`, and repeats the last ones.
+/// and body of `answers`, and then keeps repeating the last response.
 fn serve(answers: &'static [(&'static str, &'static str)]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
