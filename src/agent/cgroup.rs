@@ -1,4 +1,4 @@
-//! Control groups of processes, in both versions of cgroups. See cgroups(7) and proc(5).
+//! Finds the cgroups of processes, for cgroup v1 and v2. See cgroups(7) and proc(5).
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -41,9 +41,9 @@ impl Group {
         folder(mounts, "cgroup2", "", group).map(Self::V2)
     }
 
-    /// This group if `is_wanted` accepts its name, or else the innermost accepted group that contains it.
-    pub fn with_name(&self, is_wanted: impl Fn(&str) -> bool) -> Option<Self> {
-        let name = |folder: &Path| folder.file_name().and_then(OsStr::to_str).map(&is_wanted);
+    /// Returns the nearest group, starting with this one and going up, whose name matches `predicate`.
+    pub fn with_name(&self, predicate: impl Fn(&str) -> bool) -> Option<Self> {
+        let name = |folder: &Path| folder.file_name().and_then(OsStr::to_str).map(&predicate);
         let found = self.folder().ancestors().find(|folder| name(folder) == Some(true))?.to_owned();
         Some(match self {
             Self::V1(_) => Self::V1(found),
@@ -91,12 +91,12 @@ fn folder(mounts: &str, kind: &str, controller: &str, group: &str) -> Option<Pat
         }
         let mut fields = mount.split(' ').skip(3);
         let (root, mount_point) = (fields.next()?, fields.next()?);
-        let below = Path::new(group).strip_prefix(root).ok()?;
-        Some(Path::new(mount_point).join(below))
+        let relative = Path::new(group).strip_prefix(root).ok()?;
+        Some(Path::new(mount_point).join(relative))
     })
 }
 
-/// The number in a line such as `oom_kill 1`.
+/// Parses the value of the key `name` in a file with lines such as `oom_kill 1`.
 pub fn field(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
 }

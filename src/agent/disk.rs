@@ -12,17 +12,17 @@ use thiserror::Error;
 /// An error with a file or folder.
 #[derive(Debug, Error)]
 pub enum DiskError {
-    #[error("{}: cannot be {doing}: {source}", path.display())]
-    Io { doing: &'static str, path: PathBuf, source: io::Error },
+    #[error("{}: cannot be {action}: {source}", path.display())]
+    Io { action: &'static str, path: PathBuf, source: io::Error },
     #[error("{}: {source}", path.display())]
     Content { path: PathBuf, source: StoredError },
 }
 
 impl DiskError {
-    /// Returns a function that adds the path to an IO error. `doing` completes the message `PATH: cannot be …`.
-    pub fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
+    /// Returns a function that adds the path to an IO error. `action` completes the message `PATH: cannot be …`.
+    pub fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_owned();
-        move |source| Self::Io { doing, path, source }
+        move |source| Self::Io { action, path, source }
     }
 
     fn content(path: &Path) -> impl FnOnce(StoredError) -> Self {

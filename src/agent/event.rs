@@ -16,8 +16,8 @@ pub enum Event {
     Containers(Vec<AgentContainer>),
     /// A task's folder was removed.
     FolderRemoved(TaskKey),
-    /// A request for the data of a subscription.
+    /// Asks for the `Subscribe` request with which the agent registers with a master.
     Subscription(oneshot::Sender<Subscribe>),
-    /// A request for the data of the API.
+    /// Asks for a snapshot of the agent's state, for the HTTP API.
     View(oneshot::Sender<View>),
 }

@@ -1,5 +1,5 @@
-//! Decides which folders of ended tasks are removed: by age, which depends on the free disk space,
-//! and by number. The same age applies to unused images.
+//! Decides which folders of ended tasks are removed: by age and by count. The maximum age depends on the free disk
+//! space, and also applies to unused images.
 
 use crate::core::TaskKey;
 use std::time::Duration;

@@ -13,7 +13,7 @@ const MEM_RESERVE: u64 = 1024;
 /// Disk space that is not offered, in MiB.
 const DISK_RESERVE: u64 = 5 * 1024;
 /// The first and the last port of the range that is offered by default.
-const PORTS: (u16, u16) = (31_000, 32_000);
+const DEFAULT_PORTS: (u16, u16) = (31_000, 32_000);
 
 /// The id of the present boot.
 pub fn boot_id() -> Result<String, AgentError> {
@@ -37,17 +37,17 @@ pub fn info(settings: &AgentSettings, work_dir: &Path, port: u16) -> Result<Agen
     })
 }
 
-fn resources(wanted: &ResourceSettings, work_dir: &Path) -> Result<Vec<Resource>, AgentError> {
-    let ports = wanted.ports.clone().unwrap_or_else(|| vec![PORTS]);
-    let cpus = match wanted.cpus {
+fn resources(configured: &ResourceSettings, work_dir: &Path) -> Result<Vec<Resource>, AgentError> {
+    let ports = configured.ports.clone().unwrap_or_else(|| vec![DEFAULT_PORTS]);
+    let cpus = match configured.cpus {
         Some(cpus) => cpus,
         None => cores()?,
     };
-    let mem = match wanted.mem {
+    let mem = match configured.mem {
         Some(mem) => mem,
         None => offered(memory_mib()?, MEM_RESERVE),
     };
-    let disk = match wanted.disk {
+    let disk = match configured.disk {
         Some(disk) => disk,
         None => offered(disk_mib(work_dir)?, DISK_RESERVE),
     };
@@ -62,7 +62,7 @@ fn resources(wanted: &ResourceSettings, work_dir: &Path) -> Result<Vec<Resource>
     ])
 }
 
-/// What an agent with `total` offers: all except `reserve`, but at least half.
+/// The amount to offer: `total` minus `reserve`, but at least half of `total`.
 fn offered(total: u64, reserve: u64) -> f64 {
     let offered = if total < 2 * reserve { total / 2 } else { total - reserve };
     offered as f64
@@ -149,12 +149,12 @@ mod tests {
 
     #[test]
     fn settings_override_detected_resources() {
-        let wanted = ResourceSettings {
+        let configured = ResourceSettings {
             cpus: Some(0.5),
             ports: Some(vec![(1, 2), (5, 6)]),
             ..Default::default()
         };
-        let found = resources(&wanted, Path::new("/")).unwrap();
+        let found = resources(&configured, Path::new("/")).unwrap();
         assert_eq!(found[0], Resource::scalar("cpus", 0.5));
         assert_eq!(found[3], Resource::ranges("ports", [(1, 2), (5, 6)]));
         assert!(found[1].scalar.unwrap().value > 0.0);

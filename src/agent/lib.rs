@@ -1,11 +1,11 @@
 //! The Mesos agent: offers the host's resources to the leading master, runs tasks in separate
 //! executor processes, and reports their status.
 //! - [`executor`]: the process of each task, which outlives the agent.
-//! - `core`: the agent's decisions, without IO. `agent_loop`: the main loop around it.
+//! - `core`: the agent's state machine, without IO. `agent_loop`: the main loop around it.
 //! - `watch`: connections to executors. `master_connection`: the connection to the leading master.
 //! - `launcher`: starts executors. `prepare`: builds their settings.
 //! - `engine`: clients of Docker and Podman. `container`: requests for containers.
-//! - `store`: the state on the disk. `gc`: when old tasks are removed. `cgroup`: finds control groups.
+//! - `store`: the state on the disk. `gc`: when old tasks are removed. `cgroup`: finds cgroups.
 //! - `api`: the agent's HTTP API.
 
 mod agent_loop;

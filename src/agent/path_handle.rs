@@ -1,4 +1,4 @@
-//! Handles to paths without read access.
+//! `O_PATH` file descriptors, which refer to a file without read access.
 
 use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
@@ -14,7 +14,7 @@ pub(crate) fn path_handle(path: &Path) -> io::Result<File> {
     Ok(open(path, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty())?.into())
 }
 
-/// A path that leads to the opened file, also if the original path has changed.
+/// Returns a `/proc` path to the opened file, which stays valid even if the original path changes.
 pub(crate) fn path_of(opened: &File) -> PathBuf {
     PathBuf::from(format!("/proc/thread-self/fd/{}", opened.as_raw_fd()))
 }

@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 /// Capacity of the main loop's event queue. If it is full, senders wait.
 const MAX_EVENTS: usize = 1024;
-/// Capacity of the queue to the master. Further messages are dropped and repeated later.
+/// Capacity of the queue to the master. Further messages are dropped and resent later.
 const MAX_OUTGOING: usize = 256;
 /// Time limit for checking existing executors before the agent reports READY.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
@@ -49,7 +49,7 @@ pub async fn run_with(
 ) -> Result<(), AgentError> {
     // Everything that is started here ends with this function.
     let shutdown = shutdown.child_token();
-    let _end = shutdown.clone().drop_guard();
+    let _cancel_on_drop = shutdown.clone().drop_guard();
     if settings.masters.is_empty() {
         return Err(AgentError::NoMasters);
     }
@@ -65,11 +65,11 @@ pub async fn run_with(
     let (events, incoming) = mpsc::channel(MAX_EVENTS);
     let (outgoing, outgoing_queue) = mpsc::channel(MAX_OUTGOING);
     let (connection_sender, connection_state) =
-        watch::channel(ConnectionState::Searching { trouble: None });
+        watch::channel(ConnectionState::Searching { last_error: None });
     let tls = identity.client_config_to(&[Role::Master], &[b"h2", b"http/1.1"])?;
     let sockets =
         engine::sockets(settings.containers.sockets.as_deref(), |name| std::env::var(name).ok());
-    // The first registration should include the engine. A slow one is added later.
+    // The first registration should include the engine. A slow engine is added later.
     let found = tokio::time::timeout(ENGINE_TIMEOUT, engine::find(&sockets)).await.ok().flatten();
     if let Some(found) = &found {
         tracing::info!(
@@ -122,18 +122,18 @@ pub async fn run_with(
     tokio::spawn(master_connection.run(shutdown.clone()));
     tokio::spawn(show_status(connection_state, disk_error, notifier.clone(), shutdown.clone()));
     notifier.ready();
-    let ended = tokio::select! {
-        ended = agent_loop => ended.unwrap_or(Err(AgentError::PartEnded { part: "the agent's main loop" })),
-        ended = api => match ended {
+    let result = tokio::select! {
+        result = agent_loop => result.unwrap_or(Err(AgentError::PartEnded { part: "the agent's main loop" })),
+        result = api => match result {
             Ok(()) => Ok(()),
             Err(_) => Err(AgentError::PartEnded { part: "the agent's API" }),
         },
     };
     notifier.stopping();
-    ended
+    result
 }
 
-/// Loads the agent's certificate, and checks that it is for this host: the masters would reject another one.
+/// Loads the agent's certificate, and checks that it is for this host. The masters would reject it otherwise.
 fn identity(settings: &AgentSettings) -> Result<Identity, AgentError> {
     let identity = Identity::load(&settings.pki)?.require(Role::Agent, &settings.cluster)?;
     if identity.host() != settings.hostname {
@@ -143,7 +143,7 @@ fn identity(settings: &AgentSettings) -> Result<Identity, AgentError> {
     Ok(identity)
 }
 
-/// Locks the agent's folder: two agents with the same one would report each other's tasks.
+/// Locks the agent's folder: two agents that share it would report each other's tasks.
 fn lock(store: &Store) -> Result<Flock<File>, AgentError> {
     let path = store.paths.work_dir.join("agent.lock");
     let file = File::options().create(true).append(true).open(&path);
@@ -165,7 +165,7 @@ fn core(settings: &AgentSettings, store: &Store, stored: &AgentState) -> Result<
     Ok(Core::new(host, id, stored.newest_leader(), store.load_tasks()?, Binary::new_uuid))
 }
 
-/// Waits until each receiver in `checks` is closed, since its executor was checked.
+/// Waits until each receiver in `checks` is closed, which means that its executor was checked.
 async fn wait_for_executors(
     checks: Vec<oneshot::Receiver<()>>,
     notifier: &Notifier,
@@ -193,10 +193,10 @@ async fn show_status(
     loop {
         let connection = match &*connection_state.borrow_and_update() {
             ConnectionState::Registered { master } => format!("registered with {master}"),
-            ConnectionState::Searching { trouble: Some(trouble) } => {
-                format!("looking for a leading master: {trouble}")
+            ConnectionState::Searching { last_error: Some(last_error) } => {
+                format!("looking for a leading master: {last_error}")
             }
-            ConnectionState::Searching { trouble: None } => {
+            ConnectionState::Searching { last_error: None } => {
                 "looking for a leading master".to_owned()
             }
             ConnectionState::Fenced { message } => message.clone(),

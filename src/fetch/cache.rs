@@ -16,8 +16,8 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-/// Pause between two attempts to get the lock of a download.
-const LOCK_PAUSE: Duration = Duration::from_millis(100);
+/// Interval between attempts to acquire the lock of a download.
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A download that was not written to for this long is considered dead.
 const ABANDONED_AFTER: Duration = Duration::from_secs(60 * 60);
 
@@ -57,8 +57,8 @@ impl Cache {
         let _lock = lock(&files.lock, progress).await.map_err(failed)?;
         let cached = files.cached();
         let part = create(&files.part).map_err(failed)?;
-        let known = cached.as_ref().map(|(_, version)| version);
-        let fetched = downloader.get(url, part, known, progress).await;
+        let cached_version = cached.as_ref().map(|(_, version)| version);
+        let fetched = downloader.get(url, part, cached_version, progress).await;
         let content = match (fetched, cached) {
             (Ok(Fetched::New(version)), _) => {
                 let content = files.store(&version).map_err(failed)?;
@@ -89,15 +89,15 @@ impl Cache {
             let file = file?;
             // Another process may have removed the file.
             let (path, Ok(metadata)) = (file.path(), file.metadata()) else { continue };
-            let used = metadata.modified()?;
-            let age = used.elapsed().unwrap_or_default();
+            let last_used = metadata.modified()?;
+            let age = last_used.elapsed().unwrap_or_default();
             let removable = match path.extension() {
                 None => !path
                     .file_name()
                     .is_some_and(|name| name.as_encoded_bytes().starts_with(b"lock-")),
                 Some(extension) => extension == "part" && age > ABANDONED_AFTER,
             };
-            files.push((used, path, metadata.len(), removable));
+            files.push((last_used, path, metadata.len(), removable));
         }
         files.sort();
         let mut total: u64 = files.iter().map(|(_, _, size, _)| size).sum();
@@ -136,7 +136,7 @@ impl CacheFiles {
     }
 
     /// Replaces the cached content by the finished download. The version is removed first, so that
-    /// a crash in between leaves no version of other content.
+    /// a crash in between cannot pair the old version with the new content.
     fn store(&self, version: &Version) -> io::Result<File> {
         match std::fs::remove_file(&self.version) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -164,8 +164,8 @@ async fn lock(path: &Path, progress: &Progress<'_>) -> io::Result<Flock<File>> {
             Err((file, Errno::EWOULDBLOCK | Errno::EINTR)) => file,
             Err((_, errno)) => return Err(errno.into()),
         };
-        progress.report_rarely(|| "waiting for the download of another task".to_owned());
-        tokio::time::sleep(LOCK_PAUSE).await;
+        progress.report_throttled(|| "waiting for the download of another task".to_owned());
+        tokio::time::sleep(LOCK_POLL_INTERVAL).await;
     }
 }
 

@@ -42,21 +42,21 @@ pub struct Version {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Fetched {
     New(Version),
-    /// The file still has the known version.
+    /// The cached version is still current.
     Unchanged,
 }
 
 /// The result of a failed attempt.
 enum Failure {
     Permanent(Cause),
-    /// Another attempt may succeed. `wait` is the time that the server asked for.
+    /// Another attempt may succeed. `wait` is the server's `Retry-After`.
     Temporary {
         cause: String,
         wait: Option<Duration>,
     },
 }
 
-/// What earlier attempts have received, so that the next one can continue there.
+/// What earlier attempts have received, so that the next attempt can resume the download.
 #[derive(Default)]
 struct Transfer {
     received: u64,
@@ -91,26 +91,26 @@ impl Downloader {
         Ok(Self { client, limits, has_roots })
     }
 
-    /// Downloads `url` into the empty `file`, unless the server still has the version `known`.
+    /// Downloads `url` into the empty `file`, unless the server still has the version `cached`.
     pub async fn get(
         &self,
         url: &Url,
         file: std::fs::File,
-        known: Option<&Version>,
+        cached: Option<&Version>,
         progress: &Progress<'_>,
     ) -> Result<Fetched, Cause> {
         let mut file = File::from_std(file);
         let mut transfer = Transfer::default();
         let mut retry = RetrySchedule::new(self.limits.retry_pause);
         loop {
-            match self.attempt(url, &mut file, &mut transfer, known, progress).await {
+            match self.attempt(url, &mut file, &mut transfer, cached, progress).await {
                 Ok(fetched) => return Ok(fetched),
                 Err(Failure::Permanent(cause)) => return Err(cause),
                 Err(Failure::Temporary { cause, wait }) => {
                     let Some(pause) = retry.next_pause(transfer.received, wait) else {
                         return Err(Cause::Connection { cause, attempts: retry.attempts() });
                     };
-                    progress.report_rarely(|| format!("{cause}; trying again"));
+                    progress.report_throttled(|| format!("{cause}; trying again"));
                     tokio::time::sleep(pause).await;
                 }
             }
@@ -122,36 +122,36 @@ impl Downloader {
         url: &Url,
         file: &mut File,
         transfer: &mut Transfer,
-        known: Option<&Version>,
+        cached: Option<&Version>,
         progress: &Progress<'_>,
     ) -> Result<Fetched, Failure> {
         let mut request = self.client.get(url.clone());
-        let range_version = transfer.version.for_ranges().filter(|_| transfer.received > 0);
+        let range_version = transfer.version.range_validator().filter(|_| transfer.received > 0);
         if let Some(version) = &range_version {
             let rest = format!("bytes={}-", transfer.received);
             request = request.header(RANGE, rest).header(IF_RANGE, version);
-        } else if let Some(known) = known {
-            request = known.unless_changed(request);
+        } else if let Some(cached) = cached {
+            request = cached.make_conditional(request);
         }
         let mut response = request.send().await.map_err(|error| self.failure(error))?;
         match response.status() {
             StatusCode::OK => {
                 let version = Version::of(&response);
-                if known.is_some_and(|known| known.is_same(&version)) {
+                if cached.is_some_and(|cached| cached.is_same(&version)) {
                     return Ok(Fetched::Unchanged);
                 }
                 *transfer = Transfer { received: 0, version };
                 truncate(file).await.map_err(write_error)?;
             }
-            StatusCode::NOT_MODIFIED if known.is_some() => return Ok(Fetched::Unchanged),
+            StatusCode::NOT_MODIFIED if cached.is_some() => return Ok(Fetched::Unchanged),
             StatusCode::PARTIAL_CONTENT
-                if range_version.is_some() && starts_at(&response) == Some(transfer.received) => {}
+                if range_version.is_some() && range_start(&response) == Some(transfer.received) => {}
             StatusCode::PARTIAL_CONTENT | StatusCode::RANGE_NOT_SATISFIABLE
                 if range_version.is_some() =>
             {
                 // Without a version, the next attempt requests the whole file.
                 transfer.version = Version::default();
-                return Err(temporary("the server sent another range than requested"));
+                return Err(temporary("the server did not send the requested range"));
             }
             status => return Err(status_failure(status, response.headers())),
         }
@@ -166,7 +166,7 @@ impl Downloader {
             }
             file.write_all(&chunk).await.map_err(write_error)?;
             transfer.received += chunk.len() as u64;
-            progress.report_rarely(|| match total {
+            progress.report_throttled(|| match total {
                 Some(total) => {
                     format!("{} of {}", format_bytes(transfer.received), format_bytes(total))
                 }
@@ -181,7 +181,7 @@ impl Downloader {
     /// Converts an error of the HTTP client.
     fn failure(&self, error: reqwest::Error) -> Failure {
         let cause = root_cause(&error);
-        if is_certificate(&error) {
+        if is_certificate_error(&error) {
             let problem = if self.has_roots {
                 "the host does not trust its certificate"
             } else {
@@ -199,11 +199,11 @@ impl Downloader {
         if error.is_builder() {
             return Failure::Permanent(Cause::Refused(cause));
         }
-        // The time limit for connections differs from that for answers.
+        // Check `is_connect` first: the connect timeout differs from the read timeout.
         temporary(if error.is_connect() {
             format!("no connection: {cause}")
         } else if error.is_timeout() {
-            format!("the server was silent for {:?}", self.limits.read_timeout)
+            format!("the server sent no data for {:?}", self.limits.read_timeout)
         } else {
             cause
         })
@@ -216,14 +216,14 @@ impl Version {
         Self { etag: text(ETAG), modified: text(LAST_MODIFIED), size: response.content_length() }
     }
 
-    /// A validator for range requests, so that both parts are of the same version. Weak tags do not
+    /// A validator for range requests, so that both parts are of the same version. Weak ETags do not
     /// guarantee that.
-    fn for_ranges(&self) -> Option<String> {
+    fn range_validator(&self) -> Option<String> {
         let strong = self.etag.clone().filter(|etag| !etag.starts_with("W/"));
         strong.or_else(|| self.modified.clone())
     }
 
-    fn unless_changed(&self, request: RequestBuilder) -> RequestBuilder {
+    fn make_conditional(&self, request: RequestBuilder) -> RequestBuilder {
         match (&self.etag, &self.modified) {
             (Some(etag), _) => request.header(IF_NONE_MATCH, etag),
             (None, Some(modified)) => request.header(IF_MODIFIED_SINCE, modified),
@@ -232,7 +232,7 @@ impl Version {
     }
 
     /// Whether the file has not changed, for servers that ignore conditional requests. If they send
-    /// neither a tag nor a time, this is unknown: another file can have the same size.
+    /// neither `ETag` nor `Last-Modified`, this is unknown: another file can have the same size.
     fn is_same(&self, other: &Self) -> bool {
         self == other && (self.etag.is_some() || self.modified.is_some())
     }
@@ -252,8 +252,8 @@ impl<'a> Progress<'a> {
     }
 
     /// Reports `text`, unless the last report was a few seconds ago.
-    pub fn report_rarely(&self, text: impl FnOnce() -> String) {
-        // The lock only protects a time.
+    pub fn report_throttled(&self, text: impl FnOnce() -> String) {
+        // Poisoning is harmless: the lock only protects a timestamp.
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         if last.is_none_or(|last| last.elapsed() >= PROGRESS_INTERVAL) {
             *last = Some(Instant::now());
@@ -290,17 +290,17 @@ async fn truncate(file: &mut File) -> io::Result<()> {
 }
 
 /// The start of the range: 100 in `Content-Range: bytes 100-199/200`.
-fn starts_at(response: &Response) -> Option<u64> {
+fn range_start(response: &Response) -> Option<u64> {
     let range = response.headers().get(CONTENT_RANGE)?.to_str().ok()?;
     range.strip_prefix("bytes ")?.split_once('-')?.0.parse().ok()
 }
 
-/// The root cause. Only the message of the error itself contains the URL, which may contain a password.
+/// The root cause. Skips the top-level error, whose message contains the URL and so possibly a password.
 fn root_cause(error: &(dyn Error + 'static)) -> String {
     error.source().map_or_else(|| "the request failed".to_owned(), mesoform_errors::cause)
 }
 
-fn is_certificate(error: &(dyn Error + 'static)) -> bool {
+fn is_certificate_error(error: &(dyn Error + 'static)) -> bool {
     let is_invalid =
         |error: Option<&rustls::Error>| matches!(error, Some(rustls::Error::InvalidCertificate(_)));
     mesoform_errors::chain(error).any(|error| {

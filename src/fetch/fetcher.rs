@@ -130,7 +130,7 @@ impl Fetcher {
     }
 }
 
-/// Checks all items, and returns the errors of all of them.
+/// Validates the items. Reports all invalid items, not only the first.
 fn plan(items: &[Item]) -> Result<Vec<Plan>, FetchError> {
     let mut invalid = Vec::new();
     let mut plans = Vec::new();
@@ -147,7 +147,7 @@ fn plan(items: &[Item]) -> Result<Vec<Plan>, FetchError> {
 
 impl Item {
     fn plan(&self) -> Result<Plan, String> {
-        // As in Mesos, only blanks at the start are ignored.
+        // As in Mesos, only leading whitespace is ignored.
         let uri = self.uri.trim_start();
         let source = Source::parse(uri)?;
         let output = self.output_file.as_deref().filter(|output| !output.is_empty());

@@ -16,7 +16,7 @@ pub struct Limits {
     pub memory_bytes: u64,
     /// How long a server may send no data.
     pub read_timeout: Duration,
-    /// Pause between the first two attempts to download a file. It doubles with each further
+    /// Initial backoff between attempts to download a file. It doubles with each further
     /// attempt that receives no new data.
     pub retry_pause: Duration,
 }

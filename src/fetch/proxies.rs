@@ -35,9 +35,9 @@ impl Proxies {
 
     pub(crate) fn list(&self) -> Result<Vec<Proxy>, FetchError> {
         let except = self.except.as_deref().and_then(NoProxy::from_string);
-        let proxy = |name: &str, made: reqwest::Result<Proxy>| match made {
+        let proxy = |name: &str, result: reqwest::Result<Proxy>| match result {
             Ok(proxy) => Ok(proxy.no_proxy(except.clone())),
-            Err(_) => Err(FetchError::Client(format!("the agent's {name} is no URL of a proxy"))),
+            Err(_) => Err(FetchError::Client(format!("the agent's {name} is not a valid URL"))),
         };
         let http = self.http.iter().map(|url| proxy("http_proxy", Proxy::http(url)));
         http.chain(self.https.iter().map(|url| proxy("https_proxy", Proxy::https(url)))).collect()

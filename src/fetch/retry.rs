@@ -11,13 +11,13 @@ const MAX_PAUSE: Duration = Duration::from_secs(30);
 pub struct RetrySchedule {
     pause: Duration,
     attempts: u32,
-    /// Attempts since the last one that received new data, which also counts.
+    /// Number of attempts since the last one that received new data, inclusive.
     without_progress: u32,
     max_received: u64,
 }
 
 impl RetrySchedule {
-    /// `pause` is the time between the first two attempts.
+    /// `pause` is the initial backoff.
     pub fn new(pause: Duration) -> Self {
         Self { pause, attempts: 0, without_progress: 0, max_received: 0 }
     }
@@ -45,26 +45,26 @@ impl RetrySchedule {
 mod tests {
     use super::*;
 
-    const S: Duration = Duration::from_secs(1);
+    const SECOND: Duration = Duration::from_secs(1);
 
     #[test]
     fn pauses_grow_until_the_last_attempt() {
-        let mut retry = RetrySchedule::new(S);
+        let mut retry = RetrySchedule::new(SECOND);
         let pauses: Vec<_> = (0..5).map(|_| retry.next_pause(0, None)).collect();
-        assert_eq!(pauses, [Some(S), Some(2 * S), Some(4 * S), Some(8 * S), None]);
+        assert_eq!(pauses, [Some(SECOND), Some(2 * SECOND), Some(4 * SECOND), Some(8 * SECOND), None]);
         assert_eq!(retry.attempts(), 5);
     }
 
     #[test]
     fn progress_allows_more_attempts_up_to_a_limit() {
-        let mut retry = RetrySchedule::new(S);
+        let mut retry = RetrySchedule::new(SECOND);
         let pauses = (1..).map_while(|received| retry.next_pause(received, None)).count();
         assert_eq!(pauses, 99, "there is no pause after the last of {MAX_ATTEMPTS} attempts");
     }
 
     #[test]
     fn retry_after_is_respected_up_to_a_limit() {
-        assert_eq!(RetrySchedule::new(S).next_pause(0, Some(5 * S)), Some(5 * S));
-        assert_eq!(RetrySchedule::new(S).next_pause(0, Some(500 * S)), Some(30 * S));
+        assert_eq!(RetrySchedule::new(SECOND).next_pause(0, Some(5 * SECOND)), Some(5 * SECOND));
+        assert_eq!(RetrySchedule::new(SECOND).next_pause(0, Some(500 * SECOND)), Some(30 * SECOND));
     }
 }

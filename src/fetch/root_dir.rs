@@ -33,7 +33,7 @@ pub enum InvalidPath {
 }
 
 impl RelativePath {
-    /// Ignores slashes at the start, and `.`, like tar.
+    /// Ignores leading slashes and `.` components, like tar.
     pub fn parse(path: &[u8]) -> Result<Self, InvalidPath> {
         if path.len() > MAX_PATH || path.contains(&0) {
             return Err(InvalidPath::Outside);
@@ -168,10 +168,10 @@ fn open_child(folder: &OwnedFd, name: &OsStr, missing: Missing) -> nix::Result<O
         opened => return opened,
     }
     mkdirat(folder, name, Mode::S_IRWXU)?;
-    let made = openat(folder, name, DIR_FLAGS, Mode::empty())?;
+    let created = openat(folder, name, DIR_FLAGS, Mode::empty())?;
     // Independent of the umask.
-    fchmod(&made, permissions(0o755))?;
-    Ok(made)
+    fchmod(&created, permissions(0o755))?;
+    Ok(created)
 }
 
 fn open_error(errno: Errno, name: &OsStr) -> io::Error {
@@ -184,14 +184,14 @@ fn open_error(errno: Errno, name: &OsStr) -> io::Error {
     }
 }
 
-/// Calls `make`, and removes an existing file of the same name first if necessary.
-fn replace<T>(folder: &OwnedFd, name: &OsStr, make: impl Fn() -> nix::Result<T>) -> nix::Result<T> {
-    match make() {
+/// Calls `create`. If the name exists, unlinks it and tries again.
+fn replace<T>(folder: &OwnedFd, name: &OsStr, create: impl Fn() -> nix::Result<T>) -> nix::Result<T> {
+    match create() {
         Err(Errno::EEXIST) => {
             unlinkat(folder, name, UnlinkatFlags::NoRemoveDir)?;
-            make()
+            create()
         }
-        made => made,
+        created => created,
     }
 }
 
@@ -207,7 +207,7 @@ mod tests {
     use std::io::Write as _;
     use std::os::unix::fs::PermissionsExt as _;
 
-    fn below(path: &str) -> RelativePath {
+    fn relative(path: &str) -> RelativePath {
         RelativePath::parse(path.as_bytes()).unwrap()
     }
 
@@ -215,11 +215,11 @@ mod tests {
     fn files_and_links_are_created_and_replaced_in_the_root() {
         let dir = tempfile::tempdir().unwrap();
         let mut folder = RootDir::open(dir.path()).unwrap();
-        folder.create_file(&below("/a/./b/run"), 0o4755).unwrap().write_all(b"1").unwrap();
-        folder.create_file(&below("a/b/run"), 0o4755).unwrap().write_all(b"2").unwrap();
-        folder.hard_link(&below("a/same"), &below("a/b/run")).unwrap();
-        folder.symlink(&below("a/link"), OsStr::new("b/run")).unwrap();
-        folder.hard_link(&below("a/same"), &below("a/same")).unwrap();
+        folder.create_file(&relative("/a/./b/run"), 0o4755).unwrap().write_all(b"1").unwrap();
+        folder.create_file(&relative("a/b/run"), 0o4755).unwrap().write_all(b"2").unwrap();
+        folder.hard_link(&relative("a/same"), &relative("a/b/run")).unwrap();
+        folder.symlink(&relative("a/link"), OsStr::new("b/run")).unwrap();
+        folder.hard_link(&relative("a/same"), &relative("a/same")).unwrap();
         let read = |name: &str| std::fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!([read("a/b/run"), read("a/same"), read("a/link")], ["2", "2", "2"]);
         let mode = dir.path().join("a/b/run").metadata().unwrap().permissions().mode();
@@ -234,14 +234,14 @@ mod tests {
         std::fs::write(outside.path().join("file"), "mine").unwrap();
         let dir = tempfile::tempdir().unwrap();
         let mut folder = RootDir::open(dir.path()).unwrap();
-        folder.symlink(&below("out"), outside.path().as_os_str()).unwrap();
-        folder.symlink(&below("file"), outside.path().join("file").as_os_str()).unwrap();
-        let error = folder.create_file(&below("out/new"), 0o644).unwrap_err();
+        folder.symlink(&relative("out"), outside.path().as_os_str()).unwrap();
+        folder.symlink(&relative("file"), outside.path().join("file").as_os_str()).unwrap();
+        let error = folder.create_file(&relative("out/new"), 0o644).unwrap_err();
         assert!(error.to_string().starts_with("out exists, and is a link"), "{error}");
-        folder.create_folder(&below("out/new")).unwrap_err();
-        folder.hard_link(&below("in"), &below("out/file")).unwrap_err();
-        folder.set_mode(&below("out"), 0o777).unwrap_err();
-        folder.create_file(&below("file"), 0o644).unwrap().write_all(b"new").unwrap();
+        folder.create_folder(&relative("out/new")).unwrap_err();
+        folder.hard_link(&relative("in"), &relative("out/file")).unwrap_err();
+        folder.set_mode(&relative("out"), 0o777).unwrap_err();
+        folder.create_file(&relative("file"), 0o644).unwrap().write_all(b"new").unwrap();
         assert_eq!(std::fs::read(outside.path().join("file")).unwrap(), b"mine");
         assert_eq!(std::fs::read(dir.path().join("file")).unwrap(), b"new");
         assert_eq!(std::fs::read_dir(outside.path()).unwrap().count(), 1);
@@ -252,8 +252,8 @@ mod tests {
 
         #[test]
         fn no_path_leaves_the_root(path in "[./a\0]{0,16}") {
-            let Ok(below) = RelativePath::parse(path.as_bytes()) else { return Ok(()) };
-            for part in below.parents.iter().chain([&below.name]) {
+            let Ok(relative) = RelativePath::parse(path.as_bytes()) else { return Ok(()) };
+            for part in relative.parents.iter().chain([&relative.name]) {
                 prop_assert!(part != ".." && part != "." && !part.is_empty());
                 prop_assert!(!part.as_bytes().contains(&b'/'));
             }
@@ -270,7 +270,7 @@ mod tests {
             let mut folder = RootDir::open(&inner).unwrap();
             for (kind, path, target) in steps {
                 let Ok(path) = RelativePath::parse(path.as_bytes()) else { continue };
-                // Each of these may fail: what counts is what is outside afterwards.
+                // Each of these may fail: the test only checks that nothing outside the root has changed.
                 let _ = match kind {
                     0 => folder.create_file(&path, 0o644).and_then(|mut file| file.write_all(b"x")),
                     1 => folder.create_folder(&path),

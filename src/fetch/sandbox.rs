@@ -24,8 +24,8 @@ impl Owner {
         (owner != current).then_some(owner)
     }
 
-    /// Sets the file system user and groups of the current thread, which threads that it starts
-    /// inherit.
+    /// Sets the fsuid and fsgid of the current thread, and clears its supplementary groups. Threads that it spawns
+    /// inherit them.
     fn apply_to_this_thread(self) -> io::Result<()> {
         // SAFETY: for an empty list, the system call reads no memory. libc's function would change
         // all threads.
@@ -71,13 +71,13 @@ impl Sandbox {
         let (state, owner) = (self.state.clone(), self.owner);
         let (sender, receiver) = tokio::sync::oneshot::channel();
         let thread = move || {
-            let rights = owner.map_or(Ok(()), Owner::apply_to_this_thread);
-            let result = match (rights, owner) {
+            let switched = owner.map_or(Ok(()), Owner::apply_to_this_thread);
+            let result = match (switched, owner) {
                 (Err(source), Some(Owner { uid, .. })) => {
                     Err(Cause::Rights { uid: uid.as_raw(), source })
                 }
                 _ => {
-                    // After a panic, the folder is as usable as after an incomplete archive.
+                    // Poisoning is harmless: a panic leaves the folder in the same state as an incomplete archive.
                     let mut state = state.lock().unwrap_or_else(PoisonError::into_inner);
                     let (folder, budget) = &mut *state;
                     work(folder, budget)

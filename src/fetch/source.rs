@@ -26,7 +26,7 @@ impl Source {
         };
         match scheme.to_ascii_lowercase().as_str() {
             "http" | "https" => {
-                Url::parse(uri).map(Self::Http).map_err(|error| format!("is no valid URL: {error}"))
+                Url::parse(uri).map(Self::Http).map_err(|error| format!("is not a valid URL: {error}"))
             }
             "file" => {
                 let path = rest.strip_prefix("localhost").unwrap_or(rest);
@@ -79,13 +79,13 @@ pub fn redact(uri: &str) -> String {
     }
     // In an invalid URL, the end of the user information is unknown.
     let Ok(mut url) = Url::parse(uri) else { return format!("{scheme}://…") };
-    let hidden = url.query().is_some();
+    let has_query = url.query().is_some();
     url.set_query(None);
     url.set_fragment(None);
     // These fail for URLs that cannot have a user.
     let _ = url.set_username("");
     let _ = url.set_password(None);
-    format!("{url}{}", if hidden { "?…" } else { "" })
+    format!("{url}{}", if has_query { "?…" } else { "" })
 }
 
 #[cfg(test)]
@@ -122,13 +122,13 @@ mod tests {
         assert!(cause("ftp://h/app.tgz").starts_with("ftp is not supported; offer the file over"));
         assert!(cause("app.tgz").contains("absolute path"));
         assert!(cause("file://app.tgz").contains("absolute path"));
-        assert!(cause("https://").starts_with("is no valid URL"));
+        assert!(cause("https://").starts_with("is not a valid URL"));
         assert_eq!(Source::parse("file://localhost/a b").unwrap(), Source::File("/a b".into()));
     }
 
     #[test]
     fn credentials_are_not_shown() {
-        let shown = [
+        let redacted = [
             "https://bob:secret@h:8443/a/app.tgz?token=secret#secret",
             "https://bob:sec/ret@h/app.tgz",
             "s3://secret:secret@b/app.tgz?x=secret",
@@ -136,7 +136,7 @@ mod tests {
         ]
         .map(redact);
         assert_eq!(
-            shown,
+            redacted,
             ["https://h:8443/a/app.tgz?…", "https://…", "s3://b/app.tgz?…", "/etc/docker.tar.gz"]
         );
     }
@@ -154,8 +154,8 @@ mod tests {
 
         #[test]
         fn no_password_is_ever_shown(user in "[a-z]{1,5}", rest in "[a-z/.]{0,12}") {
-            let shown = redact(&format!("https://{user}:SECRET@host/{rest}?key=SECRET"));
-            prop_assert!(!shown.contains("SECRET"), "{}", shown);
+            let redacted = redact(&format!("https://{user}:SECRET@host/{rest}?key=SECRET"));
+            prop_assert!(!redacted.contains("SECRET"), "{}", redacted);
         }
     }
 }

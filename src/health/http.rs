@@ -11,9 +11,9 @@ use tokio::time::{Instant, timeout_at};
 const MAX_STATUS_LINE: usize = 4 * 1024;
 /// Maximum length of the headers, and of the body that is read and discarded, in bytes. The body is read because some
 /// servers log an error if the client closes the connection early.
-const MAX_REST: usize = 64 * 1024;
-/// Maximum time for reading the rest of a response.
-const MAX_REST_TIME: Duration = Duration::from_millis(500);
+const MAX_DRAIN_BYTES: usize = 64 * 1024;
+/// Maximum time for reading and discarding the rest of a response.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A `GET` request with `Connection: close`.
 pub fn request(host: &str, port: u16, tls: bool, path: &str) -> String {
@@ -79,8 +79,8 @@ pub async fn exchange(
     if with_location && (300..=399).contains(&status) {
         read_headers(&mut stream, &mut read).await?;
     }
-    let rest_deadline = (Instant::now() + MAX_REST_TIME).min(deadline);
-    let _ = timeout_at(rest_deadline, skip_rest(&mut stream)).await;
+    let drain_deadline = (Instant::now() + DRAIN_TIMEOUT).min(deadline);
+    let _ = timeout_at(drain_deadline, drain(&mut stream)).await;
     Ok(Response { status, location: location(&read) })
 }
 
@@ -89,7 +89,7 @@ async fn read_headers(stream: &mut (impl AsyncRead + Unpin), read: &mut Vec<u8>)
     let ended = |read: &[u8]| {
         read.windows(4).any(|end| end == b"\r\n\r\n") || read.windows(2).any(|end| end == b"\n\n")
     };
-    while !ended(read) && read.len() < MAX_REST && stream.read_buf(read).await? > 0 {}
+    while !ended(read) && read.len() < MAX_DRAIN_BYTES && stream.read_buf(read).await? > 0 {}
     Ok(())
 }
 
@@ -104,10 +104,10 @@ fn location(response: &[u8]) -> Option<String> {
     })
 }
 
-async fn skip_rest(stream: &mut (impl AsyncRead + Unpin)) {
+async fn drain(stream: &mut (impl AsyncRead + Unpin)) {
     let mut buffer = [0; 4096];
     let mut skipped = 0;
-    while skipped < MAX_REST {
+    while skipped < MAX_DRAIN_BYTES {
         match stream.read(&mut buffer).await {
             Ok(0) | Err(_) => return,
             Ok(length) => skipped += length,

@@ -8,7 +8,7 @@ use url::{Host, Url};
 /// An HTTP or HTTPS URL, with the addresses of its host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResolvedUrl {
-    /// HTTPS.
+    /// Whether the scheme is HTTPS.
     pub tls: bool,
     /// All addresses of the host, with the port. The first that accepts a connection is used.
     pub addresses: Vec<SocketAddr>,
@@ -44,7 +44,7 @@ impl ResolvedUrl {
     /// The URL of a redirect to `location`, which may be relative. The error is a message for users.
     pub async fn resolve_redirect(&self, location: &str) -> Result<Self, String> {
         let url = self.url().and_then(|url| url.join(location));
-        let url = url.map_err(|error| format!("a redirect to no valid URL: {error}"))?;
+        let url = url.map_err(|error| format!("a redirect to an invalid URL: {error}"))?;
         let tls = match url.scheme() {
             "http" => false,
             "https" => true,
@@ -55,7 +55,7 @@ impl ResolvedUrl {
             Some(Host::Ipv4(ip)) => (ip.to_string(), vec![SocketAddr::new(ip.into(), port)]),
             Some(Host::Ipv6(ip)) => (ip.to_string(), vec![SocketAddr::new(ip.into(), port)]),
             Some(Host::Domain(name)) => (name.to_owned(), resolve(name, port).await?),
-            None => return Err("a redirect to no host".to_owned()),
+            None => return Err("a redirect to a URL without a host".to_owned()),
         };
         let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
         Ok(Self { tls, addresses, host, path: format!("{}{query}", url.path()) })

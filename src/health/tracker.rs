@@ -8,7 +8,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 pub struct Timing {
     /// From the start of the task to the first probe.
     pub delay: Duration,
-    /// From the start of the task. Failures in this time do not count until the first success.
+    /// The grace period after the start of the task. Until the first success, failures in it do not count.
     pub grace: Duration,
     /// From the start of one probe to the start of the next. Probes never overlap.
     pub interval: Duration,
@@ -18,7 +18,7 @@ pub struct Timing {
     pub max_failures: u32,
 }
 
-/// The state of one health check of one task, without IO. All times have the same, arbitrary start.
+/// The state of one health check of one task, without IO. All times share an arbitrary epoch.
 #[derive(Debug, Clone)]
 pub struct Tracker {
     timing: Timing,
@@ -28,7 +28,7 @@ pub struct Tracker {
     failures: u32,
 }
 
-/// The effect of a result.
+/// How a probe's result has changed the state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Change {
     /// [`Tracker::healthy`] differs from before.
@@ -78,7 +78,7 @@ impl Tracker {
         Change { changed: self.healthy != before, exhausted: max > 0 && self.failures >= max }
     }
 
-    /// The due probe had no result. The state stays the same, and the next probe is scheduled.
+    /// Schedules the next probe without changing the state. Call this if the due probe had no result.
     pub fn skip(&mut self, now: Duration) {
         self.schedule_next(now);
     }

@@ -37,11 +37,11 @@ impl AcceptHeader {
         self.allows(kind) && self.rank(kind) > self.rank(other)
     }
 
-    /// The quality of `kind` and the precision of the range that sets it. The most precise range
-    /// counts.
+    /// The quality of `kind` and the specificity of the range that sets it. The most specific range
+    /// applies.
     fn rank(&self, kind: &str) -> (u16, u8) {
-        let ranks = self.0.iter().filter_map(|range| Some((range.exactness(kind)?, range.quality)));
-        ranks.max().map_or((0, 0), |(exactness, quality)| (quality, exactness))
+        let ranks = self.0.iter().filter_map(|range| Some((range.specificity(kind)?, range.quality)));
+        ranks.max().map_or((0, 0), |(specificity, quality)| (quality, specificity))
     }
 }
 
@@ -55,8 +55,8 @@ impl Range {
         Some(Self { kind, quality })
     }
 
-    /// How exactly this range names `kind`; `None` if it does not include it.
-    fn exactness(&self, kind: &str) -> Option<u8> {
+    /// How specifically this range matches `kind`; `None` if it does not match.
+    fn specificity(&self, kind: &str) -> Option<u8> {
         // Java's URL connections write `*` for everything.
         if self.kind == "*/*" || self.kind == "*" {
             return Some(1);

@@ -18,27 +18,27 @@ impl ConnectionBudget {
     /// inherit it.
     pub fn of_this_process() -> Self {
         let soft = getrlimit(Resource::RLIMIT_NOFILE).map_or(DEFAULT_FILES, |(soft, _)| soft);
-        Self::of_files(soft)
+        Self::from_fd_limit(soft)
     }
 
-    fn of_files(files: u64) -> Self {
+    fn from_fd_limit(files: u64) -> Self {
         let files = usize::try_from(files).map_or(MAX_FILES, |files| files.min(MAX_FILES));
         let reserve = (files / 4).max(MIN_RESERVE).min(files / 2);
         Self(files - reserve)
     }
 
-    /// Divides the connections among servers that want these numbers. If there are too few, servers
-    /// that want more than an equal share get equal shares of the rest.
-    pub fn divide<const N: usize>(self, wanted: [usize; N]) -> [usize; N] {
+    /// Divides the connections among servers by max-min fairness: if there are too few, servers
+    /// that request more than an equal share split the remainder equally.
+    pub fn divide<const N: usize>(self, requested: [usize; N]) -> [usize; N] {
         let mut remaining = self.0;
         let mut order: Vec<usize> = (0..N).collect();
-        order.sort_by_key(|server| wanted[*server]);
-        let mut parts = [0; N];
+        order.sort_by_key(|server| requested[*server]);
+        let mut shares = [0; N];
         for (assigned, server) in order.into_iter().enumerate() {
-            parts[server] = wanted[server].min(remaining / (N - assigned));
-            remaining -= parts[server];
+            shares[server] = requested[server].min(remaining / (N - assigned));
+            remaining -= shares[server];
         }
-        parts
+        shares
     }
 }
 
@@ -48,10 +48,10 @@ mod tests {
 
     #[test]
     fn a_reserve_is_always_left() {
-        assert_eq!(ConnectionBudget::of_files(65_536), ConnectionBudget(49_152));
-        assert_eq!(ConnectionBudget::of_files(1024), ConnectionBudget(768));
-        assert_eq!(ConnectionBudget::of_files(300), ConnectionBudget(150));
-        assert_eq!(ConnectionBudget::of_files(u64::MAX), ConnectionBudget(786_432));
+        assert_eq!(ConnectionBudget::from_fd_limit(65_536), ConnectionBudget(49_152));
+        assert_eq!(ConnectionBudget::from_fd_limit(1024), ConnectionBudget(768));
+        assert_eq!(ConnectionBudget::from_fd_limit(300), ConnectionBudget(150));
+        assert_eq!(ConnectionBudget::from_fd_limit(u64::MAX), ConnectionBudget(786_432));
         assert!(ConnectionBudget::of_this_process().0 > 0);
     }
 

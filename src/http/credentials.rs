@@ -43,7 +43,7 @@ impl Credentials {
     }
 
     /// The user that an `Authorization` header authenticates.
-    pub(crate) fn user_of(&self, header: &HeaderValue) -> Option<String> {
+    pub(crate) fn authenticate(&self, header: &HeaderValue) -> Option<String> {
         let (user, password) = parse_basic(header)?;
         let entries = self.current(Instant::now());
         let mut found = None;
@@ -139,13 +139,13 @@ mod tests {
             ["# users".into(), credential_line("a", "p:q", b"1"), credential_line("b", "x", b"2")];
         write(&path, &lines);
         let credentials = Credentials::load(&path).unwrap();
-        assert_eq!(credentials.user_of(&header("a", "p:q")).as_deref(), Some("a"));
-        assert_eq!(credentials.user_of(&header("b", "x")).as_deref(), Some("b"));
+        assert_eq!(credentials.authenticate(&header("a", "p:q")).as_deref(), Some("a"));
+        assert_eq!(credentials.authenticate(&header("b", "x")).as_deref(), Some("b"));
         for (user, password) in [("a", "x"), ("b", "p:q"), ("a", ""), ("", "x"), ("c", "x")] {
-            assert_eq!(credentials.user_of(&header(user, password)), None);
+            assert_eq!(credentials.authenticate(&header(user, password)), None);
         }
         for invalid in ["", "Basic", "Basic %%%", "Bearer YTpwOnE=", "Basic YQ=="] {
-            assert_eq!(credentials.user_of(&HeaderValue::from_str(invalid).unwrap()), None);
+            assert_eq!(credentials.authenticate(&HeaderValue::from_str(invalid).unwrap()), None);
         }
     }
 
@@ -156,7 +156,7 @@ mod tests {
         write(&path, &[credential_line("a", "old", b"1")]);
         let credentials = Credentials::load(&path).unwrap();
         let now = Instant::now();
-        // The length shows the change, since both writes may have the same modification time.
+        // Change the file's length, since both writes may have the same modification time.
         write(&path, &[credential_line("longer", "new", b"1")]);
         assert_eq!(credentials.current(now)[0].user, "a");
         assert_eq!(credentials.current(now + RELOAD_INTERVAL)[0].user, "longer");

@@ -12,11 +12,11 @@ use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 
 const FETCH_SITE: &str = "sec-fetch-site";
-/// The browser's `Host` header, if a reverse proxy sends another one. Any client may send it: a web
+/// The browser's `Host` header, if a reverse proxy has replaced it. Any client may send it: a web
 /// page can only set it after a preflight request, which no server of mesoform allows.
 const FORWARDED_HOST: &str = "x-forwarded-host";
 
-/// The response to a request with which a page of another origin would change something; `None` for
+/// Returns the 403 response for a cross-origin request with an unsafe method, and `None` for
 /// all other requests. [`crate::HttpServer`] calls this for every request. Other HTTP servers have
 /// to call it themselves.
 pub fn refuse_cross_origin(method: &Method, uri: &Uri, headers: &HeaderMap) -> Option<Response> {
@@ -59,7 +59,7 @@ fn foreign_origin_message(uri: &Uri, headers: &HeaderMap) -> Option<String> {
 /// terminate TLS, so the scheme only sets the default port.
 fn is_origin_of(origin: &HeaderValue, host: &str) -> bool {
     let Ok(origin) = Uri::try_from(origin.as_bytes()) else { return false };
-    let (Some(named), Ok(host)) = (origin.authority(), host.parse::<Authority>()) else {
+    let (Some(origin_authority), Ok(host)) = (origin.authority(), host.parse::<Authority>()) else {
         return false;
     };
     let default_port = match origin.scheme_str() {
@@ -68,7 +68,7 @@ fn is_origin_of(origin: &HeaderValue, host: &str) -> bool {
         _ => return false,
     };
     let port = |authority: &Authority| authority.port_u16().unwrap_or(default_port);
-    named.host().eq_ignore_ascii_case(host.host()) && port(named) == port(&host)
+    origin_authority.host().eq_ignore_ascii_case(host.host()) && port(origin_authority) == port(&host)
 }
 
 fn text(value: &HeaderValue) -> &str {

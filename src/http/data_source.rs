@@ -1,7 +1,7 @@
 use std::fmt::Debug;
 use tokio::sync::watch;
 
-/// The data that a response is built from. It shows whether the response is still correct.
+/// The data that a response is built from. Tracks whether a cached response is still valid.
 pub trait DataSource: Debug + Send + 'static {
     /// Ignores all changes so far.
     fn ignore_changes(&mut self);
@@ -24,7 +24,7 @@ impl<T: Debug + Send + Sync + 'static> DataSource for watch::Receiver<T> {
         self.mark_unchanged();
     }
 
-    /// False without a sender: nothing reports changes then.
+    /// Returns false if the sender was dropped, since changes are then no longer reported.
     fn is_unchanged(&self) -> bool {
         matches!(self.has_changed(), Ok(false))
     }

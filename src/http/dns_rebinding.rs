@@ -8,10 +8,10 @@ use std::net::IpAddr;
 
 /// The reason to reject a request to a loopback address; `None` if it is addressed to this machine.
 pub(crate) fn rejection_cause(parts: &Parts) -> Option<&'static str> {
-    let named = authority(&parts.uri, &parts.headers);
+    let host = authority(&parts.uri, &parts.headers);
     // Browsers always send a host name. Simple health checks use HTTP/1.0 and send none.
     let is_simple_check = parts.version < Version::HTTP_11 && has_no_host(parts);
-    if !is_simple_check && !named.is_some_and(|host| is_local(&host)) {
+    if !is_simple_check && !host.is_some_and(|host| is_local(&host)) {
         return Some("its Host header is not this machine; use 127.0.0.1 or localhost");
     }
     let mut origins = parts.headers.get_all(header::ORIGIN).iter();
@@ -27,10 +27,10 @@ fn has_no_host(parts: &Parts) -> bool {
 
 /// The host and port that the request names; `None` if there is not exactly one.
 pub(crate) fn authority(uri: &Uri, headers: &HeaderMap) -> Option<String> {
-    let mut named = headers.get_all(header::HOST).iter();
-    match (named.next(), named.next(), uri.authority()) {
-        (Some(one), None, None) => one.to_str().ok().map(str::to_owned),
-        (Some(one), None, Some(in_uri)) if one.as_bytes() == in_uri.as_str().as_bytes() => {
+    let mut hosts = headers.get_all(header::HOST).iter();
+    match (hosts.next(), hosts.next(), uri.authority()) {
+        (Some(value), None, None) => value.to_str().ok().map(str::to_owned),
+        (Some(value), None, Some(in_uri)) if value.as_bytes() == in_uri.as_str().as_bytes() => {
             Some(in_uri.as_str().to_owned())
         }
         // HTTP/2 has `:authority` instead of Host.
@@ -45,7 +45,7 @@ fn origin_is_local(origin: &str) -> bool {
 }
 
 /// Whether `authority` (`host` or `host:port`) is this machine: `localhost` or a loopback address.
-/// An address always means the same host, unlike other names.
+/// Unlike other host names, these cannot be rebound.
 fn is_local(authority: &str) -> bool {
     let Some(host) = without_port(authority) else { return false };
     if host.eq_ignore_ascii_case("localhost") {

@@ -16,15 +16,15 @@ pub struct Limits {
     /// Size of all large response bodies that are being sent, in bytes. Above this limit, the
     /// server aborts the oldest responses.
     pub responses: usize,
-    /// Duration of the TLS handshake.
+    /// Timeout of the TLS handshake.
     pub handshake: Duration,
     /// Time to receive the head of a request.
     pub head: Duration,
-    /// Time between two requests on a connection of an authenticated client. It is longer than
+    /// Idle timeout between two requests of an authenticated client. It is longer than
     /// common clients keep idle connections, so that the server does not close one that a client is
     /// about to reuse.
     pub idle: Duration,
-    /// The same for clients that have not authenticated.
+    /// Like [`Self::idle`], for clients that have not authenticated.
     pub idle_anonymous: Duration,
     /// Time in which a client must send some of a request body, or read some of a response.
     pub stall: Duration,

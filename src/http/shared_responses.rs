@@ -31,8 +31,8 @@ pub struct SharedResponses {
 #[derive(Debug)]
 struct SharedResponse {
     response: watch::Receiver<Option<BuiltResponse>>,
-    /// When the build has begun, and the data that it reads. `None` before that.
-    begun: Option<(Instant, Box<dyn DataSource>)>,
+    /// When the build started, and its data source. `None` until then.
+    started: Option<(Instant, Box<dyn DataSource>)>,
 }
 
 /// A response in memory; clones share the body.
@@ -106,7 +106,7 @@ impl SharedResponses {
             return shared.response.clone();
         }
         let (sender, response) = watch::channel(None);
-        responses.insert(key.clone(), SharedResponse { response: response.clone(), begun: None });
+        responses.insert(key.clone(), SharedResponse { response: response.clone(), started: None });
         drop(responses);
         let shared = self.clone();
         tokio::spawn(async move {
@@ -139,25 +139,25 @@ impl SharedResponses {
     ) -> bool {
         let mut responses = self.responses();
         // One receiver is in `responses`.
-        let is_wanted = sender.receiver_count() > 1;
+        let has_waiters = sender.receiver_count() > 1;
         source.ignore_changes();
         // A source that cannot report changes, such as `()`, is never unchanged. Its response is only
         // for the requests that wait already.
         let reports_changes = source.is_unchanged();
-        if is_wanted
+        if has_waiters
             && reports_changes
             && let Some(shared) = responses.get_mut(key)
         {
-            shared.begun = Some((Instant::now(), Box::new(source)));
+            shared.started = Some((Instant::now(), Box::new(source)));
         } else {
             responses.remove(key);
         }
-        is_wanted
+        has_waiters
     }
 
     fn remove_old(&self) {
         self.responses().retain(|_, shared| {
-            shared.begun.as_ref().is_none_or(|(begun, _)| begun.elapsed() < MAX_AGE)
+            shared.started.as_ref().is_none_or(|(started, _)| started.elapsed() < MAX_AGE)
         });
     }
 
@@ -168,15 +168,15 @@ impl SharedResponses {
 }
 
 impl SharedResponse {
-    /// Whether the response has, or will have, all changes so far. Errors are not used again, since
-    /// their cause may end without a change of the data.
+    /// Whether the response reflects, or will reflect, all changes so far. Error responses are not reused, since
+    /// their cause may go away while the data stays the same.
     fn is_current(&self) -> bool {
         let is_usable = match &*self.response.borrow() {
             Some(built) => built.status.is_success(),
             // The sender is dropped when a build fails.
             None => self.response.has_changed().is_ok(),
         };
-        is_usable && self.begun.as_ref().is_none_or(|(_, source)| source.is_unchanged())
+        is_usable && self.started.as_ref().is_none_or(|(_, source)| source.is_unchanged())
     }
 }
 
@@ -219,14 +219,14 @@ mod tests {
     async fn concurrent_requests_share_one_response() {
         let responses = responses_built_one_at_a_time();
         let (builds, state) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(1)));
-        let (begun, resume) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let (started, resume) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
         let request = |gate: Option<(Arc<Notify>, Arc<Notify>)>| {
             let (responses, builds, state) = (responses.clone(), builds.clone(), state.clone());
             async move {
                 let snapshot = async move {
                     let value = state.load(Ordering::SeqCst);
-                    if let Some((begun, resume)) = gate {
-                        begun.notify_one();
+                    if let Some((started, resume)) = gate {
+                        started.notify_one();
                         resume.notified().await;
                     }
                     value
@@ -238,8 +238,8 @@ mod tests {
                 responses.get("list".to_owned(), (), snapshot, build).await
             }
         };
-        let first = tokio::spawn(request(Some((begun.clone(), resume.clone()))));
-        begun.notified().await;
+        let first = tokio::spawn(request(Some((started.clone(), resume.clone()))));
+        started.notified().await;
         state.store(2, Ordering::SeqCst);
         let later = futures::future::join_all((0..50).map(|_| request(None)));
         let (later, ()) = tokio::join!(later, async { resume.notify_one() });

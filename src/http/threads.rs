@@ -5,7 +5,7 @@ use tokio_util::task::AbortOnDropHandle;
 /// With a single thread, one expensive request would delay all others.
 const MIN_THREADS: usize = 2;
 const MAX_THREADS: usize = 8;
-/// Number of task runs after which a busy thread looks for new requests. Each run may send 64 KiB,
+/// Number of task runs after which a busy thread polls for IO events. Each run may send 64 KiB,
 /// so Tokio's default of 61 would delay a short request by many milliseconds.
 const EVENT_INTERVAL: u32 = 8;
 

@@ -1,10 +1,10 @@
 use std::ops::{Deref, DerefMut};
 use tokio::sync::watch;
 
-/// Data that reports its changes, so that [`crate::SharedResponses`] can use a response again until
+/// Data that reports its changes, so that [`crate::SharedResponses`] can reuse a response until
 /// the data changes. Each mutable access counts as a change.
 /// A change is reported before it is made. Other tasks must therefore ask the owner for the data: if
-/// they read it themselves, they could still see the old one.
+/// they read it themselves, they could still see the old value.
 #[derive(Debug)]
 pub struct Tracked<T> {
     data: T,

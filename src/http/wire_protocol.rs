@@ -5,7 +5,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-/// The HTTP versions that the server offers in the TLS handshake.
+/// The HTTP versions that the server offers in the TLS handshake (ALPN).
 const PROTOCOLS: [&[u8]; 2] = [b"h2", b"http/1.1"];
 /// The first byte of a TLS connection (a handshake record). No HTTP method starts with it.
 const HANDSHAKE: u8 = 0x16;

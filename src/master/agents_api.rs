@@ -16,8 +16,8 @@ use mesoform_mesos::agent_protocol::{
 };
 use std::time::Duration;
 
-/// How long a subscription waits for the election of a leader. This registers agents sooner than a rejection, after
-/// which an agent waits longer before each further attempt.
+/// How long a subscription waits for the election of a leader. Agents register sooner this way than after a rejection,
+/// which increases their backoff.
 const MAX_LEADER_WAIT: Duration = Duration::from_secs(1);
 /// Maximum total size of the messages that are buffered for one agent, in bytes.
 const MAX_BUFFERED: usize = 16 << 20;

@@ -1,5 +1,5 @@
-//! After an election: detects that the host of the former leading master has failed, and with it the agent there. This
-//! is faster than the time limit for agents that only reconnect late.
+//! After an election: detects that the former leader's host has failed, together with the agent on it. This is faster
+//! than waiting for the reregistration timeout.
 
 use crate::consensus::{Candidate, Leader};
 use crate::core::Core;
@@ -13,9 +13,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// Pause after a connection that failed at once.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
-/// Stores the leading master in `former` while another master than `own_candidate` leads. Never returns.
+/// Stores the leading master in `former` whenever a master other than `own_candidate` leads. Never returns.
 pub async fn follow(
     mut leaders: watch::Receiver<Option<Leader>>,
     own_candidate: &Candidate,
@@ -45,7 +45,7 @@ pub async fn detect_silent_host(former: Option<Candidate>, engine: EngineHandle)
     std::future::pending().await
 }
 
-/// Whether the host of `address` does not answer for [`SILENT_HOST_TIMEOUT`]. A refused connection is an answer.
+/// Whether the host of `address` does not answer for [`SILENT_HOST_TIMEOUT`]. A refused connection counts as an answer.
 async fn is_silent(address: &str) -> bool {
     let deadline = Instant::now() + SILENT_HOST_TIMEOUT;
     loop {
@@ -58,7 +58,7 @@ async fn is_silent(address: &str) -> bool {
                 if Instant::now() >= deadline {
                     return true;
                 }
-                sleep(PAUSE).await;
+                sleep(RETRY_PAUSE).await;
             }
             Ok(_) => return false,
         }

@@ -145,11 +145,11 @@ impl<C: Consensus> LeaderLoop<C> {
 }
 
 /// Replaces the name in `host:port` by its IP address. PIDs of Mesos contain no names, and clients such as mesos-dns
-/// crash if they find one. Without an address, the name remains.
+/// crash if they find one. Keeps the name if it does not resolve.
 async fn with_ip_address(advertised: &str) -> String {
     let lookup = tokio::time::timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host(advertised)).await;
     let found: Vec<SocketAddr> = lookup.ok().and_then(Result::ok).into_iter().flatten().collect();
-    // On Debian, the own name of a host has a loopback address, which is of no use to other hosts.
+    // On Debian, a host's own name resolves to a loopback address, which is of no use to other hosts.
     let reachable = found.iter().find(|address| !address.ip().is_loopback());
     reachable.or(found.first()).map_or_else(|| advertised.to_owned(), SocketAddr::to_string)
 }

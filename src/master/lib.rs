@@ -1,7 +1,7 @@
 //! The Mesos master: registers agents, offers their resources to frameworks, sends agents the tasks to launch and to
 //! kill, and forwards their status updates.
 //!
-//! `core` makes the decisions, without IO. `engine` runs this state machine for one term as leader; `leader_loop`
+//! `core` is the state machine, without IO. `engine` runs it for one term as leader; `leader_loop`
 //! takes part in elections and starts engines. `api` (port 5050), `internal_api` (5055) and
 //! `enrolment` (5056) are the HTTP servers, and `consensus` is the interface to the quorum.
 

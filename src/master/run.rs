@@ -52,9 +52,9 @@ async fn bind_http_servers(
     let internal =
         HttpServer::mutual_tls(settings.listen_agents, identity, &internal_api::ROLES).await?;
     let defaults = HttpLimits::default();
-    let wanted = [defaults.connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS];
+    let requested = [defaults.connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS];
     let [public_connections, internal_connections, enrolment_connections] =
-        ConnectionBudget::of_this_process().divide(wanted);
+        ConnectionBudget::of_this_process().divide(requested);
     let enrolment = match &settings.renewal {
         Some(renewal) => {
             Some(EnrolmentServer::bind(renewal, identity, enrolment_connections).await?)

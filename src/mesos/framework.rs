@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 /// `FrameworkInfo`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct FrameworkInfo {
-    /// The Unix user of tasks that name none. `user` and `name` are required, but may be empty.
+    /// The default Unix user for tasks. `user` and `name` are required, but may be empty.
     pub user: String,
     pub name: String,
     /// Absent in the first subscription.
@@ -38,7 +38,7 @@ pub struct FrameworkInfo {
 /// `FrameworkInfo.Capability`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Capability {
-    /// Text, so that unknown capabilities are accepted; see [`capability`].
+    /// A string, so that unknown capabilities are accepted; see [`capability`].
     #[serde(rename = "type")]
     pub kind: String,
     #[serde(flatten)]

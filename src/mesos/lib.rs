@@ -6,7 +6,7 @@
 //! are accepted everywhere, and kept in messages that are forwarded (frameworks, tasks, commands,
 //! containers).
 //!
-//! Several services also share the metrics of their hosts, and the check of the formats that they store.
+//! The crate also has two helpers that several services share: host metrics, and the version check of stored data.
 
 mod agent;
 pub mod agent_protocol;

@@ -15,13 +15,13 @@ impl TaskState {
 /// The number of online cores, independent of this process's CPU affinity.
 pub fn online_cores() -> Option<f64> {
     let online = sysconf(SysconfVar::_NPROCESSORS_ONLN).ok().flatten();
-    online.filter(|number| *number > 0).map(|number| number as f64)
+    online.filter(|count| *count > 0).map(|count| count as f64)
 }
 
-/// The load and the memory of the host. Values that it does not report are left out.
+/// The load and the memory of the host. Unavailable values are omitted.
 pub fn system_metrics() -> BTreeMap<String, f64> {
-    let mut numbers = BTreeMap::new();
-    let mut put = |name: &str, value: f64| numbers.insert(format!("system/{name}"), value);
+    let mut metrics = BTreeMap::new();
+    let mut put = |name: &str, value: f64| metrics.insert(format!("system/{name}"), value);
     if let Some(cores) = online_cores() {
         put("cpus_total", cores);
     }
@@ -33,5 +33,5 @@ pub fn system_metrics() -> BTreeMap<String, f64> {
         put("mem_total_bytes", info.ram_total() as f64);
         put("mem_free_bytes", info.ram_unused() as f64);
     }
-    numbers
+    metrics
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 /// `Offer.Operation`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Text, so that an unknown operation is rejected on its own and not with the whole call; see
+    /// A string, so that an unknown operation is rejected individually instead of failing the whole call; see
     /// [`operation_kind`].
     #[serde(rename = "type")]
     pub kind: String,

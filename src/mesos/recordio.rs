@@ -7,7 +7,7 @@ use thiserror::Error;
 /// Maximum length of a record, in bytes.
 pub const MAX_RECORD: usize = 16 * 1024 * 1024;
 
-/// Maximum length of the number: more than the digits of [`MAX_RECORD`], to allow leading zeros.
+/// Maximum length of the length prefix: more than the digits of [`MAX_RECORD`], to allow leading zeros.
 const MAX_HEADER: usize = 20;
 
 /// The stream is not valid RecordIO.

@@ -58,7 +58,7 @@ impl Resource {
         resource
     }
 
-    /// What restricts the use of the resource, as the end of a sentence; `None` if every task can
+    /// Why the resource is restricted, worded to complete "the resource is …"; `None` if every task can
     /// use it.
     pub fn restriction(&self) -> Option<&'static str> {
         // An empty list and null mean the same as a missing field.

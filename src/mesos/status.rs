@@ -21,7 +21,7 @@ pub enum TaskState {
     Killed,
     #[serde(rename = "TASK_ERROR")]
     Error,
-    /// For frameworks without PARTITION_AWARE, in place of the next five.
+    /// Frameworks without PARTITION_AWARE get this instead of the five states below.
     #[serde(rename = "TASK_LOST")]
     Lost,
     #[serde(rename = "TASK_DROPPED")]

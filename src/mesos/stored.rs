@@ -16,13 +16,13 @@ pub enum StoredError {
     Json(#[from] serde_json::Error),
 }
 
-/// The field that all formats have, also later ones.
+/// The version field, which all formats have, including future ones.
 #[derive(Deserialize)]
 struct FormatNumber {
     format: u32,
 }
 
-/// Parses JSON in a format up to `known`.
+/// Parses JSON whose format version is at most `known`.
 /// # Errors
 /// The JSON is invalid, or has a later format.
 pub fn parse_stored<T: DeserializeOwned>(json: &[u8], known: u32) -> Result<T, StoredError> {

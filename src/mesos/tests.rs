@@ -143,25 +143,25 @@ fn a_framework_without_multi_role_has_one_role() {
 fn secrets_of_containers_are_not_shown() {
     let data = "c2VjcmV0";
     let secret = json!({"type": "VALUE", "value": {"data": data}});
-    let given = json!({
+    let input = json!({
         "type": "MESOS",
         "mesos": {"image": {"type": "DOCKER", "docker": {"name": "x", "config": secret}}},
         "volumes": [{"mode": "RO", "container_path": "key", "source": {"type": "SECRET", "secret": secret}}],
     });
-    let container: ContainerInfo = serde_json::from_value(given.clone()).unwrap();
-    assert_eq!(serde_json::to_value(&container).unwrap(), given);
+    let container: ContainerInfo = serde_json::from_value(input.clone()).unwrap();
+    assert_eq!(serde_json::to_value(&container).unwrap(), input);
     assert_eq!(container.image(), Some("x"));
     // 115 is the first byte of the secret, `s`.
     assert!(!format!("{container:?}").contains("115"), "{container:?}");
-    let shown = serde_json::to_string(&container.without_secrets()).unwrap();
-    assert!(!shown.contains(data) && shown.contains("SECRET"), "{shown}");
+    let rendered = serde_json::to_string(&container.without_secrets()).unwrap();
+    assert!(!rendered.contains(data) && rendered.contains("SECRET"), "{rendered}");
 }
 
 #[test]
 fn attributes_are_shown_as_in_mesos() {
     use crate::{Attribute, attributes_json};
-    let shown = attributes_json(&[Attribute::text("rack", "a"), Attribute::scalar("level", 2.0)]);
-    assert_eq!(json!(shown), json!({"rack": "a", "level": 2.0}));
+    let rendered = attributes_json(&[Attribute::text("rack", "a"), Attribute::scalar("level", 2.0)]);
+    assert_eq!(json!(rendered), json!({"rack": "a", "level": 2.0}));
 }
 
 #[test]

@@ -100,14 +100,14 @@ pub struct Attribute {
 
 /// Attributes as in the `/state` of masters and agents: numbers as numbers, others as text.
 pub fn attributes_json(attributes: &[Attribute]) -> Map<String, Value> {
-    let shown = attributes.iter().map(|attribute| {
+    let rendered = attributes.iter().map(|attribute| {
         let value = match attribute.scalar {
             Some(scalar) => Value::from(scalar.value),
             None => Value::from(attribute.value_text()),
         };
         (attribute.name.clone(), value)
     });
-    shown.collect()
+    rendered.collect()
 }
 
 impl Attribute {

@@ -163,16 +163,16 @@ impl Driver {
             }
             Effect::Ready { unit, took } => {
                 self.send_event(unit, |unit| SupervisorEvent::Ready { unit, took });
-                self.answer_restarts(unit, || Ok(()));
+                self.reply_to_restarts(unit, || Ok(()));
             }
             Effect::Ended { unit, exit, restart_in } => {
                 let failure = self.failure(unit, exit.clone());
-                self.answer_restarts(unit, || Err(SuperviseError::Failed(failure.clone())));
+                self.reply_to_restarts(unit, || Err(SuperviseError::Failed(failure.clone())));
                 self.send_event(unit, |unit| SupervisorEvent::Ended { unit, exit, restart_in });
             }
             Effect::Stopped { unit, exit } => {
                 self.slots[unit].clear_process();
-                self.answer_restarts(unit, || Err(SuperviseError::Stopped));
+                self.reply_to_restarts(unit, || Err(SuperviseError::Stopped));
                 self.send_event(unit, |unit| SupervisorEvent::Stopped { unit, exit });
             }
             Effect::AllReady => drop(self.readiness.send_replace(Readiness::Ready)),
@@ -216,10 +216,10 @@ impl Driver {
         let _ = self.events.try_send(event(self.slots[unit].unit.name.clone()));
     }
 
-    fn answer_restarts(&mut self, unit: usize, answer: impl Fn() -> Result<(), SuperviseError>) {
+    fn reply_to_restarts(&mut self, unit: usize, result: impl Fn() -> Result<(), SuperviseError>) {
         for reply in self.slots[unit].restart_replies.drain(..) {
             // Fails if the caller no longer waits.
-            let _ = reply.send(answer());
+            let _ = reply.send(result());
         }
     }
 

@@ -76,8 +76,8 @@ impl Handle {
         &self,
         command: impl FnOnce(oneshot::Sender<Result<(), SuperviseError>>) -> Command,
     ) -> Result<(), SuperviseError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.commands.send(command(reply)).await.map_err(|_| SuperviseError::Stopped)?;
-        answer.await.unwrap_or(Err(SuperviseError::Stopped))
+        response.await.unwrap_or(Err(SuperviseError::Stopped))
     }
 }

@@ -39,7 +39,7 @@ impl Log {
         &self.path
     }
 
-    /// Opens the file for a new process, also if it was deleted, and clears the lines for errors.
+    /// Opens the file for a new process, recreating it if it was deleted, and clears the tail buffer.
     pub fn begin(&self) -> io::Result<()> {
         let mut state = self.lock_state();
         state.tail.clear();
@@ -108,9 +108,9 @@ impl Log {
     }
 
     fn rotated_path(&self) -> PathBuf {
-        let mut older = self.path.clone().into_os_string();
-        older.push(".1");
-        older.into()
+        let mut rotated = self.path.clone().into_os_string();
+        rotated.push(".1");
+        rotated.into()
     }
 
     fn lock_state(&self) -> MutexGuard<'_, State> {
@@ -131,9 +131,9 @@ mod tests {
         for text in ["12345\n", "1234\n", "abc\n", "defghi\n"] {
             log.write(text.as_bytes());
         }
-        let older = folder.path().join("deep/unit.log.1");
+        let rotated = folder.path().join("deep/unit.log.1");
         assert_eq!(std::fs::read_to_string(&path).unwrap(), "defghi\n");
-        assert_eq!(std::fs::read_to_string(older).unwrap(), "1234\nabc\n");
+        assert_eq!(std::fs::read_to_string(rotated).unwrap(), "1234\nabc\n");
         assert_eq!(log.last_lines(), ["12345", "1234", "abc", "defghi"]);
     }
 

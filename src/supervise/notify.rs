@@ -11,7 +11,7 @@ use tokio::net::UnixDatagram;
 use tokio::sync::mpsc;
 use tokio::task::AbortHandle;
 
-/// Maximum path length of a Unix socket, without the final zero.
+/// Maximum path length of a Unix socket, without the terminating NUL.
 const MAX_PATH_LENGTH: usize = 107;
 
 /// In bytes. Longer messages are truncated.

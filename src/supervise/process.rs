@@ -23,7 +23,7 @@ const OUTPUT_TIMEOUT: Duration = Duration::from_millis(500);
 /// The running process of a unit, in its own process group.
 pub(crate) struct Process {
     pid: Pid,
-    /// False after the process was reaped. Another process may then have its id.
+    /// False after the process was reaped. Its pid may then be reused.
     is_running: Arc<Mutex<bool>>,
 }
 
@@ -101,7 +101,7 @@ fn command(unit: &Unit, notify: &Path, supervisor_fd: RawFd) -> io::Result<Comma
     Ok(command)
 }
 
-/// Copies the output to the log until it ends. The channel closes then.
+/// Copies the output to the log on a new thread. The returned channel closes at EOF.
 fn copy_output(name: &str, mut output: PipeReader, log: Arc<Log>) -> io::Result<Receiver<()>> {
     let (done, log_complete) = sync_channel(1);
     let copy = move || {

@@ -27,7 +27,7 @@ impl SupervisorSocket {
         self.unit_end.as_raw_fd()
     }
 
-    /// Closes the supervisor's end for writing, at which all processes end, and waits for them. Returns whether they
+    /// Shuts down the supervisor's end for writing, so all processes see EOF and exit, and waits. Returns whether they
     /// ended in time.
     pub async fn close(self, limit: Duration) -> bool {
         // With this copy, the socket would stay open after the last process has ended.

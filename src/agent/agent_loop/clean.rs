@@ -111,19 +111,19 @@ mod tests {
 
     #[tokio::test]
     async fn no_cleanup_starts_while_another_one_runs() {
-        let (started, answers) = (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(0)));
+        let (started, finish_permits) = (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(0)));
         let cleanup = || {
-            let (started, answers) = (started.clone(), answers.clone());
+            let (started, finish_permits) = (started.clone(), finish_permits.clone());
             async move {
                 started.fetch_add(1, Ordering::Relaxed);
-                answers.acquire().await.unwrap().forget();
+                finish_permits.acquire().await.unwrap().forget();
             }
         };
         let mut engine_cleanup = EngineCleanup::default();
         for expected in [1, 2] {
             engine_cleanup.start(cleanup());
             engine_cleanup.start(cleanup());
-            answers.add_permits(1);
+            finish_permits.add_permits(1);
             engine_cleanup.0.as_mut().unwrap().await.unwrap();
             assert_eq!(started.load(Ordering::Relaxed), expected);
         }

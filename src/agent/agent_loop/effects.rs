@@ -1,4 +1,4 @@
-//! Carries out the effects of the core.
+//! Carries out the effects that the agent's state machine (`Core`) returns.
 
 use super::AgentLoop;
 use crate::AgentError;

@@ -1,4 +1,4 @@
-//! The agent's main loop: passes events to the core, and carries out its effects.
+//! The agent's main loop: passes events to the state machine ([`Core`]), and carries out its effects.
 
 mod clean;
 mod effects;
@@ -54,7 +54,7 @@ pub struct AgentLoop {
     removing: BTreeSet<TaskKey>,
     engine_cleanup: EngineCleanup,
     unsaved: Unsaved,
-    /// Why state cannot be written to the disk; `None`: it can.
+    /// The last error from writing state to the disk, or `None` while writes succeed.
     disk_error: watch::Sender<Option<String>>,
     /// The start of the core's monotonic clock.
     start_time: Instant,

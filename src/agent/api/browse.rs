@@ -45,7 +45,7 @@ pub async fn browse(State(api): State<Arc<Api>>, Query(query): Query<BrowseQuery
     }
 }
 
-/// The response with the first entries. A warning tells clients that some of the `count` are missing.
+/// Builds the response. Adds a `Warning` header if the folder's `count` entries were truncated.
 fn response(entries: Vec<Entry>, count: usize) -> Response {
     let entries = axum::Json(entries);
     if count <= MAX_ENTRIES {
@@ -56,20 +56,20 @@ fn response(entries: Vec<Entry>, count: usize) -> Response {
     ([(header::WARNING, warning)], entries).into_response()
 }
 
-/// The first entries of a folder, and the number of all its entries.
+/// Returns up to [`MAX_ENTRIES`] entries of a folder, and the total number of entries.
 fn list(paths: &AgentPaths, path: &str) -> Result<(Vec<Entry>, usize), AccessError> {
     let opened = sandbox::open(paths, path)?;
-    // Uses the open folder, since the path may have changed.
+    // Uses the file descriptor, since the path may have changed.
     let folder = PathBuf::from(format!("/proc/self/fd/{}", opened.file.as_raw_fd()));
     let (names, count) = first_names(&folder, MAX_ENTRIES)?;
     let entry = |name: &OsString| {
         let metadata = std::fs::symlink_metadata(folder.join(name)).ok()?;
-        Some(Entry::of(&metadata, &Path::new(path).join(name)))
+        Some(Entry::from_metadata(&metadata, &Path::new(path).join(name)))
     };
     Ok((names.iter().filter_map(entry).collect(), count))
 }
 
-/// The alphabetically first names in a folder, and the number of all. Only `limit` names are in memory.
+/// Returns the first `limit` names in sorted order, and the total count. Keeps only `limit` names in memory.
 fn first_names(folder: &Path, limit: usize) -> std::io::Result<(BTreeSet<OsString>, usize)> {
     let (mut names, mut count) = (BTreeSet::new(), 0);
     for entry in std::fs::read_dir(folder)?.flatten() {
@@ -83,7 +83,7 @@ fn first_names(folder: &Path, limit: usize) -> std::io::Result<(BTreeSet<OsStrin
 }
 
 impl Entry {
-    fn of(metadata: &Metadata, path: &Path) -> Self {
+    fn from_metadata(metadata: &Metadata, path: &Path) -> Self {
         Self {
             gid: group(metadata.gid()),
             mode: mode(metadata),
@@ -97,13 +97,13 @@ impl Entry {
 }
 
 fn user(uid: u32) -> String {
-    let known = User::from_uid(Uid::from_raw(uid)).ok().flatten();
-    known.map_or_else(|| uid.to_string(), |user| user.name)
+    let entry = User::from_uid(Uid::from_raw(uid)).ok().flatten();
+    entry.map_or_else(|| uid.to_string(), |user| user.name)
 }
 
 fn group(gid: u32) -> String {
-    let known = Group::from_gid(Gid::from_raw(gid)).ok().flatten();
-    known.map_or_else(|| gid.to_string(), |group| group.name)
+    let entry = Group::from_gid(Gid::from_raw(gid)).ok().flatten();
+    entry.map_or_else(|| gid.to_string(), |group| group.name)
 }
 
 /// The format of `ls -l`: `-rw-r--r--`.

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 /// Maximum length of a response, in bytes.
 const MAX_LENGTH: u64 = 1024 * 1024;
-/// The length if the request has none: 16 pages, as in Mesos.
+/// The default read length: 16 pages, as in Mesos.
 const DEFAULT_LENGTH: u64 = 16 * 4096;
 
 #[derive(Debug, Deserialize)]

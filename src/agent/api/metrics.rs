@@ -7,7 +7,7 @@ use mesoform_mesos::{Resources, TaskState, system_metrics};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The states whose metrics are also shown while they are 0.
+/// The states whose metrics are reported even if they are 0.
 const COUNTED_STATES: [TaskState; 10] = [
     TaskState::Staging,
     TaskState::Starting,
@@ -22,8 +22,8 @@ const COUNTED_STATES: [TaskState; 10] = [
 ];
 
 pub fn of(view: &View, api: &Api) -> Value {
-    let mut numbers = system_metrics();
-    let mut put = |name: &str, value: f64| numbers.insert(format!("slave/{name}"), value);
+    let mut metrics = system_metrics();
+    let mut put = |name: &str, value: f64| metrics.insert(format!("slave/{name}"), value);
     let uptime = api.started.elapsed().unwrap_or_default();
     put("uptime_secs", uptime.as_secs_f64());
     put("registered", f64::from(u8::from(view.registered)));
@@ -34,14 +34,14 @@ pub fn of(view: &View, api: &Api) -> Value {
     let frameworks: BTreeSet<&str> = active().map(|task| task.key.framework.as_str()).collect();
     put("frameworks_active", frameworks.len() as f64);
 
-    let states = task_numbers(view);
-    for (state, number) in &states {
-        put(&state.metric(), *number as f64);
+    let states = task_counts(view);
+    for (state, count) in &states {
+        put(&state.metric(), *count as f64);
     }
     // Each task has its own executor.
     let executors = |is_counted: fn(TaskState) -> bool| {
-        let numbers = states.iter().filter(|(state, _)| is_counted(**state));
-        numbers.map(|(_, number)| *number as f64).sum::<f64>()
+        let counts = states.iter().filter(|(state, _)| is_counted(**state));
+        counts.map(|(_, count)| *count as f64).sum::<f64>()
     };
     let is_registering: fn(TaskState) -> bool =
         |state| matches!(state, TaskState::Staging | TaskState::Starting);
@@ -62,16 +62,16 @@ pub fn of(view: &View, api: &Api) -> Value {
         // As in Mesos, from 0 to 1.
         put(&format!("{name}_percent"), if total > 0.0 { used / total } else { 0.0 });
     }
-    json!(numbers)
+    json!(metrics)
 }
 
-/// The number of tasks by state. For final states, these are all tasks that have ended since the start of the agent.
-fn task_numbers(view: &View) -> BTreeMap<TaskState, u64> {
-    let mut numbers: BTreeMap<TaskState, u64> =
+/// The number of tasks by state. The counts of terminal states are cumulative since the agent started.
+fn task_counts(view: &View) -> BTreeMap<TaskState, u64> {
+    let mut counts: BTreeMap<TaskState, u64> =
         COUNTED_STATES.into_iter().map(|state| (state, 0)).collect();
-    numbers.extend(&view.ended_tasks);
+    counts.extend(&view.ended_tasks);
     for task in view.tasks.iter().filter(|task| !task.state.is_terminal()) {
-        *numbers.entry(task.state).or_default() += 1;
+        *counts.entry(task.state).or_default() += 1;
     }
-    numbers
+    counts
 }

@@ -77,17 +77,17 @@ pub fn router(api: Api) -> Router {
 }
 
 impl Api {
-    /// Responds with the JSON that `show` builds from the agent's state. Requests with the same `key` share one
-    /// response until `source` changes. `()` stands for data that can change at any time.
+    /// Responds with the JSON that `render` builds from the agent's state. Requests with the same `key` share one
+    /// response until `source` changes. Pass `()` as `source` for data that can change at any time.
     async fn respond(
         self: &Arc<Self>,
         key: &str,
         source: impl DataSource,
-        show: fn(&View, &Self) -> Value,
+        render: fn(&View, &Self) -> Value,
     ) -> Response {
         let (api, api_for_view) = (self.clone(), self.clone());
         let build = move |view: Result<View, Response>| match view {
-            Ok(view) => axum::Json(show(&view, &api)).into_response(),
+            Ok(view) => axum::Json(render(&view, &api)).into_response(),
             Err(response) => response,
         };
         let view = async move { api_for_view.view().await };

@@ -16,18 +16,18 @@ use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Component, Path, PathBuf};
 
-/// For opening a file without waiting, and without making a terminal the controlling one.
+/// `open` must not block, and must not acquire a controlling terminal.
 const READ_FLAGS: i32 = libc::O_NONBLOCK | libc::O_NOCTTY | libc::O_CLOEXEC;
 
 /// An open file or folder of a sandbox.
 #[derive(Debug)]
 pub struct SandboxFile {
     pub file: File,
-    /// The path without links.
+    /// The canonical path, with symlinks resolved.
     pub real_path: PathBuf,
 }
 
-/// Why a file is not shown.
+/// The reason why a file cannot be served.
 #[derive(Debug, PartialEq, Eq)]
 pub enum AccessError {
     /// The path is not in a sandbox, or leads out of it.
@@ -88,12 +88,12 @@ pub fn open(paths: &AgentPaths, path: &str) -> Result<SandboxFile, AccessError> 
 /// be left out, and `latest` stands for the latest container. Other paths stay the same.
 fn from_mesos_layout(paths: &AgentPaths, path: &Path) -> Result<PathBuf, AccessError> {
     // In `slaves`, the first part is the agent's id, which is not needed.
-    let (below, skipped_parts) = match path.strip_prefix(paths.work_dir.join("slaves")) {
-        Ok(below) => (below, 1),
+    let (relative, skipped_parts) = match path.strip_prefix(paths.work_dir.join("slaves")) {
+        Ok(relative) => (relative, 1),
         Err(_) => (path.strip_prefix("/").unwrap_or(Path::new("")), 0),
     };
     // Requests contain only valid UTF-8.
-    let parts: Vec<&str> = below.iter().skip(skipped_parts).filter_map(OsStr::to_str).collect();
+    let parts: Vec<&str> = relative.iter().skip(skipped_parts).filter_map(OsStr::to_str).collect();
     let ["frameworks", framework, "executors", task, "runs", container, rest @ ..] = &parts[..]
     else {
         return Ok(path.to_owned());
@@ -118,8 +118,8 @@ fn latest_run(paths: &AgentPaths, first: &TaskKey) -> io::Result<Option<TaskKey>
 /// The sandbox that contains `path`; `None` unless the path has the form `WORK_DIR/tasks/NAME/sandbox/…`, without `..`.
 fn sandbox_of(paths: &AgentPaths, path: &Path) -> Option<PathBuf> {
     let tasks = paths.tasks();
-    let below = path.strip_prefix(&tasks).ok()?;
-    let mut parts = below.components();
+    let relative = path.strip_prefix(&tasks).ok()?;
+    let mut parts = relative.components();
     let (Some(Component::Normal(task)), Some(Component::Normal(sandbox))) =
         (parts.next(), parts.next())
     else {

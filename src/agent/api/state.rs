@@ -45,7 +45,7 @@ pub fn flags(api: &Api) -> Map<String, Value> {
     flags
 }
 
-/// The frameworks with running tasks, and the others.
+/// Returns the active frameworks (those with running tasks) and the completed frameworks.
 fn frameworks(tasks: &[TaskView]) -> (Vec<Value>, Vec<Value>) {
     let mut by_framework: BTreeMap<&str, Vec<&TaskView>> = BTreeMap::new();
     for task in tasks {
@@ -103,7 +103,7 @@ fn task(task: &TaskView) -> Value {
         "id": task.key.task,
         "name": task.info.name,
         "framework_id": task.key.framework,
-        // As in Mesos: only tasks with an executor of their framework have this id.
+        // As in Mesos: this id is only set for tasks with a custom executor.
         "executor_id": "",
         "slave_id": task.info.agent_id.value,
         "state": task.state,
@@ -123,24 +123,24 @@ fn status(status: &mesoform_mesos::TaskStatus) -> Value {
     })
 }
 
-/// Numbers as numbers, ranges as `[31000-32000]`.
+/// Renders scalars as numbers, and ranges as `[31000-32000]`.
 fn resources(resources: &[Resource]) -> Map<String, Value> {
-    let mut shown: Map<String, Value> = ["cpus", "mem", "disk", "gpus"]
+    let mut rendered: Map<String, Value> = ["cpus", "mem", "disk", "gpus"]
         .map(|name| (name.to_owned(), json!(0.0)))
         .into_iter()
         .collect();
     for resource in resources {
         let name = resource.name.clone();
         if let Some(scalar) = resource.scalar {
-            let sum = shown.get(&name).and_then(Value::as_f64).unwrap_or(0.0) + scalar.value;
-            shown.insert(name, json!(sum));
+            let sum = rendered.get(&name).and_then(Value::as_f64).unwrap_or(0.0) + scalar.value;
+            rendered.insert(name, json!(sum));
         } else if let Some(ranges) = &resource.ranges {
             let parts: Vec<String> =
                 ranges.range.iter().map(|range| format!("{}-{}", range.begin, range.end)).collect();
-            shown.insert(name, json!(format!("[{}]", parts.join(", "))));
+            rendered.insert(name, json!(format!("[{}]", parts.join(", "))));
         } else if let Some(set) = &resource.set {
-            shown.insert(name, json!(format!("{{{}}}", set.item.join(", "))));
+            rendered.insert(name, json!(format!("{{{}}}", set.item.join(", "))));
         }
     }
-    shown
+    rendered
 }

@@ -1,5 +1,5 @@
-//! `GET /monitor/statistics` in the format of Mesos: what the running tasks use. The values come from the control
-//! groups of the tasks. Those that are unknown are left out, for example if tasks share a group.
+//! `GET /monitor/statistics` in the format of Mesos: the resource usage of running tasks, read from their cgroups.
+//! Unknown values are omitted, for example if tasks share a cgroup.
 
 use super::state::executor_name;
 use crate::cgroup::{Group, field};
@@ -24,7 +24,7 @@ pub fn of(view: &View) -> Value {
     let mounts: Vec<&str> = mounts.lines().filter(|line| line.contains(" - cgroup")).collect();
     let mounts = mounts.join("\n");
     let running = view.tasks.iter().filter(|task| !task.state.is_terminal());
-    let shown = running.map(|task| {
+    let entries = running.map(|task| {
         json!({
             "framework_id": task.key.framework,
             "executor_id": task.key.task,
@@ -33,7 +33,7 @@ pub fn of(view: &View) -> Value {
             "statistics": statistics(task, &mounts),
         })
     });
-    shown.collect()
+    entries.collect()
 }
 
 fn statistics(task: &TaskView, mounts: &str) -> Value {
@@ -42,27 +42,27 @@ fn statistics(task: &TaskView, mounts: &str) -> Value {
     let mut fields = vec![("timestamp", Some(json!(now_ms() as f64 / 1e3)))];
     fields.extend(limits(&task.info));
     fields.extend(usage(task, &groups.unwrap_or_default(), mounts));
-    known(fields)
+    to_json(fields)
 }
 
-/// `groups`: the `/proc/PID/cgroup` of the task. In version 1, each controller can have its own groups.
+/// `groups` is the content of the task's `/proc/PID/cgroup`. In cgroup v1, each controller can have its own hierarchy.
 fn usage(task: &TaskView, groups: &str, mounts: &str) -> Vec<Field> {
     let group = |controller| own_group(task, Group::find(controller, groups, mounts)?);
     let mut fields = Vec::new();
     fields.extend(group("cpuacct").iter().flat_map(cpu_time));
     fields.extend(group("cpu").iter().flat_map(cpu_quota));
     fields.extend(group("memory").iter().flat_map(memory));
-    fields.push(("threads", group("pids").and_then(|group| number(&group, "pids.current"))));
+    fields.push(("threads", group("pids").and_then(|group| read_number(&group, "pids.current"))));
     fields
 }
 
 /// A JSON object with the fields whose values are known.
-fn known(fields: impl IntoIterator<Item = Field>) -> Value {
+fn to_json(fields: impl IntoIterator<Item = Field>) -> Value {
     fields.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
 }
 
-/// The part of `group` that belongs to the task alone: the group of the executor's unit, or that of the container. An
-/// engine in a virtual machine reports that machine's pids, which have other groups here.
+/// Returns the cgroup that contains only this task: that of the executor's unit or of the container. An engine in a
+/// virtual machine reports the guest's pids, which belong to unrelated cgroups on this host.
 fn own_group(task: &TaskView, group: Group) -> Option<Group> {
     if task.info.container.as_ref().and_then(ContainerInfo::image).is_some() {
         return group.of_container_with_limits();
@@ -80,7 +80,7 @@ fn limits(task: &TaskInfo) -> [Field; 2] {
     ]
 }
 
-/// The task's limit, or what it has reserved. `total`: what a task without a limit can use.
+/// The task's limit, which defaults to its reserved amount. An unlimited task gets `total`, the host's capacity.
 fn limit(task: &TaskInfo, name: &str, total: impl Fn() -> Option<f64>) -> Option<f64> {
     match task.limits.get(name) {
         Some(limit) => limit.amount().or_else(total),
@@ -98,7 +98,7 @@ fn cpu_time(group: &Group) -> [Field; 2] {
     [("cpus_user_time_secs", user), ("cpus_system_time_secs", system)]
 }
 
-/// How often the task had to wait because of its CPU limit.
+/// CPU throttling statistics.
 fn cpu_quota(group: &Group) -> [Field; 3] {
     let stat = group.read("cpu.stat").unwrap_or_default();
     let throttled = match group {
@@ -118,14 +118,14 @@ fn memory(group: &Group) -> [Field; 8] {
     let bytes = |name: &str| field(&stat, name).map(Value::from);
     let (total, [anon, file, mapped, unevictable], swap) = match group {
         Group::V1(_) => (
-            number(group, "memory.usage_in_bytes"),
+            read_number(group, "memory.usage_in_bytes"),
             ["total_rss", "total_cache", "total_mapped_file", "total_unevictable"].map(bytes),
             bytes("total_swap"),
         ),
         Group::V2(_) => (
-            number(group, "memory.current"),
+            read_number(group, "memory.current"),
             ["anon", "file", "file_mapped", "unevictable"].map(bytes),
-            number(group, "memory.swap.current"),
+            read_number(group, "memory.swap.current"),
         ),
     };
     [
@@ -140,13 +140,13 @@ fn memory(group: &Group) -> [Field; 8] {
     ]
 }
 
-/// A time in `text`, whose unit is a fraction of a second.
+/// Reads the field `name` of `text`, and converts it from units of 1/`per_second` to seconds.
 fn seconds(text: &str, name: &str, per_second: f64) -> Option<Value> {
     field(text, name).map(|time| json!(time as f64 / per_second))
 }
 
 /// The content of a file with a single number.
-fn number(group: &Group, name: &str) -> Option<Value> {
+fn read_number(group: &Group, name: &str) -> Option<Value> {
     group.read(name)?.trim().parse::<u64>().ok().map(Value::from)
 }
 
@@ -173,7 +173,7 @@ mod tests {
         }
     }
 
-    /// The mount point, the file system with its options, and the files of a tree of control groups.
+    /// A cgroup hierarchy: its mount point, its file system type and options, and its files.
     type Tree = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
     const CPU_TIME_V1: (&str, &str) = ("cpuacct.stat", "user 250\nsystem 100\n");
@@ -198,7 +198,7 @@ mod tests {
         MEMORY_V1,
         PIDS_V1,
     ];
-    /// Version 1 for all controllers, and a tree of version 2 without any.
+    /// All controllers use cgroup v1, and the v2 hierarchy has none.
     const HYBRID: &[Tree] = &[
         ("cpu", "cgroup rw,cpu", &[CPU_QUOTA_V1]),
         ("cpuacct", "cgroup rw,cpuacct", &[CPU_TIME_V1]),
@@ -264,9 +264,9 @@ mod tests {
         for trees in [V1, HYBRID, V2] {
             let root = tempfile::tempdir().unwrap();
             let (groups, mounts) = write_trees(root.path(), &unit, trees);
-            assert_eq!(known(usage(&task, &groups, &mounts)), expected, "{groups}");
+            assert_eq!(to_json(usage(&task, &groups, &mounts)), expected, "{groups}");
         }
-        assert_eq!(known(usage(&task, "", "")), json!({}));
+        assert_eq!(to_json(usage(&task, "", "")), json!({}));
     }
 
     #[test]
@@ -290,10 +290,10 @@ mod tests {
     fn limits_default_to_reserved_resources() {
         let mut info = task().info;
         let reserved = json!({ "cpus_limit": 0.5, "mem_limit_bytes": 64 << 20 });
-        assert_eq!(known(limits(&info)), reserved);
+        assert_eq!(to_json(limits(&info)), reserved);
         info.limits.insert("cpus".into(), Limit::new(Some(2.0)));
         info.limits.insert("mem".into(), Limit::new(None));
-        let limits = known(limits(&info));
+        let limits = to_json(limits(&info));
         assert_eq!(limits["cpus_limit"], 2.0);
         assert!(limits["mem_limit_bytes"].as_u64() > Some(64 << 20), "the memory of the host");
     }

@@ -18,7 +18,7 @@ pub struct Status<'a> {
     /// Why the agent is not registered.
     trouble: Option<String>,
     /// Whether the masters reject the agent, since it has accepted messages from masters of another quorum or from a
-    /// newer leader. An operator must solve this.
+    /// newer leader. This requires operator action.
     fenced: bool,
     /// The election revision of the newest leader whose messages the agent has accepted, and the quorum of this leader.
     #[serde(rename = "seen_leadership")]
@@ -43,7 +43,7 @@ struct Engine {
 pub fn of<'a>(view: &'a View, api: &'a Api) -> Status<'a> {
     let (master, trouble, fenced) = match &*api.connection.borrow() {
         ConnectionState::Registered { master } => (Some(master.clone()), None, false),
-        ConnectionState::Searching { trouble } => (None, trouble.clone(), false),
+        ConnectionState::Searching { last_error } => (None, last_error.clone(), false),
         ConnectionState::Fenced { message } => (None, Some(message.clone()), true),
     };
     let mut tasks = BTreeMap::new();

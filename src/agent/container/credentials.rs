@@ -46,10 +46,10 @@ pub struct Credentials {
 struct Config {
     #[serde(default)]
     auths: BTreeMap<String, Auth>,
-    /// `NAME` of the program `docker-credential-NAME` that keeps the credentials of all registries.
+    /// The default credential helper: `NAME` in `docker-credential-NAME`.
     #[serde(default, rename = "credsStore")]
     store: Option<String>,
-    /// Names of such programs for single registries.
+    /// Credential helpers by registry.
     #[serde(default, rename = "credHelpers")]
     helpers: BTreeMap<String, String>,
 }
@@ -105,7 +105,7 @@ impl Credentials {
 
     /// The credentials for `registry` (`host[:port]`).
     /// # Errors
-    /// They are in a credential helper, which is not supported.
+    /// The credentials are in a credential helper, which is not supported.
     pub fn of(&self, registry: &str) -> Result<Option<DockerCredentials>, CredentialsError> {
         let matches = |key: &String| same_registry(key, registry);
         let auths = &self.config.auths;
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_that_keep_credentials_are_named() {
+    fn errors_name_the_credential_helper() {
         let new = Credentials::parse(NEW_FORMAT.as_bytes(), "config.json").unwrap();
         for (registry, helper) in [("aws.example", "ecr-login"), ("stored.example", "pass")] {
             let error = new.of(registry).unwrap_err().to_string();

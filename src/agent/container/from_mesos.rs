@@ -61,7 +61,7 @@ pub struct SecretFile {
 pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<SecretFile>), String> {
     let info = inputs.info;
     let mut errors = Vec::new();
-    let mut draft = first_draft(inputs);
+    let mut draft = base_draft(inputs);
     let docker = info.docker.as_ref();
     let parameters = docker.map_or(&[][..], |docker| &docker.parameters);
     errors.extend(parameters::apply(&mut draft, parameters, inputs.allow_privileged));
@@ -99,7 +99,7 @@ pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<Secret
         image,
         force_pull: force_pull(info),
         body: draft.body,
-        // As in Mesos, whose executor for type DOCKER leaves this to Docker.
+        // As in Mesos, whose executor for type DOCKER leaves the working directory to Docker.
         starts_in_sandbox: info.kind == ContainerType::Mesos,
         fallback_user: None,
         ports: draft.ports,
@@ -112,8 +112,8 @@ pub fn from_mesos(inputs: &ContainerInputs<'_>) -> Result<(Container, Vec<Secret
     Ok((container, secrets))
 }
 
-/// The settings that parameters may change.
-fn first_draft(inputs: &ContainerInputs<'_>) -> ContainerDraft {
+/// The base settings, which the Docker `parameters` may override.
+fn base_draft(inputs: &ContainerInputs<'_>) -> ContainerDraft {
     let mut draft = ContainerDraft::default();
     let variables = inputs.environment.iter().map(|(name, value)| format!("{name}={value}"));
     draft.body.env = Some(variables.collect());
@@ -134,24 +134,24 @@ fn first_draft(inputs: &ContainerInputs<'_>) -> ContainerDraft {
     draft
 }
 
-/// Entry point and arguments; `None`: those of the image.
+/// Returns the entrypoint and the arguments. `None` keeps the image's default.
 fn command(
     command: &CommandInfo,
     kind: ContainerType,
 ) -> (Option<Vec<String>>, Option<Vec<String>>) {
     let value = command.value.clone().filter(|value| !value.is_empty());
     let arguments = command.arguments.clone();
-    let unless_empty = |list: Vec<String>| (!list.is_empty()).then_some(list);
+    let non_empty = |list: Vec<String>| (!list.is_empty()).then_some(list);
     match (value, kind) {
         (value, _) if command.is_shell() => {
             let line = value.unwrap_or_default();
             (Some(vec!["/bin/sh".into()]), Some(vec!["-c".into(), line]))
         }
-        // In this type, the value is the program, and the first argument is its name (argv[0]).
+        // For type MESOS, the value is the program, and the first argument is its name (argv[0]).
         (Some(program), ContainerType::Mesos) => {
-            (Some(vec![program]), unless_empty(arguments.into_iter().skip(1).collect()))
+            (Some(vec![program]), non_empty(arguments.into_iter().skip(1).collect()))
         }
-        (value, _) => (None, unless_empty(value.into_iter().chain(arguments).collect())),
+        (value, _) => (None, non_empty(value.into_iter().chain(arguments).collect())),
     }
 }
 

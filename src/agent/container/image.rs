@@ -20,7 +20,7 @@ impl ImageName {
     /// # Errors
     /// The name is invalid. The error is a message for users.
     pub fn parse(name: &str) -> Result<Self, String> {
-        let wrong = |cause: &str| format!("'{name}' is not a valid image name: {cause}");
+        let invalid = |cause: &str| format!("'{name}' is not a valid image name: {cause}");
         let rest = name.trim();
         let rest = rest.strip_prefix("docker://").map_or(rest, |rest| rest.trim_start_matches('/'));
         let (rest, digest) = match rest.split_once('@') {
@@ -28,22 +28,22 @@ impl ImageName {
             None => (rest, None),
         };
         if digest.is_some_and(|digest| !is_digest(digest)) {
-            return Err(wrong("the part after @ must be a digest, sha256:…"));
+            return Err(invalid("the part after @ must be a digest, sha256:…"));
         }
         let (rest, tag) = match rest.rsplit_once(':') {
-            // After a port, there is a slash.
+            // If a slash follows the colon, this is the registry's port, not a tag.
             Some((rest, tag)) if !tag.contains('/') => (rest, Some(tag)),
             _ => (rest, None),
         };
         if tag.is_some_and(|tag| !is_tag(tag)) {
-            return Err(wrong("a tag has at most 128 letters, digits, '_', '.' and '-'"));
+            return Err(invalid("a tag has at most 128 letters, digits, '_', '.' and '-'"));
         }
         let (registry, repository) = match rest.split_once('/') {
             Some((first, rest)) if is_registry(first) => (Some(first), rest),
             _ => (None, rest),
         };
         if !repository.split('/').all(is_component) || repository.len() > 255 {
-            return Err(wrong(
+            return Err(invalid(
                 "a repository has lower-case letters, digits, and '.', '_' or '-' between them",
             ));
         }
@@ -99,10 +99,10 @@ fn is_registry(first: &str) -> bool {
 }
 
 fn is_component(part: &str) -> bool {
-    let inner = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-    part.starts_with(inner)
-        && part.ends_with(inner)
-        && part.chars().all(|c| inner(c) || matches!(c, '.' | '_' | '-'))
+    let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+    part.starts_with(is_alphanumeric)
+        && part.ends_with(is_alphanumeric)
+        && part.chars().all(|c| is_alphanumeric(c) || matches!(c, '.' | '_' | '-'))
 }
 
 fn is_tag(tag: &str) -> bool {

@@ -41,8 +41,8 @@ pub struct Container {
     /// Whether the task starts in the sandbox if neither `body` nor the image has a working directory.
     #[serde(default)]
     pub starts_in_sandbox: bool,
-    /// The user if the image does not have the user in `body`; empty: the image's own user. `None`: a container whose
-    /// image lacks the user does not start.
+    /// The fallback if the user in `body` does not exist in the image. An empty string selects the image's default
+    /// user. With `None`, the container fails to start instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback_user: Option<String>,
     pub ports: Vec<Port>,
@@ -58,7 +58,7 @@ pub struct Container {
 }
 
 impl Container {
-    /// The mounts whose source a task could replace by a link: host paths and folders in the sandbox.
+    /// The mounts whose source a task could replace with a symlink: host paths and folders in the sandbox.
     pub fn replaceable_mounts(&self) -> impl Iterator<Item = &Mount> {
         self.mounts
             .iter()
@@ -84,7 +84,7 @@ pub struct Port {
 /// The volumes of a task without an image.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommandVolumes {
-    /// A mount whose folder contains other mounts comes before these.
+    /// Ordered so that a mount comes before the mounts nested in it.
     pub mounts: Vec<Mount>,
     /// The paths of the host that may be mounted, or hidden by a mount.
     pub host_paths: HostPathPolicy,
@@ -108,6 +108,6 @@ pub enum Source {
     File(PathBuf),
     /// A folder in the sandbox, created if it is missing.
     Sandbox(PathBuf),
-    /// A volume of the engine with this name.
+    /// A named volume of the engine.
     Volume(String),
 }

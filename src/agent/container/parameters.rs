@@ -26,8 +26,8 @@ type Apply = fn(&mut ContainerDraft, &str) -> Result<(), String>;
 
 struct RunOption {
     names: &'static [&'static str],
-    /// Whether the value can be `NAME=TEXT`, with a text that may end with spaces.
-    has_text: bool,
+    /// Whether trailing spaces are preserved in a value of the form `NAME=TEXT`.
+    keeps_trailing_spaces: bool,
     /// Whether this value of the option gives the container control of the host.
     gives_control: fn(&str) -> bool,
     apply: Apply,
@@ -35,12 +35,12 @@ struct RunOption {
 
 /// An option that never gives the container control of the host.
 const fn basic(names: &'static [&'static str], apply: Apply) -> RunOption {
-    RunOption { names, has_text: false, gives_control: |_| false, apply }
+    RunOption { names, keeps_trailing_spaces: false, gives_control: |_| false, apply }
 }
 
-/// Same as [`basic`], for `NAME=TEXT`.
+/// Same as [`basic`], but preserves trailing spaces in `NAME=TEXT`.
 const fn text(names: &'static [&'static str], apply: Apply) -> RunOption {
-    RunOption { has_text: true, ..basic(names, apply) }
+    RunOption { keeps_trailing_spaces: true, ..basic(names, apply) }
 }
 
 /// An option that can give the container control of the host, depending on its value.
@@ -49,11 +49,11 @@ const fn restricted(
     gives_control: fn(&str) -> bool,
     apply: Apply,
 ) -> RunOption {
-    RunOption { names, has_text: false, gives_control, apply }
+    RunOption { names, keeps_trailing_spaces: false, gives_control, apply }
 }
 
 /// Options that are rejected, with the reason.
-const REFUSED: [(&[&str], &str); 4] = [
+const UNSUPPORTED: [(&[&str], &str); 4] = [
     (&["restart"], "mesoform restarts tasks itself"),
     (&["name"], "mesoform names containers itself; use `hostname` or `network-alias`"),
     (&["detach", "d"], "mesoform starts containers itself"),
@@ -181,7 +181,7 @@ const OPTIONS: &[RunOption] = &[
         d.mounts.push(volume(v)?);
         Ok(())
     }),
-    // For volumes with a name.
+    // For named volumes.
     basic(&["volume-driver"], |d, v| set(&mut d.host.volume_driver, v.to_owned())),
     restricted(&["volumes-from"], |_| true, |d, v| push(&mut d.host.volumes_from, v)),
     basic(&["workdir", "w"], |d, v| set(&mut d.body.working_dir, v.to_owned())),
@@ -205,8 +205,8 @@ fn apply_one(
     allow_privileged: bool,
 ) -> Result<(), String> {
     let name = parameter.key.trim_start_matches('-');
-    if let Some((_, why)) = REFUSED.iter().find(|(names, _)| names.contains(&name)) {
-        return Err(format!("the parameter '{name}' is not supported: {why}"));
+    if let Some((_, reason)) = UNSUPPORTED.iter().find(|(names, _)| names.contains(&name)) {
+        return Err(format!("the parameter '{name}' is not supported: {reason}"));
     }
     let Some(option) = OPTIONS.iter().find(|option| option.names.contains(&name)) else {
         let names: Vec<&str> =
@@ -216,7 +216,7 @@ fn apply_one(
             names.join(", ")
         ));
     };
-    let value = match option.has_text && parameter.value.contains('=') {
+    let value = match option.keeps_trailing_spaces && parameter.value.contains('=') {
         true => parameter.value.trim_start(),
         false => parameter.value.trim(),
     };
@@ -230,7 +230,7 @@ fn apply_one(
         .map_err(|cause| format!("the parameter '{name}' is invalid: {cause}"))
 }
 
-/// The default capabilities of Docker.
+/// Whether Docker grants this capability by default.
 fn is_default_capability(name: &str) -> bool {
     let upper = name.to_ascii_uppercase();
     matches!(
@@ -274,12 +274,12 @@ fn insert(
     Ok(())
 }
 
-/// The log settings, which are added if they are missing.
+/// Returns the log settings, inserting the default if there are none.
 fn log_config(host: &mut HostConfig) -> &mut HostConfigLogConfig {
     host.log_config.get_or_insert_default()
 }
 
-/// The address settings (IP address management) in the container's network, which are added if they are missing.
+/// Returns the endpoint's IP address management (IPAM) settings, inserting the default if there are none.
 fn ipam(draft: &mut ContainerDraft) -> &mut EndpointIpamConfig {
     draft.endpoint.ipam_config.get_or_insert_default()
 }
@@ -303,7 +303,7 @@ fn parse_bool(value: &str) -> Result<bool, String> {
 
 /// A size such as `64m`, `1g` or `1024`, optionally followed by `b`.
 fn bytes(value: &str) -> Result<i64, String> {
-    let wrong = || "it must be a size, such as 64m or 1g".to_owned();
+    let invalid = || "it must be a size, such as 64m or 1g".to_owned();
     let lower = value.to_ascii_lowercase();
     let text = lower.strip_suffix("ib").or_else(|| lower.strip_suffix('b')).unwrap_or(&lower);
     let (digits, shift) = match text.chars().last() {
@@ -314,9 +314,9 @@ fn bytes(value: &str) -> Result<i64, String> {
         Some('t') => (text.strip_suffix('t'), 40),
         _ => (Some(text), 0),
     };
-    let size: f64 = digits.and_then(|digits| digits.trim().parse().ok()).ok_or_else(wrong)?;
+    let size: f64 = digits.and_then(|digits| digits.trim().parse().ok()).ok_or_else(invalid)?;
     if size < 0.0 || !size.is_finite() {
-        return Err(wrong());
+        return Err(invalid());
     }
     Ok((size * (1_u64 << shift) as f64) as i64)
 }
@@ -343,10 +343,10 @@ fn ulimit(value: &str) -> Result<ResourcesUlimits, String> {
 
 /// `HOSTPORT:PORT[/PROTOCOL]`.
 fn publish(value: &str) -> Result<Port, String> {
-    let wrong = || "it must be HOSTPORT:PORT, followed by /udp for UDP".to_owned();
+    let invalid = || "it must be HOSTPORT:PORT, followed by /udp for UDP".to_owned();
     let (ports, protocol) = value.split_once('/').unwrap_or((value, "tcp"));
-    let (host, container) = ports.split_once(':').ok_or_else(wrong)?;
-    let port = |text: &str| text.parse::<u16>().ok().filter(|port| *port > 0).ok_or_else(wrong);
+    let (host, container) = ports.split_once(':').ok_or_else(invalid)?;
+    let port = |text: &str| text.parse::<u16>().ok().filter(|port| *port > 0).ok_or_else(invalid);
     Ok(Port { host: port(host)?, container: port(container)?, protocol: protocol.to_owned() })
 }
 

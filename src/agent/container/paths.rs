@@ -5,8 +5,8 @@ use std::collections::VecDeque;
 use std::ffi::OsString;
 use std::path::{Component, Path, PathBuf};
 
-/// Maximum number of links in a path, as in the kernel.
-const MAX_LINKS: usize = 40;
+/// Maximum number of symlinks in a path, as in the kernel.
+const MAX_SYMLINKS: usize = 40;
 
 /// Paths that give a container control of the host, or access to other containers.
 const PROTECTED: [&str; 9] = [
@@ -49,15 +49,15 @@ pub enum HostPathPolicy {
 }
 
 impl HostPathPolicy {
-    /// Checks whether `path` may be mounted, as it is written and after resolving its links.
+    /// Checks whether `path` may be mounted, as it is written and after resolving symlinks.
     /// # Errors
     /// The path must not be mounted. The error is a message for users.
     pub fn check(&self, path: &Path, read_only: bool) -> Result<(), String> {
         let Self::Except(folders) = self else { return Ok(()) };
         let allow = "set mesoform_container_allow=host-paths to allow it";
         let protected = PROTECTED.iter().map(Path::new).chain(folders.iter().map(PathBuf::as_path));
-        let protected: Vec<PathBuf> = protected.flat_map(with_and_without_links).collect();
-        for alias in with_and_without_links(path) {
+        let protected: Vec<PathBuf> = protected.flat_map(normalized_and_resolved).collect();
+        for alias in normalized_and_resolved(path) {
             // A parent gives access to the folder, too.
             let overlaps = |p: &PathBuf| alias.starts_with(p) || p.starts_with(&alias);
             let conflict = protected.iter().find(|p| overlaps(p));
@@ -68,7 +68,7 @@ impl HostPathPolicy {
                     conflict.display()
                 ));
             }
-            let system = READ_ONLY.iter().flat_map(|p| with_and_without_links(Path::new(p)));
+            let system = READ_ONLY.iter().flat_map(|p| normalized_and_resolved(Path::new(p)));
             if let Some(conflict) = system.filter(|_| !read_only).find(overlaps) {
                 return Err(format!(
                     "{}: containers must not change {}; mount it read-only, or {allow}",
@@ -81,8 +81,7 @@ impl HostPathPolicy {
     }
 }
 
-/// The path itself, and the path after resolving links.
-fn with_and_without_links(path: &Path) -> [PathBuf; 2] {
+fn normalized_and_resolved(path: &Path) -> [PathBuf; 2] {
     [normalize(path), resolve(path)]
 }
 
@@ -99,7 +98,7 @@ pub(super) fn normalize(path: &Path) -> PathBuf {
     normalized
 }
 
-/// Resolves links, also in paths that do not exist or to which the agent has no access. `canonicalize` would fail.
+/// Resolves symlinks. Unlike `canonicalize`, this also works for paths that are missing or inaccessible.
 pub(super) fn resolve(path: &Path) -> PathBuf {
     let names = |path: &Path| {
         path.components().map(|c| c.as_os_str().to_owned()).collect::<Vec<OsString>>()
@@ -121,7 +120,7 @@ pub(super) fn resolve(path: &Path) -> PathBuf {
             _ => continue,
         }
         match std::fs::read_link(resolved.join(&name)) {
-            Ok(target) if links < MAX_LINKS => {
+            Ok(target) if links < MAX_SYMLINKS => {
                 links += 1;
                 for part in names(&target).into_iter().rev() {
                     remaining.push_front(part);

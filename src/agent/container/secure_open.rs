@@ -1,6 +1,6 @@
-//! Opens and creates the sources and targets of volumes, and opens other files in the sandbox. At the same time, a task
-//! may replace folders that it may write to by links, for example to the cluster's keys. So each path is checked after
-//! it was opened.
+//! Opens and creates the sources and targets of volumes, and opens other files in the sandbox. A task may concurrently
+//! replace a writable folder with a symlink, for example to the cluster's keys. To avoid this race, each path is
+//! checked after it is opened.
 
 use super::paths::{normalize, resolve};
 use super::{HostPathPolicy, Mount, Source};
@@ -10,22 +10,22 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
-/// Opens a file in the sandbox for reading. `real_sandbox` is the sandbox's path without links. `None` if the file is
-/// missing, not a regular file, behind a link out of the sandbox, or a hard link to a file of another user.
+/// Opens a file in the sandbox for reading. `real_sandbox` is the sandbox's canonical path. Returns `None` if the file
+/// is missing, is not a regular file, resolves to outside the sandbox, or is a hard link to another user's file.
 /// # Errors
 /// The file cannot be read.
 pub fn open_existing_file(path: &Path, real_sandbox: &Path) -> io::Result<Option<File>> {
     let Ok(opened) = path_handle(path) else { return Ok(None) };
     let is_inside = fs::read_link(path_of(&opened))?.starts_with(real_sandbox);
-    let found = opened.metadata()?;
-    let is_own = found.uid() == real_sandbox.metadata()?.uid();
-    if !(is_inside && is_own && found.is_file()) {
+    let metadata = opened.metadata()?;
+    let has_sandbox_owner = metadata.uid() == real_sandbox.metadata()?.uid();
+    if !(is_inside && has_sandbox_owner && metadata.is_file()) {
         return Ok(None);
     }
     File::open(path_of(&opened)).map(Some)
 }
 
-/// Opens the source of a volume. `real_sandbox` is the sandbox's path without links.
+/// Opens the source of a volume. `real_sandbox` is the sandbox's canonical path.
 /// # Errors
 /// The source must not be mounted, or cannot be opened. The message is for users.
 pub fn open_source(
@@ -50,30 +50,29 @@ pub fn open_source(
     Ok(opened)
 }
 
-/// Creates a folder in the sandbox if it is missing, and returns its real path. Links in the sandbox, for example from
-/// unpacked archives, must not lead out of it.
+/// Creates a folder in the sandbox if it is missing, and returns its canonical path. Symlinks, for example from
+/// extracted archives, must not point outside the sandbox.
 /// # Errors
 /// The folder cannot be created, or is outside of the sandbox. The error is a message for
 /// users.
 pub fn create_folder_in(sandbox: &Path, path: &Path) -> Result<PathBuf, String> {
-    let below = normalize(path);
-    let wanted = sandbox.join(below.strip_prefix("/").unwrap_or(&below));
+    let relative = normalize(path);
+    let wanted = sandbox.join(relative.strip_prefix("/").unwrap_or(&relative));
     let failed = |e: io::Error| format!("{}: cannot be created: {e}", wanted.display());
     let real_sandbox = sandbox.canonicalize().map_err(failed)?;
     let real = resolve(&wanted);
-    let Ok(below) = real.strip_prefix(&real_sandbox) else {
+    let Ok(relative) = real.strip_prefix(&real_sandbox) else {
         return Err(format!("{}: leads out of the sandbox", wanted.display()));
     };
     if !real.exists() {
         let is_folder = true;
-        open_in_sandbox(below, &real_sandbox, is_folder).map_err(failed)?;
+        open_in_sandbox(relative, &real_sandbox, is_folder).map_err(failed)?;
     }
     Ok(real)
 }
 
-/// Opens a folder or file in the sandbox, and creates it if it is missing. Each folder is checked after it was opened,
-/// and the next one is created in that. A new folder gets the owner of the one around it, so that the task can write to
-/// it.
+/// Opens a folder or file in the sandbox, and creates it if it is missing. Each path component is opened and checked
+/// before its child is created. A new folder gets the owner of its parent, so that the task can write to it.
 /// # Errors
 /// It cannot be opened or created, or is outside of the sandbox.
 pub fn open_in_sandbox(path: &Path, real_sandbox: &Path, is_folder: bool) -> io::Result<File> {
@@ -106,14 +105,14 @@ fn create_folder(path: &Path, parent: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Both paths are without links.
+/// Both paths must be canonical.
 fn check_in_sandbox(real_path: &Path, real_sandbox: &Path) -> io::Result<()> {
     let is_inside = real_path.starts_with(real_sandbox);
     if is_inside { Ok(()) } else { Err(io::Error::other("it leads out of the sandbox")) }
 }
 
-/// Gives a new folder the mode 0755, whatever the umask is. A task may have replaced it by a link to a private key in
-/// the meantime, so links are not followed. Returns the opened folder.
+/// Sets the mode of a new folder to 0755, regardless of the umask. Does not follow symlinks, since a task may have
+/// replaced the folder with a symlink to a private key. Returns the opened folder.
 /// # Errors
 /// It is not a folder, or has another owner.
 pub fn set_mode_755(folder: &Path) -> io::Result<File> {

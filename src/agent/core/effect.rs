@@ -24,7 +24,7 @@ pub enum Effect {
         key: TaskKey,
     },
     /// Connect to an executor that an earlier agent process has started. `may_be_starting`: the executor may not
-    /// listen on its socket yet. Otherwise, one that does not listen has ended.
+    /// listen on its socket yet. Otherwise, an executor that is not listening has exited.
     Reconnect {
         key: TaskKey,
         may_be_starting: bool,

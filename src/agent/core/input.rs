@@ -4,12 +4,12 @@ use mesoform_mesos::agent_protocol::MasterMessage;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// The present time on two clocks.
+/// The current monotonic and wall-clock time.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Now {
     /// Time since the start of the agent. Changes of the host's clock do not affect it.
     pub monotonic: Duration,
-    /// The host's clock, in seconds since 1970.
+    /// Wall-clock time, in seconds since the Unix epoch.
     pub unix_seconds: f64,
 }
 
@@ -33,7 +33,7 @@ pub enum Input {
 /// The state of a task, as its executor reports it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExecutorEvent {
-    /// The task waits for something before it starts. The text is a message for users.
+    /// The task is being prepared and has not started yet. The text is a progress message for users.
     Preparing(String),
     Running(Running),
     Ended(Exit),

@@ -34,12 +34,12 @@ impl TaskKey {
         if self.run == 0 { name } else { format!("{name}-{}", self.run) }
     }
 
-    /// The key with the same ids whose short name is `name`, if there can be one.
+    /// Parses `name` as the short name of a run of this task, and returns the key of that run.
     pub fn with_short_name(&self, name: &str) -> Option<Self> {
         let first = Self { run: 0, ..self.clone() };
         let run = match name.strip_prefix(&first.short_name())? {
             "" => 0,
-            later => later.strip_prefix('-')?.parse().ok()?,
+            suffix => suffix.strip_prefix('-')?.parse().ok()?,
         };
         Some(Self { run, ..first })
     }

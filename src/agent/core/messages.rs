@@ -55,7 +55,7 @@ impl Core {
             effects.push(Effect::StoreAgentId(agent_id));
         }
         self.registered_leader = Some(revision);
-        self.tasks.values_mut().for_each(Task::send_soon);
+        self.tasks.values_mut().for_each(Task::reset_backoff);
         effects.extend(self.send_due_updates(now));
         effects
     }
@@ -76,8 +76,8 @@ impl Core {
             }
             let mut key = TaskKey::of(framework, &info);
             if let Some(earlier) = self.latest_run(&key) {
-                // Frameworks use an id again only after they have acknowledged the end of the earlier task. Until then,
-                // the master has repeated the message.
+                // Frameworks reuse an id only after they have acknowledged the end of the earlier task. Before that,
+                // the message is a duplicate.
                 if !self.tasks.get(&earlier).is_some_and(Task::is_ended_and_acknowledged) {
                     continue;
                 }

@@ -1,4 +1,4 @@
-//! The decisions of the agent, without IO: from which masters it accepts messages (for example to launch or kill a
+//! The agent's state machine, without IO: from which masters it accepts messages (for example to launch or kill a
 //! task), the state of each task, and when to send status updates. The main loop passes [`Input`]s to it, and carries
 //! out the [`Effect`]s in sequence.
 
@@ -29,7 +29,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Maximum number of updates in one report.
-const REPORT_SIZE: usize = 100;
+const MAX_UPDATES_PER_REPORT: usize = 100;
 
 /// Constant properties of the host.
 #[derive(Debug, Clone)]
@@ -52,7 +52,7 @@ pub struct Core {
     tasks: BTreeMap<TaskKey, Task>,
     /// The number of tasks that have ended since the start of this process, by final state.
     ended_tasks: BTreeMap<TaskState, u64>,
-    /// Why the agent must stop when all tasks have ended.
+    /// Set once a master has requested a shutdown. The agent stops when all tasks have ended.
     shutdown_reason: Option<String>,
 }
 
@@ -212,7 +212,7 @@ impl Core {
             .values_mut()
             .filter_map(|task| task.take_due_update(now.monotonic))
             .collect();
-        due.chunks(REPORT_SIZE).filter_map(|updates| self.report(updates.to_vec())).collect()
+        due.chunks(MAX_UPDATES_PER_REPORT).filter_map(|updates| self.report(updates.to_vec())).collect()
     }
 
     fn report(&self, updates: Vec<StatusUpdate>) -> Option<Effect> {

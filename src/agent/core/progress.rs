@@ -10,7 +10,7 @@ pub struct Launch {
     pub format: u32,
     pub framework: FrameworkInfo,
     pub task: TaskInfo,
-    /// The boot of the host in which the task was launched. Processes do not survive a reboot.
+    /// The host's boot id when the task was launched. Processes do not survive a reboot.
     pub boot_id: String,
     /// When the agent received the request, in milliseconds since 1970.
     #[serde(rename = "ordered_ms")]

@@ -113,8 +113,8 @@ impl Simulation {
             let key = self.latest(TaskKey::new(&update.framework_id, &update.status.task_id));
             // Unknown tasks are not stored.
             let Some((_, progress)) = self.disk.get(&key) else { continue };
-            let kept = &progress.as_ref().unwrap().pending;
-            assert_eq!(kept.first(), Some(&update), "an update is stored before it is sent");
+            let stored = &progress.as_ref().unwrap().pending;
+            assert_eq!(stored.first(), Some(&update), "an update is stored before it is sent");
             let received = self.received.entry(key).or_default();
             if received.last().map(|s| &s.uuid) != Some(&update.status.uuid) {
                 received.push(update.status);
@@ -181,9 +181,9 @@ impl Simulation {
                 self.input(Input::Tick);
             }
             Step::Crash => {
-                let kept = self.disk.values().cloned();
-                let kept = kept.filter_map(|(launch, progress)| launch.zip(progress)).collect();
-                self.core = core(kept, self.newest_leader);
+                let stored = self.disk.values().cloned();
+                let stored = stored.filter_map(|(launch, progress)| launch.zip(progress)).collect();
+                self.core = core(stored, self.newest_leader);
                 self.input(Input::Recovered);
             }
         }

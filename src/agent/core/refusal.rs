@@ -30,7 +30,7 @@ pub fn of(task: &TaskInfo) -> Option<Refusal> {
             "custom executors of frameworks are not supported; use a command",
         ));
     }
-    if let Some(container) = task.container.as_ref().and_then(of_container) {
+    if let Some(container) = task.container.as_ref().and_then(check_container) {
         return Some(unsupported(container));
     }
     if let Some(cause) = task.health_check.as_ref().and_then(health::invalid_reason) {
@@ -38,7 +38,7 @@ pub fn of(task: &TaskInfo) -> Option<Refusal> {
     }
     let has_image = task.container.as_ref().is_some_and(|container| container.image().is_some());
     match &task.command {
-        Some(command) => of_command(command, has_image),
+        Some(command) => check_command(command, has_image),
         // The image has a default command.
         None if has_image => None,
         None => Some(invalid("the task has no command")),
@@ -47,21 +47,21 @@ pub fn of(task: &TaskInfo) -> Option<Refusal> {
 
 /// The reason to reject a container, if any. Errors in an image name and its options are found later, when the task
 /// starts.
-fn of_container(container: &ContainerInfo) -> Option<&'static str> {
+fn check_container(container: &ContainerInfo) -> Option<&'static str> {
     if container.image().is_some() {
         return None;
     }
     if container.kind == ContainerType::Docker {
         return Some("the container has no image");
     }
-    let names_network = container.network_infos.iter().any(|network| network.name.is_some());
-    names_network.then_some("a command without an image can only use the host's network")
+    let has_named_network = container.network_infos.iter().any(|network| network.name.is_some());
+    has_named_network.then_some("a command without an image can only use the host's network")
 }
 
 /// The reason to reject a command, if any.
-fn of_command(command: &CommandInfo, has_image: bool) -> Option<Refusal> {
+fn check_command(command: &CommandInfo, has_image: bool) -> Option<Refusal> {
     let value = command.value.as_deref().unwrap_or_default();
-    // Without a value, the first argument names the program. An image can have a program of its own.
+    // Without a value, the first argument names the program. An image can have an entrypoint.
     let has_program =
         has_image || command.arguments.first().is_some_and(|program| !program.is_empty());
     if value.is_empty() && (command.is_shell() || !has_program) {

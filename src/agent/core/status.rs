@@ -53,7 +53,7 @@ impl StatusBuilder {
         self.complete_update(status, framework.clone(), agent.clone(), now)
     }
 
-    /// Adds the agent, the time and a new id.
+    /// Adds the agent id, a timestamp and a new UUID.
     fn complete_update(
         &self,
         mut status: TaskStatus,
@@ -124,7 +124,7 @@ pub fn apply_event(
     }
 }
 
-/// Reports progress only if no other update is waiting, so that a reconnecting master does not get all earlier
+/// Reports progress only if no other update is pending, so that a reconnecting master does not get all earlier
 /// steps.
 fn preparing_status(task: &Task, message: &str) -> Option<TaskStatus> {
     let is_due = task.progress.state == TaskState::Starting && task.progress.pending.is_empty();

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Time after which an unacknowledged update is sent again. It doubles each time.
 const FIRST_RESEND_DELAY: Duration = Duration::from_secs(10);
-/// Maximum time between two repetitions.
+/// Upper bound of the resend backoff.
 const MAX_RESEND_DELAY: Duration = Duration::from_secs(600);
 /// The default time between SIGTERM and SIGKILL, as in Mesos.
 const DEFAULT_GRACE: Duration = Duration::from_secs(3);
@@ -19,7 +19,7 @@ pub struct Task {
     pub running: Option<Running>,
     /// When the oldest unacknowledged update is sent next, on the clock of [`Now::monotonic`].
     due: Duration,
-    /// The time until it is sent again after that.
+    /// The current backoff between resends.
     resend_delay: Duration,
 }
 
@@ -81,7 +81,7 @@ impl Task {
     pub(super) fn request_kill(&mut self, requested: Option<Duration>) -> Duration {
         let grace = self.grace(requested);
         let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
-        let shortest = self.progress.kill_grace_ms.map_or(grace_ms, |known| known.min(grace_ms));
+        let shortest = self.progress.kill_grace_ms.map_or(grace_ms, |previous| previous.min(grace_ms));
         self.progress.kill_grace_ms = Some(shortest);
         self.progress.killing = true;
         grace
@@ -117,7 +117,7 @@ impl Task {
             return false;
         }
         self.progress.pending.remove(0);
-        self.send_soon();
+        self.reset_backoff();
         true
     }
 
@@ -127,7 +127,7 @@ impl Task {
     }
 
     /// Makes the oldest unacknowledged update due at once.
-    pub(super) fn send_soon(&mut self) {
+    pub(super) fn reset_backoff(&mut self) {
         self.due = Duration::ZERO;
         self.resend_delay = FIRST_RESEND_DELAY;
     }
@@ -137,7 +137,7 @@ impl Task {
         (!self.progress.pending.is_empty()).then_some(self.due)
     }
 
-    /// Returns the oldest update if it is due, and schedules its repetition.
+    /// Returns the oldest update if it is due, and schedules a resend.
     pub(super) fn take_due_update(&mut self, now: Duration) -> Option<StatusUpdate> {
         let update = self.progress.pending.first()?;
         if self.due > now {

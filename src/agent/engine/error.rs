@@ -15,7 +15,7 @@ pub enum EngineError {
     /// The image, container or network does not exist.
     #[error("{message}")]
     NotFound { message: String },
-    /// The object already has this state, or another one has the name.
+    /// The container is already in the requested state, or the name is in use.
     #[error("{message}")]
     Conflict { message: String },
     #[error("the container engine rejected the request: {message}")]

@@ -13,7 +13,7 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
 /// restarting.
 const MAX_FAILURES: u32 = 3;
 
-/// The sockets to try, in order. `variable` returns environment variables.
+/// The sockets to try, in order. `variable` looks up an environment variable.
 pub fn sockets(
     settings: Option<&[PathBuf]>,
     variable: impl Fn(&str) -> Option<String>,
@@ -58,14 +58,14 @@ pub async fn search_repeatedly(
         }
         let found = find(&sockets).await;
         failures = if found.is_some() { 0 } else { failures + 1 };
-        state.send_if_modified(|known| update(known, found, failures));
+        state.send_if_modified(|current| update(current, found, failures));
     }
 }
 
-/// Replaces the known engine with the one that was found, unless the engine may only be restarting. `failures`: the
+/// Replaces the `current` engine with the one that was found, unless the engine may only be restarting. `failures`: the
 /// number of consecutive failed searches. Returns whether the engine has changed.
-fn update(known: &mut Option<EngineInfo>, found: Option<EngineInfo>, failures: u32) -> bool {
-    if *known == found || (found.is_none() && failures < MAX_FAILURES) {
+fn update(current: &mut Option<EngineInfo>, found: Option<EngineInfo>, failures: u32) -> bool {
+    if *current == found || (found.is_none() && failures < MAX_FAILURES) {
         return false;
     }
     match &found {
@@ -81,7 +81,7 @@ fn update(known: &mut Option<EngineInfo>, found: Option<EngineInfo>, failures: u
             )
         }
     }
-    *known = found;
+    *current = found;
     true
 }
 
@@ -90,7 +90,7 @@ async fn query_engine(socket: &Path) -> Result<EngineInfo, EngineError> {
     let version = engine
         .send_request(REQUEST_TIMEOUT, |docker| async move { docker.version().await })
         .await?;
-    // Without a response, the defaults apply.
+    // If this request fails, the defaults apply.
     let system =
         engine.send_request(REQUEST_TIMEOUT, |docker| async move { docker.info().await }).await;
     Ok(describe(socket, version, system.unwrap_or_default()))
@@ -144,12 +144,12 @@ mod tests {
 
     #[test]
     fn a_restarting_engine_does_not_count_as_missing() {
-        let mut known = None;
-        assert!(update(&mut known, engine("1"), 0));
-        assert!(!update(&mut known, engine("1"), 0));
-        assert!(!update(&mut known, None, 1) && !update(&mut known, None, 2));
-        assert!(update(&mut known, engine("2"), 0));
-        assert!(update(&mut known, None, MAX_FAILURES));
-        assert_eq!(known, None);
+        let mut current = None;
+        assert!(update(&mut current, engine("1"), 0));
+        assert!(!update(&mut current, engine("1"), 0));
+        assert!(!update(&mut current, None, 1) && !update(&mut current, None, 2));
+        assert!(update(&mut current, engine("2"), 0));
+        assert!(update(&mut current, None, MAX_FAILURES));
+        assert_eq!(current, None);
     }
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Minimum time since the last use of an image, since the container of a new image may not exist yet.
+/// Images are kept at least this long after their last use: the container for a new image may not exist yet.
 const MIN_AGE: Duration = Duration::from_secs(15 * 60);
 
 /// `pulled.json` in a task's folder: an image that its executor has pulled. The agent adds it to `images.json`, and
@@ -37,11 +37,11 @@ impl Stored for PulledImage {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Images {
     format: u32,
-    images: BTreeMap<String, KnownImage>,
+    images: BTreeMap<String, TrackedImage>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct KnownImage {
+struct TrackedImage {
     /// The name under which mesoform has pulled the image first.
     name: String,
     /// Other names under which mesoform has pulled the same image.
@@ -51,7 +51,7 @@ struct KnownImage {
     used_ms: u64,
 }
 
-impl KnownImage {
+impl TrackedImage {
     fn names(&self) -> impl Iterator<Item = &String> {
         std::iter::once(&self.name).chain(&self.other_names)
     }
@@ -72,26 +72,26 @@ impl Images {
     /// is not added, and so never removed: others may use the name.
     fn add(&mut self, image: PulledImage, now_ms: u64) {
         let PulledImage { name, id, is_new, .. } = image;
-        if !is_new && !self.images.values().flat_map(KnownImage::names).any(|known| *known == name)
+        if !is_new && !self.images.values().flat_map(TrackedImage::names).any(|tracked| *tracked == name)
         {
             return;
         }
-        let known = self.images.entry(id).or_insert_with(|| KnownImage {
+        let tracked = self.images.entry(id).or_insert_with(|| TrackedImage {
             name: name.clone(),
             other_names: BTreeSet::new(),
             used_ms: now_ms,
         });
-        known.used_ms = now_ms;
-        if known.name != name {
-            known.other_names.insert(name);
+        tracked.used_ms = now_ms;
+        if tracked.name != name {
+            tracked.other_names.insert(name);
         }
     }
 
     fn mark_used(&mut self, ids: &BTreeSet<String>, now_ms: u64) {
-        for (_, known) in
+        for (_, tracked) in
             self.images.iter_mut().filter(|(id, _)| ids.contains(without_algorithm(id)))
         {
-            known.used_ms = now_ms;
+            tracked.used_ms = now_ms;
         }
     }
 
@@ -99,8 +99,8 @@ impl Images {
     fn unused_for(&self, max_age: Duration, now_ms: u64) -> Vec<String> {
         let max_age = max_age.max(MIN_AGE).as_millis();
         let is_old =
-            |known: &KnownImage| u128::from(now_ms.saturating_sub(known.used_ms)) >= max_age;
-        self.images.iter().filter(|(_, known)| is_old(known)).map(|(id, _)| id.clone()).collect()
+            |tracked: &TrackedImage| u128::from(now_ms.saturating_sub(tracked.used_ms)) >= max_age;
+        self.images.iter().filter(|(_, tracked)| is_old(tracked)).map(|(id, _)| id.clone()).collect()
     }
 }
 
@@ -126,8 +126,8 @@ pub async fn clean(
     if images != before {
         disk::write(&path, &images)?;
     }
-    // Also remove the files of images that were not added. Otherwise, the next clean-up would add these images if
-    // mesoform has pulled another one with the same name by then.
+    // Remove `pulled.json` even if its image was not added. Otherwise, the next clean-up would add that image if
+    // mesoform has pulled another image with the same name by then.
     for (path, _) in pulled {
         let _ = std::fs::remove_file(path);
     }
@@ -177,10 +177,10 @@ fn without_algorithm(id: &str) -> &str {
     id.strip_prefix("sha256:").unwrap_or(id)
 }
 
-/// Removes an image, but not the names that mesoform has not pulled: users may need them. Returns false if the engine
-/// refused this, for example because a container uses the image.
-async fn remove(engine: &Engine, id: &str, image: &KnownImage) -> Result<bool, EngineError> {
-    match remove_names(engine, id, image).await {
+/// Removes an image, but keeps tags that mesoform has not pulled, since users may need them. Returns false if the
+/// engine refuses, for example because a container uses the image.
+async fn remove(engine: &Engine, id: &str, image: &TrackedImage) -> Result<bool, EngineError> {
+    match remove_tags(engine, id, image).await {
         Ok(()) => Ok(true),
         // The next clean-up tries again.
         Err(error) if error.is_response() => {
@@ -191,24 +191,24 @@ async fn remove(engine: &Engine, id: &str, image: &KnownImage) -> Result<bool, E
     }
 }
 
-/// Removes the names that mesoform has pulled. The engine deletes an image together with its last name.
-async fn remove_names(engine: &Engine, id: &str, image: &KnownImage) -> Result<(), EngineError> {
+/// Removes the tags that mesoform has pulled. Removing the last tag also removes the image.
+async fn remove_tags(engine: &Engine, id: &str, image: &TrackedImage) -> Result<(), EngineError> {
     for name in image.names() {
         let found = engine.find_image(name).await?;
         if found.is_some_and(|found| found.id.as_deref() == Some(id)) {
             delete(engine, name).await?;
         }
     }
-    // If newer images have taken these names, the image may still exist without a name. If it has another name, it must
-    // stay: engines would also delete such an image by its id.
-    let left = engine.find_image(id).await?;
-    if left.is_some_and(|left| left.repo_tags.unwrap_or_default().is_empty()) {
+    // If the tags have moved to newer images, the image may be left dangling. Only delete it by id if it has no tags,
+    // since engines would delete a tagged image, too.
+    let remaining = engine.find_image(id).await?;
+    if remaining.is_some_and(|remaining| remaining.repo_tags.unwrap_or_default().is_empty()) {
         delete(engine, id).await?;
     }
     Ok(())
 }
 
-/// Removes a name of an image, or an image by its id.
+/// Removes a tag, or an image by its id.
 async fn delete(engine: &Engine, image: &str) -> Result<(), EngineError> {
     let removed = engine.send_request(SLOW_REQUEST_TIMEOUT, |docker| async move {
         docker.remove_image(image, None::<RemoveImageOptions>, None).await

@@ -68,7 +68,7 @@ impl Engine {
     pub async fn connect(socket: &Path) -> Result<Self, EngineError> {
         let path =
             socket.to_str().ok_or_else(|| EngineError::InvalidPath { path: socket.to_owned() })?;
-        // bollard needs a version of the API, but its requests contain none, so each engine uses its own.
+        // bollard requires an API version but does not send it, so each engine uses its default version.
         let docker =
             Docker::connect_with_unix(path, SLOW_REQUEST_TIMEOUT.as_secs(), API_DEFAULT_VERSION)
                 .map_err(|e| EngineError::of(socket, &e))?;
@@ -89,10 +89,10 @@ impl Engine {
     where
         F: Future<Output = Result<T, bollard::errors::Error>>,
     {
-        let answer = tokio::time::timeout(limit, request(self.docker.clone())).await;
-        let answer =
-            answer.map_err(|_| EngineError::Timeout { socket: self.socket.clone(), limit })?;
-        answer.map_err(|e| EngineError::of(&self.socket, &e))
+        let result = tokio::time::timeout(limit, request(self.docker.clone())).await;
+        let result =
+            result.map_err(|_| EngineError::Timeout { socket: self.socket.clone(), limit })?;
+        result.map_err(|e| EngineError::of(&self.socket, &e))
     }
 
     /// The configuration and state of a container.
@@ -130,12 +130,12 @@ impl Engine {
         Ok(find::is_podman(&version))
     }
 
-    /// The underlying client, for requests with a stream as response.
+    /// The underlying client, for streaming requests.
     pub fn docker(&self) -> &Docker {
         &self.docker
     }
 
-    /// The error of a request that was sent by [`Engine::docker`].
+    /// Converts the error of a request that was sent through [`Engine::docker`].
     pub fn error(&self, error: &bollard::errors::Error) -> EngineError {
         EngineError::of(&self.socket, error)
     }

@@ -7,19 +7,19 @@ use std::path::Path;
 use std::process::ExitCode;
 use tokio_util::sync::CancellationToken;
 
-/// The exit status if the command line is not one of the above.
-const WRONG_ARGUMENTS: u8 = 5;
+/// The exit code for invalid arguments.
+const USAGE_ERROR: u8 = 5;
 
 fn main() -> ExitCode {
     tracing_subscriber::fmt().with_writer(std::io::stderr).init();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    let ended = match arguments[..] {
+    let result = match arguments[..] {
         ["executor", "--dir", dir] => executor(Path::new(dir)),
         [settings] => agent(Path::new(settings)),
-        _ => return ExitCode::from(WRONG_ARGUMENTS),
+        _ => return ExitCode::from(USAGE_ERROR),
     };
-    match ended {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             tracing::error!(%error, "the program failed");

@@ -8,7 +8,7 @@ use tokio::task::AbortHandle;
 /// Number of threads for blocking calls, such as name resolution.
 const MAX_BLOCKING_THREADS: usize = 4;
 
-/// A thread with an async runtime. It starts with the first work, so that plain processes do not
+/// A thread with an async runtime. It starts lazily on the first `spawn`, since plain processes do not
 /// need it, and ends with the executor.
 /// The thread inherits the executor's blocked signals. Only the main thread may start processes:
 /// it reaps them, and the kernel kills them when the thread that started them ends (`PR_SET_PDEATHSIG`).

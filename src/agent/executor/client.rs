@@ -28,7 +28,7 @@ impl Client {
         let mut line = serde_json::to_vec(message).map_err(|_| Disconnected)?;
         line.push(b'\n');
         match self.stream.write_all(&line) {
-            // The last requests of the client may be unread. After them, `read` finds the end.
+            // The client's last requests may still be buffered. `read` returns them, and then detects EOF.
             Err(error) if error.kind() == ErrorKind::BrokenPipe => Ok(()),
             sent => sent.map_err(|_| Disconnected),
         }

@@ -12,8 +12,8 @@ pub enum ExecutorError {
         "the executor must start before all other threads, but there are {threads}; this is a bug"
     )]
     Threads { threads: usize },
-    #[error("the executor cannot {doing}: {source}")]
-    SystemCall { doing: &'static str, source: Errno },
+    #[error("the executor cannot {action}: {source}")]
+    SystemCall { action: &'static str, source: Errno },
     #[error("{}: the executor cannot listen: {source}", path.display())]
     Listen { path: PathBuf, source: std::io::Error },
     #[error("the executor cannot create its event queue: {source}")]

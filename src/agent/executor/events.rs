@@ -15,7 +15,7 @@ const MAX_EVENTS: usize = 64;
 /// An event for the main loop.
 #[derive(Debug)]
 pub enum Event {
-    /// What the task waits for before it starts, such as `pulling nginx: 12 of 60 MB`.
+    /// A progress message before the task starts, such as `pulling nginx: 12 of 60 MB`.
     Progress(String),
     /// The preparation of the task has ended. The error is a message for users.
     Prepared(Result<(), String>),
@@ -26,8 +26,8 @@ pub enum Event {
     /// The result of the health checks changed.
     Health(Health),
     /// The task must end because of a failure: SIGTERM, and after `grace` SIGKILL.
-    Fail { why: Failure, grace: Duration },
-    /// Run a command next to the task's own processes.
+    Fail { failure: Failure, grace: Duration },
+    /// Run an additional command in the task's environment, like `docker exec`.
     Execute(Execute),
     /// The time limit of an [`Event::Execute`] has expired, and the receiver of its result is dropped.
     CommandTimedOut,

@@ -180,7 +180,7 @@ impl ExecutorLoop {
 
     fn handle_event(&mut self, event: Event) {
         match event {
-            // Progress that was reported before a kill is outdated.
+            // Ignore late progress messages once the task has started or ended.
             Event::Progress(message) => {
                 if matches!(self.last_message, None | Some(ExecutorMessage::Preparing { .. })) {
                     self.broadcast(ExecutorMessage::Preparing { message });
@@ -197,14 +197,14 @@ impl ExecutorLoop {
             Event::Started(started) => self.handle_started(started),
             Event::Ended(ended) => {
                 let memory_watch = self.memory_watch.as_mut();
-                // Before the end, so that the exit gets this reason.
-                if let Some(why) = memory_watch.and_then(|watch| watch.explain_end(&ended)) {
-                    self.handle(Input::Fail { why, grace: Duration::ZERO });
+                // Handle the failure before `Input::Ended`, so that the exit records its reason.
+                if let Some(failure) = memory_watch.and_then(|watch| watch.explain_end(&ended)) {
+                    self.handle(Input::Fail { failure, grace: Duration::ZERO });
                 }
                 self.handle(Input::Ended(ended));
             }
             Event::Health(health) => self.update_health(health),
-            Event::Fail { why, grace } => self.handle(Input::Fail { why, grace }),
+            Event::Fail { failure, grace } => self.handle(Input::Fail { failure, grace }),
             Event::Execute(execute) => self.runtime.execute(execute),
             Event::CommandTimedOut => self.runtime.kill_timed_out_commands(),
             // The main loop checks the runtime after each event.
@@ -230,8 +230,8 @@ impl ExecutorLoop {
             self.handle(Input::SupervisorEnded);
         }
         let memory_watch = self.memory_watch.as_mut();
-        if let Some(why) = memory_watch.and_then(|watch| watch.check(ready.memory, child_ended)) {
-            self.handle(Input::Fail { why, grace: Duration::ZERO });
+        if let Some(failure) = memory_watch.and_then(|watch| watch.check(ready.memory, child_ended)) {
+            self.handle(Input::Fail { failure, grace: Duration::ZERO });
         }
         self.read_clients(&ready.clients);
         self.copy_output(&ready.outputs);
@@ -245,23 +245,23 @@ impl ExecutorLoop {
     }
 
     fn poll(&self) -> Result<Ready, ExecutorError> {
-        let wanted = PollFlags::POLLIN;
+        let flags = PollFlags::POLLIN;
         let mut fds = vec![
-            PollFd::new(self.signals.as_fd(), wanted),
-            PollFd::new(self.listener.as_fd(), wanted),
-            PollFd::new(self.events.as_fd(), wanted),
+            PollFd::new(self.signals.as_fd(), flags),
+            PollFd::new(self.listener.as_fd(), flags),
+            PollFd::new(self.events.as_fd(), flags),
         ];
-        let clients = self.clients.iter().map(|c| PollFd::new(c.as_fd(), wanted));
+        let clients = self.clients.iter().map(|c| PollFd::new(c.as_fd(), flags));
         fds.extend(clients);
-        fds.extend(self.outputs.iter().map(|output| PollFd::new(output.as_fd(), wanted)));
+        fds.extend(self.outputs.iter().map(|output| PollFd::new(output.as_fd(), flags)));
         let supervisor_pipe = self.supervisor_pipe.as_ref().filter(|_| !self.supervisor_ended);
         let polls_supervisor = supervisor_pipe.is_some();
-        fds.extend(supervisor_pipe.map(|fd| PollFd::new(fd.as_fd(), wanted)));
+        fds.extend(supervisor_pipe.map(|fd| PollFd::new(fd.as_fd(), flags)));
         fds.extend(self.memory_watch.as_ref().and_then(MemoryWatch::poll_fd));
         match poll(&mut fds, self.poll_timeout()) {
             Ok(_) | Err(nix::errno::Errno::EINTR) => {}
             Err(source) => {
-                return Err(ExecutorError::SystemCall { doing: "wait for events", source });
+                return Err(ExecutorError::SystemCall { action: "wait for events", source });
             }
         }
         // `handle_ready` always reads the first three: signals, new clients and events.
@@ -288,12 +288,12 @@ impl ExecutorLoop {
         let now = self.start_time.elapsed();
         let until_tick = self.lifecycle.wake_at().map(|at| at.saturating_sub(now));
         let until_memory_check = self.memory_watch.as_ref().and_then(MemoryWatch::wake_in);
-        let Some(left) = until_tick.into_iter().chain(until_memory_check).min() else {
+        let Some(remaining) = until_tick.into_iter().chain(until_memory_check).min() else {
             return PollTimeout::NONE;
         };
         // Rounded up, so that the timer has expired after the wait.
-        let left_ms = left.as_millis() + 1;
-        PollTimeout::try_from(left_ms.min(MAX_POLL_MS)).unwrap_or(PollTimeout::MAX)
+        let remaining_ms = remaining.as_millis() + 1;
+        PollTimeout::try_from(remaining_ms.min(MAX_POLL_MS)).unwrap_or(PollTimeout::MAX)
     }
 
     fn accept_client(&mut self, stream: std::os::unix::net::UnixStream) {
@@ -423,7 +423,7 @@ struct Ready {
     memory: bool,
 }
 
-/// The pipe whose end of file shows that the supervisor has ended; `None` without a supervisor.
+/// The pipe on which EOF signals that the supervisor has ended; `None` without a supervisor.
 fn supervisor_pipe() -> Result<Option<OwnedFd>, ExecutorError> {
     let Ok(value) = std::env::var(SUPERVISOR_FD) else { return Ok(None) };
     let fd: Option<i32> = value.parse().ok().filter(|fd| *fd > 2);

@@ -40,7 +40,7 @@ pub enum FailureReason {
     Unhealthy,
     /// The image does not exist or cannot be pulled.
     Image,
-    /// A reason of a later version.
+    /// An unknown reason, written by a newer version.
     #[serde(other)]
     Other,
 }
@@ -66,7 +66,7 @@ impl Exit {
         Self { format: Self::FORMAT, outcome, cause, reason: None, message, at_ms: now_ms() }
     }
 
-    /// The file in the folder of a task.
+    /// The path of `exit.json` in a task's folder.
     pub fn path(dir: &Path) -> PathBuf {
         dir.join("exit.json")
     }

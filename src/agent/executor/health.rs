@@ -18,7 +18,7 @@ const DEFAULT_TIMEOUT: f64 = 20.0;
 const DEFAULT_GRACE: f64 = 10.0;
 /// Mesos' default number of consecutive failures after which the task is killed.
 const DEFAULT_MAX_FAILURES: u32 = 3;
-/// Maximum of all times: a year. Some frameworks send a time for "never" that clocks cannot represent.
+/// Durations are capped at a year. Some frameworks express "never" with a value that would overflow the clock.
 const MAX_SECONDS: f64 = 365.0 * 24.0 * 3600.0;
 
 /// A valid health check.
@@ -31,7 +31,7 @@ enum Check {
 
 /// Why `check` is invalid; `None` if it is valid.
 pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
-    Check::of(check).err()
+    Check::parse(check).err()
 }
 
 /// Checks a task until there were too many consecutive failures. The executor then sends SIGTERM to it, and SIGKILL
@@ -39,7 +39,7 @@ pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
 pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events: EventSender) {
     let start = Instant::now();
     // The agent rejects invalid checks.
-    let Ok(parsed) = Check::of(&check) else { return };
+    let Ok(parsed) = Check::parse(&check) else { return };
     let mut tracker = Tracker::new(timing(&check), Duration::ZERO);
     loop {
         sleep_until(start + tracker.next_probe()).await;
@@ -60,8 +60,8 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
         if change.exhausted {
             let failures = tracker.consecutive_failures();
             let message = format!("unhealthy: {message} ({failures} in a row)");
-            let why = Failure { reason: FailureReason::Unhealthy, message };
-            return events.send(Event::Fail { why, grace: kill_grace }).await;
+            let failure = Failure { reason: FailureReason::Unhealthy, message };
+            return events.send(Event::Fail { failure, grace: kill_grace }).await;
         }
     }
 }
@@ -82,10 +82,10 @@ fn timing(check: &HealthCheck) -> Timing {
 
 impl Check {
     /// Parses a health check. The error is a message for users.
-    fn of(check: &HealthCheck) -> Result<Self, String> {
+    fn parse(check: &HealthCheck) -> Result<Self, String> {
         match (check.kind, &check.command, &check.http, &check.tcp) {
-            (Some(HealthCheckType::Command), Some(command), _, _) => Self::of_command(command),
-            (Some(HealthCheckType::Http), _, Some(http), _) => Self::of_http(http),
+            (Some(HealthCheckType::Command), Some(command), _, _) => Self::parse_command(command),
+            (Some(HealthCheckType::Http), _, Some(http), _) => Self::parse_http(http),
             (Some(HealthCheckType::Tcp), _, _, Some(tcp)) => {
                 Ok(Self::Tcp { port: port(tcp.port)?, ipv6: is_ipv6(tcp.protocol.as_deref()) })
             }
@@ -96,7 +96,7 @@ impl Check {
         }
     }
 
-    fn of_command(command: &CommandInfo) -> Result<Self, String> {
+    fn parse_command(command: &CommandInfo) -> Result<Self, String> {
         let value = command.value.as_ref().filter(|value| !value.is_empty());
         let command_line = if command.is_shell() {
             value.map(|line| vec!["/bin/sh".to_owned(), "-c".to_owned(), line.clone()])
@@ -115,7 +115,7 @@ impl Check {
         Ok(Self::Command { command: command_line, environment })
     }
 
-    fn of_http(http: &HttpCheck) -> Result<Self, String> {
+    fn parse_http(http: &HttpCheck) -> Result<Self, String> {
         let tls = match http.scheme.as_deref().unwrap_or("http") {
             "http" => false,
             "https" => true,
@@ -130,7 +130,7 @@ impl Check {
         Ok(Self::Http { tls, port: port(http.port)?, path, ipv6 })
     }
 
-    /// The loopback address for the check, and the task's own one; `None` if the task uses the host's network.
+    /// The loopback address for the check, and the task's own address (`None` if it uses the host's network).
     fn addresses(&self, task: &Started) -> (IpAddr, Option<IpAddr>) {
         let ipv6 = matches!(self, Self::Http { ipv6: true, .. } | Self::Tcp { ipv6: true, .. });
         let loopback = if ipv6 { Ipv6Addr::LOCALHOST.into() } else { Ipv4Addr::LOCALHOST.into() };
@@ -161,25 +161,25 @@ impl Check {
         let Some(own_address) = own_address else {
             return loopback_probe.run_with_redirects(limit).await;
         };
-        // As in Mesos, the probe runs in the task's network, since an app may only listen on the loopback address.
-        match run_inside(task.pid, loopback_probe, limit).await {
+        // As in Mesos, the probe runs in the task's network namespace, since an app may listen only on loopback.
+        match run_in_namespace(task.pid, loopback_probe, limit).await {
             Some(result) => result,
-            // Only root can enter the task's network.
+            // Only root can enter the namespace.
             None => probe(own_address)?.run_with_redirects(limit).await,
         }
     }
 
-    /// Runs the command of the check next to the task.
+    /// Runs the command of the check in the task's environment.
     async fn execute(&self, limit: Duration, events: &EventSender) -> Result<(), String> {
         let Self::Command { command, environment } = self.clone() else { return Ok(()) };
         let (reply, result) = oneshot::channel();
         events.send(Event::Execute(Execute { command, environment, reply })).await;
         // At the time limit, the receiver `result` is dropped, which tells the runtime to kill the command.
-        let Ok(answer) = timeout(limit, result).await else {
+        let Ok(result) = timeout(limit, result).await else {
             events.send(Event::CommandTimedOut).await;
             return Err(format!("timed out after {limit:?}"));
         };
-        match answer {
+        match result {
             Ok(Ok(0)) => Ok(()),
             Ok(Ok(status)) => Err(format!("exited with status {status}")),
             Ok(Err(cause)) => Err(cause),
@@ -199,7 +199,7 @@ fn port(port: u32) -> Result<u16, String> {
 
 /// Runs a probe in the network namespace of the process `pid`. Returns `None` if the namespace cannot be entered, and
 /// `Some(None)` if the probe has no result.
-async fn run_inside(pid: i32, probe: Probe, limit: Duration) -> Option<Option<Result<(), String>>> {
+async fn run_in_namespace(pid: i32, probe: Probe, limit: Duration) -> Option<Option<Result<(), String>>> {
     let network = File::open(format!("/proc/{pid}/ns/net")).ok().filter(|_| pid > 0)?;
     let (sender, receiver) = oneshot::channel();
     // Only this thread changes its namespace, and it ends with the probe.
@@ -257,7 +257,7 @@ mod tests {
 
     #[test]
     fn commands_are_read_as_mesos_reads_them() {
-        let line = |check: &HealthCheck| match Check::of(check) {
+        let line = |check: &HealthCheck| match Check::parse(check) {
             Ok(Check::Command { command, .. }) => command.join("|"),
             other => panic!("{other:?}"),
         };
@@ -287,7 +287,7 @@ mod tests {
         ] {
             let mut check = http("http", 80);
             check.http.as_mut().unwrap().protocol = protocol.map(str::to_owned);
-            let addresses = Check::of(&check).unwrap().addresses(&task(own));
+            let addresses = Check::parse(&check).unwrap().addresses(&task(own));
             assert_eq!(addresses, (ip(local), expected.map(ip)), "{protocol:?} {own:?}");
         }
     }

@@ -1,4 +1,4 @@
-//! The decisions of an executor, without IO: when to kill the task, when to record its exit, and
+//! The executor's state machine, without IO: when to kill the task, when to record its exit, and
 //! when to stop.
 
 use super::events::{Ended, Failure};
@@ -23,7 +23,7 @@ pub enum Input {
     },
     /// The task must end because of a failure. If it has ended already, [`Input::Ended`] follows.
     Fail {
-        why: Failure,
+        failure: Failure,
         grace: Duration,
     },
     /// Mesoform's own supervisor, which started the agent, has ended. The tasks must end with it.
@@ -58,14 +58,14 @@ pub enum Effect {
     Stop,
 }
 
-/// What the executor waits for. Times are since its start.
+/// Times are relative to the executor's start.
 #[derive(Debug)]
 enum Phase {
-    /// The end of the task.
+    /// Waiting for the task to end.
     Running { kill_at: Option<Duration>, cause: Option<StopCause>, failure: Option<Failure> },
-    /// The exit on the disk.
+    /// Writing the exit to the disk.
     Recording { exit: Exit, retry_at: Duration, is_reported: bool },
-    /// The acknowledgement of the exit.
+    /// Waiting for clients to acknowledge the exit.
     Reported { stop_at: Duration },
 }
 
@@ -93,7 +93,7 @@ impl Lifecycle {
         match input {
             Input::Ended(ended) => self.handle_end(ended, now),
             Input::Kill { grace } => self.kill(StopCause::Requested, grace, now),
-            Input::Fail { why, grace } => self.fail(why, grace, now),
+            Input::Fail { failure, grace } => self.fail(failure, grace, now),
             Input::SupervisorEnded => self.kill(StopCause::SupervisorEnded, SUPERVISOR_GRACE, now),
             Input::Terminate { grace } => self.kill(StopCause::Terminated, grace, now),
             Input::Recorded => self.report_exit(now),
@@ -116,10 +116,10 @@ impl Lifecycle {
     }
 
     /// Ends the task because of a failure. If the task is already being killed, the failure is not recorded.
-    fn fail(&mut self, why: Failure, grace: Duration, now: Duration) -> Vec<Effect> {
+    fn fail(&mut self, new_failure: Failure, grace: Duration, now: Duration) -> Vec<Effect> {
         let Phase::Running { cause, failure, .. } = &mut self.phase else { return vec![] };
         if cause.is_none() {
-            failure.get_or_insert(why);
+            failure.get_or_insert(new_failure);
         }
         self.terminate(grace, now)
     }
@@ -128,8 +128,8 @@ impl Lifecycle {
     fn terminate(&mut self, grace: Duration, now: Duration) -> Vec<Effect> {
         let Phase::Running { kill_at, .. } = &mut self.phase else { return vec![] };
         let is_first_request = kill_at.is_none();
-        let wanted = now.saturating_add(grace);
-        *kill_at = Some(kill_at.map_or(wanted, |at| at.min(wanted)));
+        let deadline = now.saturating_add(grace);
+        *kill_at = Some(kill_at.map_or(deadline, |at| at.min(deadline)));
         let mut effects = if is_first_request { vec![Effect::Terminate] } else { vec![] };
         effects.extend(self.tick(now));
         effects
@@ -156,7 +156,7 @@ impl Lifecycle {
         report
     }
 
-    /// Schedules the next attempt to write the exit. The agent does not have to wait for it, but the executor does.
+    /// Schedules the next attempt to write the exit. The exit is reported at once, but the executor keeps running.
     fn schedule_recording(&mut self, now: Duration) -> Vec<Effect> {
         let Phase::Recording { exit, retry_at, is_reported } = &mut self.phase else {
             return vec![];
@@ -255,10 +255,10 @@ mod tests {
 
     #[test]
     fn the_first_of_a_failure_and_a_kill_is_recorded() {
-        let why = || Failure { reason: FailureReason::Unhealthy, message: "status 503".into() };
+        let failure = || Failure { reason: FailureReason::Unhealthy, message: "status 503".into() };
         let mut lifecycle = Lifecycle::new();
         assert_eq!(
-            lifecycle.handle(Input::Fail { why: why(), grace: SECOND }, SECOND),
+            lifecycle.handle(Input::Fail { failure: failure(), grace: SECOND }, SECOND),
             [Effect::Terminate]
         );
         lifecycle.handle(Input::Kill { grace: SECOND }, SECOND);
@@ -268,7 +268,7 @@ mod tests {
 
         let mut lifecycle = Lifecycle::new();
         lifecycle.handle(Input::Kill { grace: SECOND }, SECOND);
-        lifecycle.handle(Input::Fail { why: why(), grace: SECOND }, SECOND);
+        lifecycle.handle(Input::Fail { failure: failure(), grace: SECOND }, SECOND);
         let Some(Effect::Record(exit)) = ended(&mut lifecycle, SECOND).pop() else { panic!() };
         assert_eq!((exit.cause, exit.reason), (Some(StopCause::Requested), None));
     }

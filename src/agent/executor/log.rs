@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 const MAX_FILES: usize = 5;
 
 /// A log file that is rotated before it exceeds its maximum size.
-/// The task may change the files in this folder. So links are never followed, and only files that
-/// were created here are opened or given to another owner.
+/// The task may change the files in this folder. So symlinks are never followed, and only files that
+/// were created here are opened or chowned.
 #[derive(Debug)]
 pub struct Log {
     path: PathBuf,

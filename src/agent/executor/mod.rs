@@ -70,7 +70,7 @@ fn check_single_thread() -> Result<(), ExecutorError> {
     if threads > 1 { Err(ExecutorError::Threads { threads }) } else { Ok(()) }
 }
 
-/// Whether a thread does not block SIGTERM. `thread`: its folder in /proc. True if that cannot be read.
+/// Whether a thread leaves SIGTERM unblocked. `thread` is its folder in /proc. True if its status is unreadable.
 fn receives_signals(thread: &Path) -> bool {
     let status = std::fs::read_to_string(thread.join("status")).unwrap_or_default();
     let blocked = status.lines().find_map(|line| line.strip_prefix("SigBlk:"));
@@ -93,7 +93,7 @@ fn lock(dir: &Path) -> Result<Flock<File>, ExecutorError> {
 }
 
 /// Gives this process its own session, makes it the parent of the task's orphaned processes (subreaper),
-/// and keeps its open files from the task.
+/// and sets close-on-exec on its file descriptors.
 fn prepare_process() -> Result<(), ExecutorError> {
     oom::protect_executor();
     // Fails if the process already is a session leader, which is fine.
@@ -103,15 +103,15 @@ fn prepare_process() -> Result<(), ExecutorError> {
         Err(Errno::EINVAL) => {
             tracing::warn!("orphaned processes of the task cannot be found on this system")
         }
-        done => {
-            done.map_err(|source| ExecutorError::SystemCall {
-                doing: "become a subreaper",
+        result => {
+            result.map_err(|source| ExecutorError::SystemCall {
+                action: "become a subreaper",
                 source,
             })?;
         }
     }
     nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o077));
-    for fd in open_files() {
+    for fd in open_fds() {
         // SAFETY: the descriptor is only borrowed for this call. If it is closed, the call returns
         // EBADF.
         let fd = unsafe { BorrowedFd::borrow_raw(fd) };
@@ -120,7 +120,7 @@ fn prepare_process() -> Result<(), ExecutorError> {
     Ok(())
 }
 
-/// Reaps a child that has ended, if there is one. This uses the system call, since nix does not support real-time
+/// Reaps a child that has ended, if there is one. Calls libc directly, since nix does not support real-time
 /// signals, which may kill a task, too.
 fn reap_one() -> Option<(Pid, Outcome)> {
     let mut status = 0;
@@ -138,8 +138,8 @@ fn reap_one() -> Option<(Pid, Outcome)> {
 }
 
 /// The open file descriptors of this process, without standard input, output and error.
-fn open_files() -> Vec<i32> {
+fn open_fds() -> Vec<i32> {
     let Ok(entries) = std::fs::read_dir("/proc/self/fd") else { return Vec::new() };
-    let numbers = entries.flatten().filter_map(|e| e.file_name().to_str()?.parse().ok());
-    numbers.filter(|fd| *fd > 2).collect()
+    let fds = entries.flatten().filter_map(|e| e.file_name().to_str()?.parse().ok());
+    fds.filter(|fd| *fd > 2).collect()
 }

@@ -1,11 +1,11 @@
 //! Detects when a task runs out of memory. The kernel then kills a single process, and the others
 //! may not work without it, so the executor ends the whole task.
 //!
-//! The executor reads the number of killed processes in the task's control group. Executors that share a control group
+//! The executor reads the OOM kill counter of the task's cgroup. Executors that share a cgroup
 //! detect nothing, since the killed process may belong to another task.
 //!
 //! Docker reports containers that run out of memory. Podman sends no event for them, and sets `OOMKilled` only since
-//! version 5, so the executor also watches the control groups of containers.
+//! version 5, so the executor also watches the cgroups of containers.
 
 use super::events::{Ended, Failure};
 use super::{FailureReason, Outcome};
@@ -25,22 +25,22 @@ const MEMORY: &str = "memory";
 /// The outcome of a container whose main process was killed with SIGKILL.
 const KILLED: Outcome = Outcome::Code(137);
 
-/// Watches the control group of a task: the executor's own one, or that of a container.
+/// Watches a task's cgroup: the executor's own, or the container's.
 #[derive(Debug)]
 pub struct MemoryWatch {
     group: Group,
     /// The memory limit in bytes, for messages.
     limit: Option<u64>,
-    /// The file with the number of processes that the kernel has killed. On v2, it also reports changes.
+    /// The file with the OOM kill counter. On cgroup v2, it can be polled for changes.
     kill_counter: File,
-    /// Reports on v1 that the memory is used up.
+    /// On cgroup v1, the eventfd for OOM notifications.
     limit_event: Option<EventFd>,
     /// How often `limit_event` has occurred.
     limit_events: u64,
     /// The result of [`Self::count_kills`] at the last check.
-    known_kills: u64,
-    /// The result of [`Group::count_outer_kills`] at the start.
-    first_outer_kills: Option<u64>,
+    last_kills: u64,
+    /// The result of [`Group::count_parent_kills`] at the start.
+    initial_parent_kills: Option<u64>,
     /// Whether the task has reached its limit.
     was_at_limit: bool,
     /// After an event, the next check is at this time, and events are not polled before.
@@ -60,8 +60,8 @@ pub fn out_of_memory_message(limit: Option<u64>) -> String {
     }
 }
 
-/// Makes the kernel prefer to kill the task and not the executor, which has to report it. Tasks
-/// reset this value.
+/// Makes the OOM killer prefer the task over the executor, which has to report the kill. Tasks
+/// reset their own `oom_score_adj`.
 pub fn protect_executor() {
     // Only root may decrease the value.
     let _ = std::fs::write("/proc/self/oom_score_adj", "-900");
@@ -85,7 +85,7 @@ impl MemoryWatch {
     /// group on this host, for example because its engine runs in a virtual machine.
     pub fn of_container(pid: i32, limit: Option<u64>) -> Option<Self> {
         let group = Group::of_process(&pid.to_string(), MEMORY)?;
-        // Only version 2 also counts the killed processes of inner groups.
+        // Only cgroup v2 includes OOM kills in child groups.
         let group = match group {
             Group::V1(_) => group.of_container_with_limits(),
             Group::V2(_) => group.of_container(),
@@ -97,7 +97,7 @@ impl MemoryWatch {
     /// already.
     fn of_new_group(group: Group, limit: Option<u64>) -> Option<Self> {
         let watch = Self::new(group, limit)?;
-        Some(Self { known_kills: 0, paused_until: Some(Instant::now()), ..watch })
+        Some(Self { last_kills: 0, paused_until: Some(Instant::now()), ..watch })
     }
 
     fn new(group: Group, limit: Option<u64>) -> Option<Self> {
@@ -108,17 +108,17 @@ impl MemoryWatch {
         let kill_counter = File::open(group.folder().join(name)).ok()?;
         let limit_event = if is_v1 { register_event(group.folder(), &kill_counter) } else { None };
         let mut watch = Self {
-            first_outer_kills: group.count_outer_kills(),
+            initial_parent_kills: group.count_parent_kills(),
             group,
             limit,
             kill_counter,
             limit_event,
             limit_events: 0,
-            known_kills: 0,
+            last_kills: 0,
             was_at_limit: false,
             paused_until: None,
         };
-        watch.known_kills = watch.count_kills()?;
+        watch.last_kills = watch.count_kills()?;
         Some(watch)
     }
 
@@ -138,24 +138,24 @@ impl MemoryWatch {
         Some(self.paused_until?.saturating_duration_since(Instant::now()))
     }
 
-    /// Why the task must end, if it must. `reported`: the event of [`Self::poll_fd`] has occurred.
+    /// Returns a failure if there was a new OOM kill. `notified`: the event of [`Self::poll_fd`] has occurred.
     /// `child_ended`: a child has ended, which the kernel may have killed.
-    pub fn check(&mut self, reported: bool, child_ended: bool) -> Option<Failure> {
+    pub fn check(&mut self, notified: bool, child_ended: bool) -> Option<Failure> {
         let now = Instant::now();
         let is_due = self.paused_until.is_some_and(|until| until <= now);
-        if !(reported || child_ended || is_due) {
+        if !(notified || child_ended || is_due) {
             return None;
         }
-        if reported {
+        if notified {
             self.paused_until = Some(now + CHECK_INTERVAL);
         } else if is_due {
             self.paused_until = None;
         }
         let kills = self.count_kills()?;
-        if kills <= self.known_kills {
+        if kills <= self.last_kills {
             return None;
         }
-        self.known_kills = kills;
+        self.last_kills = kills;
         Some(self.failure())
     }
 
@@ -168,9 +168,9 @@ impl MemoryWatch {
         // Updates `was_at_limit` if the group still exists.
         let _ = self.count_kills();
         let was_killed = match &self.group {
-            // Version 1 has no counter that still exists after the group.
+            // cgroup v1 has no counter that outlives the group.
             Group::V1(_) => true,
-            Group::V2(_) => self.group.count_outer_kills() > self.first_outer_kills,
+            Group::V2(_) => self.group.count_parent_kills() > self.initial_parent_kills,
         };
         (self.was_at_limit && was_killed).then(|| self.failure())
     }
@@ -182,8 +182,7 @@ impl MemoryWatch {
         }
     }
 
-    /// The number of processes that the kernel has killed. Before Linux 4.13, the number of times
-    /// that the memory was used up.
+    /// The number of OOM kills. Before Linux 4.13, falls back to the number of OOM notifications.
     fn count_kills(&mut self) -> Option<u64> {
         if let Some(event) = &self.limit_event {
             self.limit_events += event.read().unwrap_or_default();
@@ -191,7 +190,7 @@ impl MemoryWatch {
         let mut text = String::new();
         self.kill_counter.rewind().ok()?;
         self.kill_counter.read_to_string(&mut text).ok()?;
-        // The removal of a group in version 1 is an event, too, but its files cannot be read then.
+        // On cgroup v1, removing a group also triggers the eventfd, but then the read above has failed.
         self.was_at_limit |= self.limit_events > 0 || field(&text, "max") > Some(0);
         field(&text, "oom_kill").or(self.limit_event.as_ref().map(|_| self.limit_events))
     }
@@ -207,9 +206,9 @@ impl Group {
         self.read(name)?.trim().parse().ok().filter(|limit| *limit < 1 << 60)
     }
 
-    /// The number of processes that the kernel has killed in the group around this one, which includes this group.
-    /// `None` in version 1, which does not count the processes of inner groups.
-    fn count_outer_kills(&self) -> Option<u64> {
+    /// The number of OOM kills in the parent group, which includes this group.
+    /// `None` on cgroup v1, whose counters do not include child groups.
+    fn count_parent_kills(&self) -> Option<u64> {
         let Self::V2(folder) = self else { return None };
         field(&Self::V2(folder.parent()?.to_owned()).read("memory.events")?, "oom_kill")
     }
@@ -227,7 +226,7 @@ impl Group {
     }
 }
 
-/// Registers an event on v1 for when the memory is used up.
+/// Registers an eventfd for OOM notifications on cgroup v1.
 fn register_event(folder: &Path, oom_control: &File) -> Option<EventFd> {
     let event = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK).ok()?;
     let request = format!("{} {}", event.as_fd().as_raw_fd(), oom_control.as_raw_fd());
@@ -331,16 +330,16 @@ mod tests {
 
     #[test]
     fn the_end_of_a_killed_container_is_explained_on_v2() {
-        let around = cgroup(&[("memory.events", "max 0\noom 0\noom_kill 3\n")]);
-        let inside = around.path().join("container");
-        std::fs::create_dir(&inside).unwrap();
-        write(&inside, "memory.events", "max 0\noom 0\noom_kill 0\n");
-        let mut watch = MemoryWatch::of_new_group(Group::V2(inside.clone()), LIMIT).unwrap();
-        write(around.path(), "memory.events", "max 0\noom 0\noom_kill 4\n");
+        let parent = cgroup(&[("memory.events", "max 0\noom 0\noom_kill 3\n")]);
+        let child = parent.path().join("container");
+        std::fs::create_dir(&child).unwrap();
+        write(&child, "memory.events", "max 0\noom 0\noom_kill 0\n");
+        let mut watch = MemoryWatch::of_new_group(Group::V2(child.clone()), LIMIT).unwrap();
+        write(parent.path(), "memory.events", "max 0\noom 0\noom_kill 4\n");
         assert_eq!(watch.explain_end(&killed()), None, "another container ran out of memory");
-        write(&inside, "memory.events", "max 1\noom 0\noom_kill 0\n");
+        write(&child, "memory.events", "max 1\noom 0\noom_kill 0\n");
         assert_eq!(check_after_event(&mut watch), None);
-        std::fs::remove_dir_all(&inside).unwrap();
+        std::fs::remove_dir_all(&child).unwrap();
         let exited = Ended { outcome: Outcome::Code(1), ..killed() };
         assert_eq!(watch.explain_end(&exited), None);
         let failure = watch.explain_end(&killed()).unwrap();

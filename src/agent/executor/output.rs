@@ -6,8 +6,8 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::PathBuf;
 
 /// Maximum number of bytes that are read at once: the default capacity of a pipe.
-const CHUNK: usize = 64 * 1024;
-/// Maximum number of reads after the end of a task, since a remaining process could write without end. Together, these
+const CHUNK_SIZE: usize = 64 * 1024;
+/// Maximum number of reads after the end of a task, since a remaining process could write forever. Together, these
 /// chunks are larger than any pipe.
 const MAX_LAST_READS: usize = 64;
 
@@ -43,7 +43,7 @@ impl Output {
 
     /// Copies at most one chunk to the log. Returns whether there may be more.
     pub fn copy_chunk(&mut self) -> bool {
-        let mut chunk = [0; CHUNK];
+        let mut chunk = [0; CHUNK_SIZE];
         match nix::unistd::read(&self.pipe, &mut chunk) {
             Ok(0) => self.ended = true,
             Ok(n) => self.log.write(&chunk[..n]),

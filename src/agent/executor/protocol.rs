@@ -14,7 +14,7 @@ pub const MAX_LINE: usize = 64 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "state", rename_all = "kebab-case")]
 pub enum ExecutorMessage {
-    /// The task waits for something before it starts.
+    /// The task is being prepared and has not started yet.
     Preparing {
         /// A message for users, such as `pulling nginx: 12 of 60 MB`.
         message: String,
@@ -37,7 +37,7 @@ pub enum ExecutorMessage {
     },
     /// The task has ended. With a full disk, the exit is recorded in `exit.json` later.
     Exited(Exit),
-    /// A message of a later version.
+    /// An unknown message from a newer version.
     #[serde(other)]
     Unknown,
 }
@@ -50,7 +50,7 @@ pub enum ExecutorRequest {
     Kill { grace_ms: u64 },
     /// The agent has stored the exit, so the executor may stop.
     Acknowledge,
-    /// A request of a later version.
+    /// An unknown request from a newer version.
     #[serde(other)]
     Unknown,
 }

@@ -24,7 +24,7 @@ impl Signals {
         for signal in [Signal::SIGCHLD, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
             set.add(signal);
         }
-        let failed = |source| ExecutorError::SystemCall { doing: "receive signals", source };
+        let failed = |source| ExecutorError::SystemCall { action: "receive signals", source };
         sigprocmask(SigmaskHow::SIG_BLOCK, Some(&set), None).map_err(failed)?;
         let flags = SfdFlags::SFD_NONBLOCK | SfdFlags::SFD_CLOEXEC;
         SignalFd::with_flags(&set, flags).map(|fd| Self { fd }).map_err(failed)

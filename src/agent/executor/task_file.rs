@@ -55,13 +55,13 @@ pub struct TaskFile {
 }
 
 impl TaskFile {
-    /// The format of the file. Versions without container support must not run the task without its
+    /// The format version of the file. Versions without container support must not run the task without its
     /// container.
     pub fn format_of(container: Option<&Container>) -> u32 {
         if container.is_some() { 2 } else { 1 }
     }
 
-    /// The file in the folder of a task.
+    /// The path of `task.json` in a task's folder.
     pub fn path(dir: &Path) -> PathBuf {
         dir.join("task.json")
     }

@@ -5,8 +5,8 @@
 //! soon: the agent then connects to the executor's Unix socket to find out whether it runs.
 //!
 //! In clusters without systemd, mesoform's own supervisor (the crate `supervise`) starts the agent.
-//! `MESOFORM_LIFELINE_FD` is then the number of a file descriptor that executors must inherit: by
-//! its end of file, they detect that the supervisor is gone, and end their tasks.
+//! `MESOFORM_LIFELINE_FD` is then the number of a file descriptor that executors must inherit. EOF on
+//! it tells them that the supervisor is gone, and they then end their tasks.
 
 mod process;
 mod systemd;
@@ -82,7 +82,7 @@ pub struct ExecutorCommand {
 }
 
 impl ExecutorCommand {
-    /// The present executable. Links are resolved now, so that an upgrade, which changes a link,
+    /// The current executable. Symlinks are resolved up front, so that an upgrade, which changes a symlink,
     /// does not mix versions while the agent runs.
     /// # Errors
     /// The path of the executable is unknown.
@@ -92,7 +92,7 @@ impl ExecutorCommand {
     }
 }
 
-/// The launcher in the settings.
+/// Creates the launcher that the settings select.
 pub fn of(settings: &AgentSettings, command: ExecutorCommand) -> Arc<dyn Launcher> {
     match settings.launcher {
         mesoform_settings::Launcher::Systemd => {

@@ -11,7 +11,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::{Command, Stdio};
 
 /// Environment variables of the agent that executors inherit.
-const INHERITED: [&str; 4] = ["PATH", "RUST_LOG", "RUST_BACKTRACE", SUPERVISOR_FD];
+const INHERITED_VARIABLES: [&str; 4] = ["PATH", "RUST_LOG", "RUST_BACKTRACE", SUPERVISOR_FD];
 
 /// Starts each executor as an orphaned process in its own session.
 #[derive(Debug, Clone)]
@@ -33,7 +33,7 @@ impl ProcessLauncher {
             .arg(&settings.dir)
             .current_dir("/")
             .env_clear()
-            .envs(INHERITED.iter().filter_map(|name| Some((*name, std::env::var_os(name)?))))
+            .envs(INHERITED_VARIABLES.iter().filter_map(|name| Some((*name, std::env::var_os(name)?))))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log);

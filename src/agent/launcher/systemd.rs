@@ -14,8 +14,8 @@ const OVERHEAD_MIB: f64 = 32.0;
 /// Time for the executor to record the exit, in addition to the task's grace period.
 const STOP_MARGIN: Duration = Duration::from_secs(10);
 
-/// Maximum number of processes and threads of a task, so that a fork bomb does not use up those of
-/// the host.
+/// Maximum number of processes and threads of a task, so that a fork bomb does not exhaust the
+/// host's pids.
 const TASKS_MAX: u32 = 4096;
 
 /// Starts each executor as a transient service, outside of the agent's own unit.
@@ -140,7 +140,7 @@ fn quote(path: &Path) -> String {
     quoted
 }
 
-/// The properties that mount an empty folder over each hidden one, and then the task's own folder. That way, files
+/// The properties that mount an empty tmpfs over each hidden folder, and bind the task's own folder. That way, files
 /// that are added later are hidden, too.
 /// This protects the files from tasks of other users and from mistakes, but not from tasks that run as root: they could
 /// enter other namespaces. /tmp is the host's, as in Mesos without a container image.

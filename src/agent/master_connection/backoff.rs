@@ -4,8 +4,7 @@ use std::time::Duration;
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
 
-/// The pause before the next attempt to register. It doubles each time, and has a random part, so that agents do not
-/// reconnect at the same time.
+/// Exponential backoff between attempts to register. Jitter keeps agents from reconnecting at the same time.
 #[derive(Debug)]
 pub struct Backoff {
     /// Maximum length of the next pause.
@@ -19,7 +18,6 @@ impl Default for Backoff {
 }
 
 impl Backoff {
-    /// The next pause.
     pub fn next(&mut self) -> Duration {
         let ceiling = self.ceiling;
         self.ceiling = (ceiling * 2).min(MAX_PAUSE);

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 /// Time limit for a master's response to a request.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum length of a master's error message, in characters.
-const MAX_MESSAGE: usize = 1000;
+const MAX_MESSAGE_CHARS: usize = 1000;
 /// Maximum number of redirects between masters.
 const MAX_REDIRECTS: usize = 4;
 /// Interval and time limit of the keep-alive probes, by which the agent detects that a master's host or process has
@@ -45,9 +45,9 @@ pub enum Outgoing {
 /// Whether the agent is registered with a master.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConnectionState {
-    /// The agent is not registered. `trouble`: why the last attempt failed.
+    /// The agent is not registered. `last_error`: why the last attempt failed.
     Searching {
-        trouble: Option<String>,
+        last_error: Option<String>,
     },
     /// The master rejects this agent, since it has accepted messages from a master of another quorum or from a newer
     /// leader.
@@ -70,7 +70,7 @@ pub struct MasterConnection {
     engine: watch::Receiver<Option<EngineInfo>>,
     /// Attempts to register that failed since the last registration.
     failures: u32,
-    /// Other failed attempts since the last [`ConnectionError::Fenced`].
+    /// Number of other failed attempts since the last [`ConnectionError::Fenced`].
     attempts_since_fenced: usize,
 }
 
@@ -126,19 +126,19 @@ impl MasterConnection {
         let client = self.client()?;
         let had_engine = self.engine.borrow().is_some();
         let subscribe = self.subscription().await?;
-        let (url, answer) = subscribe_at(&client, master, &subscribe).await?;
+        let (url, response) = subscribe_at(&client, master, &subscribe).await?;
         // Discard messages that were meant for the previous session.
         while self.outgoing.try_recv().is_ok() {}
         let mut session = Session::new(&client, &url, &self.events, &self.state, self.failures);
         let engine = &mut self.engine;
         let ended = tokio::select! {
-            ended = session.run(answer, &mut self.outgoing) => ended,
+            ended = session.run(response, &mut self.outgoing) => ended,
             Ok(_) = engine.wait_for(|engine| engine.is_some() != had_engine) => ConnectionError::EngineChanged,
         };
         let registered = session.is_registered();
         let _ = self.events.send(Event::Disconnected).await;
         tracing::info!(master = %url.authority(), why = %ended, "the connection ended");
-        let searching = ConnectionState::Searching { trouble: Some(ended.to_string()) };
+        let searching = ConnectionState::Searching { last_error: Some(ended.to_string()) };
         self.state.send_replace(searching);
         if registered {
             self.failures = 0;
@@ -171,30 +171,30 @@ impl MasterConnection {
     /// Records a failed attempt. Logs only the first failure in a row, and when masters begin to refuse the agent as
     /// fenced; the next registration logs the number of failures.
     fn record_failure(&mut self, error: &ConnectionError) {
-        let trouble = error.to_string();
+        let last_error = error.to_string();
         self.failures = self.failures.saturating_add(1);
         let is_first = self.failures == 1;
         let is_fenced = matches!(error, ConnectionError::Fenced { .. });
         self.attempts_since_fenced =
             if is_fenced { 0 } else { self.attempts_since_fenced.saturating_add(1) };
-        // The agent tries all masters in turn, beginning with a random one. If the leader is the first of them and then
-        // the last, this many attempts at other masters are between the two.
+        // The agent tries all masters in turn, beginning with a random one. If the leader comes first in one round and
+        // last in the next, this many attempts at other masters lie in between.
         let max_attempts_between = 2 * self.masters.len().saturating_sub(1);
         let was_fenced_recently = self.attempts_since_fenced <= max_attempts_between;
         self.state.send_if_modified(|state| {
             let new = match error {
                 ConnectionError::Fenced { .. } => {
-                    ConnectionState::Fenced { message: trouble.clone() }
+                    ConnectionState::Fenced { message: last_error.clone() }
                 }
                 // Other masters may be unreachable while the leader refuses the agent.
                 _ if was_fenced_recently && matches!(state, ConnectionState::Fenced { .. }) => {
                     return false;
                 }
-                _ => ConnectionState::Searching { trouble: Some(trouble.clone()) },
+                _ => ConnectionState::Searching { last_error: Some(last_error.clone()) },
             };
             let changed = *state != new;
             if is_first || changed && matches!(new, ConnectionState::Fenced { .. }) {
-                tracing::warn!("{trouble}; retrying until a master accepts this agent");
+                tracing::warn!("{last_error}; retrying until a master accepts this agent");
             }
             if changed {
                 *state = new;
@@ -213,25 +213,25 @@ async fn subscribe_at(
     for _ in 0..MAX_REDIRECTS {
         let master = url.authority().to_owned();
         let sent = client.post(url.clone()).json(subscribe).send();
-        let answer = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await;
-        let answer = answer.map_err(|_| ConnectionError::Timeout { master: master.clone() })?;
-        let answer = answer.map_err(|e| ConnectionError::Unreachable {
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await;
+        let response = response.map_err(|_| ConnectionError::Timeout { master: master.clone() })?;
+        let response = response.map_err(|e| ConnectionError::Unreachable {
             master: master.clone(),
             cause: cause(&e),
         })?;
-        match answer.status() {
-            StatusCode::OK => return Ok((url, answer)),
-            StatusCode::TEMPORARY_REDIRECT => url = location(&url, &answer)?,
+        match response.status() {
+            StatusCode::OK => return Ok((url, response)),
+            StatusCode::TEMPORARY_REDIRECT => url = location(&url, &response)?,
             StatusCode::SERVICE_UNAVAILABLE => return Err(ConnectionError::NoLeader { master }),
-            status => return Err(rejection_error(master, status, answer).await),
+            status => return Err(rejection_error(master, status, response).await),
         }
     }
     Err(ConnectionError::RedirectLoop { master: url.authority().to_owned() })
 }
 
 /// The URL to which the master at `from` redirects.
-fn location(from: &Url, answer: &Response) -> Result<Url, ConnectionError> {
-    let location = answer.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
+fn location(from: &Url, response: &Response) -> Result<Url, ConnectionError> {
+    let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
     let master = from.authority().to_owned();
     let to = location.and_then(|location| from.join(location).ok());
     // Masters only redirect to each other's port for agents, which always uses TLS.
@@ -240,17 +240,17 @@ fn location(from: &Url, answer: &Response) -> Result<Url, ConnectionError> {
 }
 
 /// The error if `master` rejects this agent.
-async fn rejection_error(master: String, status: StatusCode, answer: Response) -> ConnectionError {
-    let message = tokio::time::timeout(RESPONSE_TIMEOUT, answer.text()).await;
+async fn rejection_error(master: String, status: StatusCode, response: Response) -> ConnectionError {
+    let message = tokio::time::timeout(RESPONSE_TIMEOUT, response.text()).await;
     let message: String = message.ok().and_then(Result::ok).unwrap_or_default();
     if let (StatusCode::CONFLICT, Ok(fenced)) = (status, serde_json::from_str::<Fenced>(&message)) {
-        let message = fenced.message.chars().take(MAX_MESSAGE).collect();
+        let message = fenced.message.chars().take(MAX_MESSAGE_CHARS).collect();
         return ConnectionError::Fenced { master, message };
     }
     ConnectionError::Refused {
         master,
         status,
-        message: message.chars().take(MAX_MESSAGE).collect(),
+        message: message.chars().take(MAX_MESSAGE_CHARS).collect(),
     }
 }
 
@@ -269,7 +269,7 @@ mod tests {
     #[test]
     fn an_unreachable_master_does_not_hide_that_the_leader_refuses_the_agent() {
         let tls = Arc::new(unused_tls());
-        let (state, mut seen) = watch::channel(ConnectionState::Searching { trouble: None });
+        let (state, mut seen) = watch::channel(ConnectionState::Searching { last_error: None });
         let (events, outgoing) = (mpsc::channel(1).0, mpsc::channel(1).1);
         let engine = watch::channel(None).1;
         let masters = ["m1:1", "m2:1"].map(str::to_owned);

@@ -34,8 +34,8 @@ async fn post<T: Serialize + Sync>(
     let failed = |cause: String| ConnectionError::Report { cause };
     let url = url.join(path).map_err(|e| failed(e.to_string()))?;
     let sent = client.post(url).json(body).timeout(RESPONSE_TIMEOUT).send().await;
-    let answer = sent.map_err(|e| failed(cause(&e)))?;
-    match answer.status() {
+    let response = sent.map_err(|e| failed(cause(&e)))?;
+    match response.status() {
         status if status.is_success() => Ok(()),
         // The agent is not registered at this master.
         StatusCode::FORBIDDEN => Err(ConnectionError::RegisterAgain),

@@ -8,7 +8,7 @@ use reqwest::{Client, Response, Url};
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 
-/// Time limit for a master that sends nothing. It is longer than any interval of pings that operators can set. The
+/// Idle timeout of the master's stream. It is longer than any ping interval that operators can set. The
 /// keep-alive probes detect a failed master much sooner.
 const PING_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
@@ -41,12 +41,12 @@ impl<'a> Session<'a> {
     /// Receives messages and sends reports. Returns the reason why the connection has ended.
     pub async fn run(
         &mut self,
-        answer: Response,
+        response: Response,
         outgoing: &mut mpsc::Receiver<Outgoing>,
     ) -> ConnectionError {
         let (client, url) = (self.client, self.url);
         tokio::select! {
-            ended = self.receive(answer.bytes_stream()) => ended,
+            ended = self.receive(response.bytes_stream()) => ended,
             ended = post::send_messages(client, url, outgoing) => ended,
         }
     }
@@ -111,7 +111,7 @@ mod tests {
         let client = Client::builder().tls_backend_preconfigured(unused_tls()).build().unwrap();
         let url: Url = "https://m1:5055".parse().unwrap();
         let (events, _received) = mpsc::channel(8);
-        let state = watch::Sender::new(ConnectionState::Searching { trouble: None });
+        let state = watch::Sender::new(ConnectionState::Searching { last_error: None });
         let mut session = Session::new(&client, &url, &events, &state, 0);
         let messages =
             [MasterMessageKind::Registered { agent_id: "a".into() }, MasterMessageKind::Ping];

@@ -21,7 +21,7 @@ pub fn task_file(
     defaults: &TaskDefaults,
 ) -> TaskFile {
     let command = task.info().command.clone().unwrap_or_default();
-    // The task's own grace period: there is no request to kill the task, which could have another one.
+    // Use the task's own grace period, since there is no kill request that could override it.
     let grace = task.grace(None).as_millis();
     TaskFile {
         format: TaskFile::format_of(None),
@@ -102,7 +102,7 @@ fn environment(
 }
 
 /// The user of the task: its own, the framework's, or the agent's default. The task's own user must
-/// exist. The others only count if the agent can change users.
+/// exist. The fallbacks only apply if the agent runs as root.
 fn user(command: &CommandInfo, launch: &Launch, defaults: &TaskDefaults) -> Option<String> {
     let own = command.user.clone().filter(|user| !user.is_empty());
     if own.is_some() || !defaults.is_root {

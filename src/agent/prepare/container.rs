@@ -56,8 +56,8 @@ pub fn build_container(
     Ok((container, secrets))
 }
 
-/// The user of a container if its image does not have the task's user. In Mesos, that is a user of the host: a
-/// container of type DOCKER runs as the image's own user, and one of type MESOS with the user's ids on the host.
+/// The user to run as if the image lacks the task's user. In Mesos, the task's user is a host user: a container of
+/// type DOCKER runs as the image's default user, and one of type MESOS with the host user's uid and gid.
 pub(super) fn fallback_user(name: &str, kind: ContainerType) -> Option<String> {
     let user = nix::unistd::User::from_name(name).ok().flatten()?;
     Some(match kind {

@@ -41,7 +41,7 @@ pub struct ContainerDefaults {
 impl TaskDefaults {
     /// The defaults from the agent's settings and environment.
     /// # Errors
-    /// The default user for tasks does not exist. Without this check, only the first task would show it.
+    /// The default user for tasks does not exist. This check reports it at startup, before the first task fails.
     pub fn of(settings: &AgentSettings) -> Result<Self, AgentError> {
         let is_root = nix::unistd::geteuid().is_root();
         let task_user = settings.task_user.clone().filter(|_| is_root);
@@ -84,7 +84,7 @@ impl ContainerDefaults {
         }
     }
 
-    /// The policy with the engine's own files: access to its socket or data gives control of the host.
+    /// The policy, extended to protect the engine's socket and data: access to them gives control of the host.
     pub(super) fn host_path_policy(&self, engine: Option<&EngineInfo>) -> HostPathPolicy {
         let mut host_paths = self.host_paths.clone();
         if let (HostPathPolicy::Except(folders), Some(engine)) = (&mut host_paths, engine) {

@@ -191,8 +191,8 @@ fn volumes_of_a_command_cannot_hide_the_executors_files() {
     };
     let folder = dir.path().display().to_string();
     let (mounts, binds) = prepared(&folder, "/srv").unwrap();
-    let wanted = Mount { source: Source::Host("/srv".into()), target: folder, read_only: true };
-    assert_eq!((mounts, binds), (vec![wanted], vec![]));
+    let expected = Mount { source: Source::Host("/srv".into()), target: folder, read_only: true };
+    assert_eq!((mounts, binds), (vec![expected], vec![]));
     let (mounts, _) = prepared("data", "data").unwrap();
     assert_eq!(mounts[0].source, Source::Sandbox("data".into()));
     assert!(mounts[0].target.ends_with("sandbox/data"), "{mounts:?}");

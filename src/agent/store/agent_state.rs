@@ -22,7 +22,7 @@ pub struct AgentState {
 impl AgentState {
     /// Sets the name of the host. Removes the agent id if the host had another name, since masters would reject the id.
     pub fn drop_id_if_renamed(mut self, hostname: &str) -> Self {
-        if self.hostname.as_deref().is_some_and(|known| known != hostname) {
+        if self.hostname.as_deref().is_some_and(|stored| stored != hostname) {
             tracing::warn!(
                 before = self.hostname,
                 hostname,

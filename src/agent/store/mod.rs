@@ -47,7 +47,7 @@ impl Store {
     }
 
     fn create_folders(&self) -> Result<(), DiskError> {
-        // Other users' tasks must have access to their sandboxes, but not to a list of all.
+        // Tasks of other users must be able to reach their sandboxes, but not to list all tasks.
         disk::create_directory(&self.paths.work_dir, 0o711)?;
         disk::create_directory(&self.paths.tasks(), 0o711)?;
         disk::create_directory(&self.paths.run_dir, 0o700)
@@ -63,7 +63,7 @@ impl Store {
         disk::write_durably(&self.paths.agent_state(), state)
     }
 
-    /// Creates the folder of a new task, and those around it if they were deleted.
+    /// Creates the folder of a new task, and its parents if they were deleted.
     pub fn save_launch(&self, key: &TaskKey, launch: &Launch) -> Result<(), DiskError> {
         self.create_folders()?;
         let dir = self.paths.task(key);

@@ -198,8 +198,8 @@ async fn the_cause_of_a_failed_pull_is_reported() {
     harness.engine.set_pull_response(vec![line]);
     harness.launch("t1", with_image("reg.example:5000/app:9"));
     let (message, _) = harness.expect_end("t1", TaskState::Failed).await;
-    let wanted = "the image reg.example:5000/app:9 cannot be pulled: not found in its registry";
-    assert!(message.starts_with(wanted), "{message}");
+    let expected = "the image reg.example:5000/app:9 cannot be pulled: not found in its registry";
+    assert!(message.starts_with(expected), "{message}");
     assert!(harness.engine.containers().is_empty());
 }
 
@@ -361,14 +361,14 @@ async fn old_images_that_mesoform_pulled_are_removed() {
     eventually("the old image is removed", || {
         (!harness.engine.images().contains_key("id-of-old:1")).then_some(())
     });
-    let left: Vec<String> = harness.engine.images().into_keys().collect();
-    assert_eq!(left, ["id-of-app:1", "id-of-theirs:latest"]);
+    let remaining: Vec<String> = harness.engine.images().into_keys().collect();
+    assert_eq!(remaining, ["id-of-app:1", "id-of-theirs:latest"]);
     harness.engine.exit(0);
     harness.expect_end("t1", TaskState::Finished).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn images_stay_while_they_have_names_of_users() {
+async fn images_with_tags_from_users_are_kept() {
     let harness = harness().await;
     // Newer images have taken the name `app:1` from the first two.
     for (id, name) in [
@@ -393,9 +393,9 @@ async fn images_stay_while_they_have_names_of_users() {
             serde_json::from_slice(&std::fs::read(harness.images_file()).ok()?).ok()?;
         (list["images"] == json!({})).then_some(())
     });
-    let left = [("named", "app:mine"), ("newest", "app:newest")]
+    let remaining = [("named", "app:mine"), ("newest", "app:newest")]
         .map(|(id, name)| (id.to_owned(), BTreeSet::from([name.to_owned()])));
-    assert_eq!(harness.engine.images(), BTreeMap::from(left));
+    assert_eq!(harness.engine.images(), BTreeMap::from(remaining));
 }
 
 /// If the agent remembered such a pull, it could remove the user's image after it has pulled another one with this
@@ -431,8 +431,8 @@ async fn registries_get_the_agents_credentials() {
     let mut harness = Harness { cluster, master, agent, engine, subscribe };
     harness.launch("t1", with_image("reg.example:5000/app"));
     harness.master.expect("t1", TaskState::Running).await;
-    let shown = harness.engine.credentials().unwrap();
-    assert_eq!((&shown["username"], &shown["password"]), (&json!("user"), &json!("secret")));
+    let credentials = harness.engine.credentials().unwrap();
+    assert_eq!((&credentials["username"], &credentials["password"]), (&json!("user"), &json!("secret")));
     let log = std::fs::read_to_string(harness.cluster.log()).unwrap();
     assert!(!log.contains("secret"), "{log}");
     harness.launch("t2", with_image("aws.example/app"));

@@ -81,7 +81,7 @@ fn the_task_inherits_no_variables_and_no_open_files() {
     let mut task = task.start_with(|command| {
         command.env("LEAKED", "yes");
         // SAFETY: a system call with a descriptor that stays open until after the start.
-        unsafe { command.pre_exec(move || pass_on(fd)) };
+        unsafe { command.pre_exec(move || inherit_fd(fd)) };
     });
     assert_eq!(task.wait_for_outcome(), Outcome::Code(0));
     let env = task.read("env");
@@ -92,7 +92,7 @@ fn the_task_inherits_no_variables_and_no_open_files() {
     assert!(task.read("signals").contains("SigBlk:\t0000000000000000"), "{}", task.read("signals"));
 }
 
-fn pass_on(fd: i32) -> std::io::Result<()> {
+fn inherit_fd(fd: i32) -> std::io::Result<()> {
     // SAFETY: the descriptor is only borrowed for this call.
     let fd = unsafe { std::os::fd::BorrowedFd::borrow_raw(fd) };
     nix::fcntl::fcntl(fd, nix::fcntl::FcntlArg::F_SETFD(nix::fcntl::FdFlag::empty()))?;
@@ -123,7 +123,7 @@ fn a_failed_start_reports_the_cause() {
 #[test]
 fn a_task_runs_as_its_user() {
     if !nix::unistd::geteuid().is_root() {
-        return; // Only root can give rights away.
+        return; // Only root can switch users.
     }
     let mut task = Task::shell(
         "id -un > who; id -G > groups; echo again > /dev/stdout; grep NoNewPrivs /proc/self/status",
@@ -178,9 +178,9 @@ fn the_task_runs_on_while_agents_reconnect() {
     std::fs::write(task.file.sandbox.join("fifo"), "go\n").unwrap();
     let ExecutorMessage::Exited(exit) = second.next_message() else { panic!() };
     assert_eq!(exit.outcome, Outcome::Code(7));
-    let kept: Exit =
+    let stored: Exit =
         serde_json::from_slice(&std::fs::read(Exit::path(task.dir.path())).unwrap()).unwrap();
-    assert_eq!(kept, exit, "the exit is stored before it is reported");
+    assert_eq!(stored, exit, "the exit is stored before it is reported");
     assert!(is_alive(task.executor_pid()), "the executor waits for the acknowledgement");
     second.send_request(ExecutorRequest::Acknowledge);
     assert_eq!(task.wait_for_outcome(), Outcome::Code(7));
@@ -218,14 +218,14 @@ while :; do sleep 1000; done
 fn after_the_grace_period_the_whole_process_tree_is_killed() {
     let mut task = Task::shell(IGNORES_SIGTERM).start();
     task.wait_for_line("up");
-    let family = [task.wait_for_pid("child"), task.wait_for_pid("grandchild")];
+    let descendants = [task.wait_for_pid("child"), task.wait_for_pid("grandchild")];
     let mut agent = task.connect();
     agent.wait_until_running();
     agent.send_request(ExecutorRequest::Kill { grace_ms: 50 });
     let ExecutorMessage::Exited(exit) = agent.next_message() else { panic!() };
     assert_eq!((exit.outcome, exit.cause), (Outcome::Signal(9), Some(StopCause::Requested)));
     assert!(
-        !family.into_iter().any(is_alive),
+        !descendants.into_iter().any(is_alive),
         "all processes have ended before the exit is reported"
     );
     drop(agent);
@@ -247,16 +247,16 @@ fn the_end_of_the_supervisor_ends_the_process_tree() {
     let mut task = Task::shell(IGNORES_SIGTERM).start_with(|command| {
         command.env(SUPERVISOR_FD, fd.to_string());
         // SAFETY: a system call with a descriptor that stays open until after the start.
-        unsafe { command.pre_exec(move || pass_on(fd)) };
+        unsafe { command.pre_exec(move || inherit_fd(fd)) };
     });
     drop(executor_end);
     task.wait_for_line("up");
-    let family = [task.wait_for_pid("child"), task.wait_for_pid("grandchild")];
-    assert!(family.into_iter().all(is_alive));
+    let descendants = [task.wait_for_pid("child"), task.wait_for_pid("grandchild")];
+    assert!(descendants.into_iter().all(is_alive));
     own_end.shutdown(std::net::Shutdown::Write).unwrap();
     // The executor keeps its end of the connection open while any process of the task exists.
     own_end.read_to_end(&mut Vec::new()).unwrap();
-    assert!(!family.into_iter().any(is_alive));
+    assert!(!descendants.into_iter().any(is_alive));
     let exit = task.wait_for_exit();
     assert_eq!((exit.outcome, exit.cause), (Outcome::Signal(9), Some(StopCause::SupervisorEnded)));
 }

@@ -1,4 +1,4 @@
-//! Tests fetching files before a task starts, and health checks next to it.
+//! Tests fetching files before a task starts, and health checks while it runs.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "these are tests")]
 
@@ -70,7 +70,7 @@ fn a_task_whose_files_are_missing_does_not_start() {
 }
 
 #[test]
-fn a_command_check_runs_next_to_the_task() {
+fn a_command_check_runs_in_the_tasks_environment() {
     let mut task = Task::shell("exec sleep 1000");
     // The check runs with the task's working directory and environment.
     task.file.health_check = Some(command("test -e ill && exit 7; test $PWD = $MESOS_SANDBOX"));

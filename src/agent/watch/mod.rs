@@ -24,9 +24,9 @@ use tokio::time::Instant;
 const START_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time limit for an executor to listen on its socket if an earlier agent process has started it.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Pause between two attempts to connect to an executor. It doubles from the first to the second value.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
-const MAX_PAUSE: Duration = Duration::from_millis(200);
+/// Bounds of the exponential backoff between attempts to connect to an executor.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
+const MAX_BACKOFF: Duration = Duration::from_millis(200);
 /// Time limit for removing the container of a dead executor before the end of the task is reported.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Capacity of the queue for requests to an executor.
@@ -119,7 +119,7 @@ impl ExecutorWatch {
                 if may_be_starting { RECONNECT_TIMEOUT } else { Duration::ZERO }
             }
         };
-        self.follow(Instant::now() + time_limit, assumed, checked).await;
+        self.monitor(Instant::now() + time_limit, assumed, checked).await;
     }
 
     /// Starts the executor. The error is the message of the status update.
@@ -136,7 +136,7 @@ impl ExecutorWatch {
         });
         let (file, launch) = prepared.await.map_err(|e| e.to_string())??;
         // If the task has files to fetch, the executor creates the container after that: the files may contain
-        // credentials for the image, or links in folders that are mounted.
+        // credentials for the image, or symlinks in folders that are mounted.
         if let Some(container) = file.container.filter(|_| file.uris.is_empty()) {
             self.creates_container = true;
             tokio::spawn(create_container(container, file.sandbox, self.dir.clone()));
@@ -145,15 +145,15 @@ impl ExecutorWatch {
         launched.map_err(|e| format!("the executor cannot be started: {e}"))
     }
 
-    /// Connects to the executor, again and again, until the exit of its task is known. An executor that does not listen
-    /// after `deadline` has ended.
-    async fn follow(
+    /// Connects and reconnects to the executor until the exit of its task is known. An executor that is not listening
+    /// after `deadline` is assumed to be dead.
+    async fn monitor(
         &mut self,
         mut deadline: Instant,
         mut assumed: AssumedExit,
         mut checked: Option<oneshot::Sender<()>>,
     ) {
-        let mut pause = FIRST_PAUSE;
+        let mut backoff = INITIAL_BACKOFF;
         loop {
             if let Some(connection) = ExecutorConnection::connect(&self.socket).await {
                 match self.listen(connection, &mut checked).await {
@@ -163,9 +163,9 @@ impl ExecutorWatch {
                 // If the executor has run before and does not listen any more, it has ended.
                 deadline = Instant::now();
                 assumed = exit_of_dead_executor();
-                pause = FIRST_PAUSE;
+                backoff = INITIAL_BACKOFF;
             }
-            if let Some(exit) = self.find_end(Instant::now() >= deadline, &assumed).await {
+            if let Some(exit) = self.find_exit(Instant::now() >= deadline, &assumed).await {
                 let is_not_started = exit.outcome == Outcome::NotStarted;
                 if exit.outcome == Outcome::Lost || (is_not_started && self.creates_container) {
                     self.remove_container().await;
@@ -177,8 +177,8 @@ impl ExecutorWatch {
             if self.requests.is_closed() {
                 return;
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(MAX_PAUSE);
+            tokio::time::sleep(backoff).await;
+            backoff = (backoff * 2).min(MAX_BACKOFF);
         }
     }
 
@@ -224,7 +224,7 @@ impl ExecutorWatch {
     }
 
     /// The exit that the executor has recorded. If there is none and `timed_out` is true, records `assumed`.
-    async fn find_end(&self, timed_out: bool, assumed: &AssumedExit) -> Option<Exit> {
+    async fn find_exit(&self, timed_out: bool, assumed: &AssumedExit) -> Option<Exit> {
         let (dir, sandbox) = (self.dir.clone(), self.sandbox.clone());
         let assumed = assumed.clone();
         let read_exit = move || {

@@ -8,7 +8,7 @@ use mesoform_fetch::{Fetcher, Item, Limits, Proxies, Settings};
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Mutex;
 use std::time::Duration;
-use support::{Answer, Server, TestDir};
+use support::{MockResponse, Server, TestDir};
 
 const ARCHIVE: &[u8] = include_bytes!("../unpack/archives/app.tar.gz");
 const TREE: &str = "app/bin/run app/conf/app.conf app/conf/same.conf app/start";
@@ -34,8 +34,8 @@ async fn fetch(fixture: &TestDir, items: &[Item]) -> Result<(), String> {
 }
 
 /// The error if the server sends these responses, without the URL.
-async fn failure(settings: Settings, answers: Vec<Answer>) -> String {
-    let (server, fixture) = (Server::start(answers).await, TestDir::new());
+async fn failure(settings: Settings, responses: Vec<MockResponse>) -> String {
+    let (server, fixture) = (Server::start(responses).await, TestDir::new());
     let url = server.url("app.tgz");
     let error = fetch_with(settings, &fixture, &[item(&url)]).await.unwrap_err();
     error.strip_prefix(&format!("{url}: ")).unwrap_or_else(|| panic!("{error}")).to_owned()
@@ -43,7 +43,7 @@ async fn failure(settings: Settings, answers: Vec<Answer>) -> String {
 
 #[tokio::test]
 async fn archives_are_unpacked_and_files_get_their_output_path() {
-    let server = Server::start(vec![Answer::ok("", ARCHIVE)]).await;
+    let server = Server::start(vec![MockResponse::ok("", ARCHIVE)]).await;
     let fixture = TestDir::new();
     let items = [
         item(server.url("app.tgz")),
@@ -84,7 +84,7 @@ async fn files_of_the_host_are_copied() {
 
 #[tokio::test]
 async fn all_mistakes_are_reported_without_credentials() {
-    let server = Server::start(vec![Answer::ok("", "x")]).await;
+    let server = Server::start(vec![MockResponse::ok("", "x")]).await;
     let fixture = TestDir::new();
     let items = [
         item(server.url("fine")),
@@ -102,7 +102,7 @@ async fn all_mistakes_are_reported_without_credentials() {
 
 #[tokio::test]
 async fn credentials_are_sent_to_the_server_only() {
-    let server = Server::start(vec![Answer::with("404 Not Found", "", "")]).await;
+    let server = Server::start(vec![MockResponse::with("404 Not Found", "", "")]).await;
     let url = format!("http://bob:secret@{}/x?token=secret", server.address);
     let error = fetch(&TestDir::new(), &[item(url)]).await.unwrap_err();
     assert_eq!(error, format!("http://{}/x?…: status 404 Not Found", server.address));
@@ -111,8 +111,8 @@ async fn credentials_are_sent_to_the_server_only() {
 
 #[tokio::test]
 async fn a_busy_server_is_retried() {
-    let busy = Answer::with("503 Service Unavailable", "Retry-After: 0\r\n", "");
-    let server = Server::start(vec![busy.clone(), busy.clone(), Answer::ok("", "x")]).await;
+    let busy = MockResponse::with("503 Service Unavailable", "Retry-After: 0\r\n", "");
+    let server = Server::start(vec![busy.clone(), busy.clone(), MockResponse::ok("", "x")]).await;
     let fixture = TestDir::new();
     fetch(&fixture, &[item(server.url("x"))]).await.unwrap();
     assert_eq!((server.requests().len(), fixture.read("x")), (3, "x".into()));
@@ -125,8 +125,8 @@ async fn a_busy_server_is_retried() {
 #[tokio::test]
 async fn an_interrupted_download_continues() {
     let head = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\nETag: \"1\"\r\n\r\n01234";
-    let rest = Answer::with("206 Partial Content", "Content-Range: bytes 5-9/10\r\n", "56789");
-    let server = Server::start(vec![Answer::Bytes(head.into()), rest]).await;
+    let rest = MockResponse::with("206 Partial Content", "Content-Range: bytes 5-9/10\r\n", "56789");
+    let server = Server::start(vec![MockResponse::Bytes(head.into()), rest]).await;
     let fixture = TestDir::new();
     fetch(&fixture, &[item(server.url("x"))]).await.unwrap();
     assert_eq!(fixture.read("x"), "0123456789");
@@ -137,30 +137,30 @@ async fn an_interrupted_download_continues() {
 async fn a_file_that_changed_is_downloaded_from_the_start() {
     let first = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\nETag: \"1\"\r\n\r\nold old";
     // The first server does not support ranges, and the second one sends another range.
-    let whole = Answer::ok("ETag: \"2\"\r\n", "new");
-    let server = Server::start(vec![Answer::Bytes(first.into()), whole.clone()]).await;
+    let whole = MockResponse::ok("ETag: \"2\"\r\n", "new");
+    let server = Server::start(vec![MockResponse::Bytes(first.into()), whole.clone()]).await;
     let fixture = TestDir::new();
     fetch(&fixture, &[item(server.url("x"))]).await.unwrap();
     assert_eq!(fixture.read("x"), "new");
 
     let other =
-        Answer::with("206 Partial Content", "Content-Range: bytes 0-9/10\r\n", "old old ol");
-    let server = Server::start(vec![Answer::Bytes(first.into()), other, whole]).await;
+        MockResponse::with("206 Partial Content", "Content-Range: bytes 0-9/10\r\n", "old old ol");
+    let server = Server::start(vec![MockResponse::Bytes(first.into()), other, whole]).await;
     fetch(&fixture, &[item(server.url("x"))]).await.unwrap();
     assert_eq!((fixture.read("x"), server.requests().len()), ("new".into(), 3));
 }
 
 #[tokio::test]
 async fn a_stalled_download_fails() {
-    let short = Answer::Bytes(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n01234".to_vec());
+    let short = MockResponse::Bytes(b"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n01234".to_vec());
     let cause = failure(settings(), vec![short]).await;
     assert!(cause.ends_with("(5 attempts)"), "{cause}");
 
     let mut short_timeout = settings();
     short_timeout.limits.read_timeout = Duration::from_millis(50);
     for sent in ["", "HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\n01234"] {
-        let cause = failure(short_timeout.clone(), vec![Answer::Stall(sent.into())]).await;
-        assert_eq!(cause, "the server was silent for 50ms (5 attempts)");
+        let cause = failure(short_timeout.clone(), vec![MockResponse::Stall(sent.into())]).await;
+        assert_eq!(cause, "the server sent no data for 50ms (5 attempts)");
     }
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
     let error = fetch(&TestDir::new(), &[item(format!("http://{closed}/x"))]).await.unwrap_err();
@@ -172,9 +172,9 @@ async fn files_above_the_size_limit_are_refused() {
     let mut small = settings();
     small.limits.file_bytes = 1000;
     let limit = "the file is larger than 1 kB, the limit for one file";
-    assert_eq!(failure(small.clone(), vec![Answer::ok("", [b'x'; 1001])]).await, limit);
+    assert_eq!(failure(small.clone(), vec![MockResponse::ok("", [b'x'; 1001])]).await, limit);
     let head = b"HTTP/1.1 200 OK\r\n\r\n".to_vec();
-    assert_eq!(failure(small.clone(), vec![Answer::Endless(head, vec![b'x'; 300])]).await, limit);
+    assert_eq!(failure(small.clone(), vec![MockResponse::Endless(head, vec![b'x'; 300])]).await, limit);
     let fixture = TestDir::new();
     let large = fixture.dir.path().join("large");
     std::fs::write(&large, [0; 1001]).unwrap();
@@ -186,13 +186,13 @@ async fn files_above_the_size_limit_are_refused() {
 
 #[tokio::test]
 async fn redirects_are_followed_up_to_a_limit() {
-    let target = Server::start(vec![Answer::ok("", "x")]).await;
+    let target = Server::start(vec![MockResponse::ok("", "x")]).await;
     let to = format!("Location: {}\r\n", target.url("elsewhere"));
-    let server = Server::start(vec![Answer::with("302 Found", &to, "")]).await;
+    let server = Server::start(vec![MockResponse::with("302 Found", &to, "")]).await;
     let fixture = TestDir::new();
     fetch(&fixture, &[item(server.url("x"))]).await.unwrap();
     assert_eq!(fixture.read("x"), "x");
-    let to_itself = Answer::with("302 Found", "Location: /app.tgz\r\n", "");
+    let to_itself = MockResponse::with("302 Found", "Location: /app.tgz\r\n", "");
     assert!(
         failure(settings(), vec![to_itself]).await.starts_with("the server redirects in a loop")
     );
@@ -200,13 +200,13 @@ async fn redirects_are_followed_up_to_a_limit() {
 
 #[tokio::test]
 async fn proxies_are_used_except_for_no_proxy() {
-    let proxy = Server::start(vec![Answer::ok("", "by proxy")]).await;
-    let server = Server::start(vec![Answer::ok("", "direct")]).await;
+    let proxy = Server::start(vec![MockResponse::ok("", "by proxy")]).await;
+    let server = Server::start(vec![MockResponse::ok("", "direct")]).await;
     let proxied = |exceptions: &str| {
         let url = format!("http://someone:secret@{}", proxy.address);
         let variables = [("HTTP_PROXY", url), ("no_proxy", exceptions.to_owned())];
         let find = |name: &str| {
-            let found = variables.iter().find(|(known, _)| *known == name);
+            let found = variables.iter().find(|(key, _)| *key == name);
             found.map(|(_, value)| value.clone())
         };
         Settings { proxies: Proxies::of(find), ..settings() }
@@ -228,8 +228,8 @@ async fn proxies_are_used_except_for_no_proxy() {
 #[tokio::test]
 async fn cached_files_are_downloaded_once() {
     let server = Server::start(vec![
-        Answer::ok("ETag: \"1\"\r\n", ARCHIVE),
-        Answer::Bytes(b"HTTP/1.1 304 Not Modified\r\n\r\n".to_vec()),
+        MockResponse::ok("ETag: \"1\"\r\n", ARCHIVE),
+        MockResponse::Bytes(b"HTTP/1.1 304 Not Modified\r\n\r\n".to_vec()),
     ])
     .await;
     let cache_dir = tempfile::tempdir().unwrap();
@@ -258,14 +258,14 @@ async fn cached_files_are_downloaded_once() {
 #[tokio::test]
 async fn a_cached_file_is_updated_when_the_server_changes_it() {
     let server = Server::start(vec![
-        Answer::ok("Last-Modified: Mon, 01 Jan 2024 00:00:00 GMT\r\n", "old"),
-        Answer::ok("Last-Modified: Tue, 02 Jan 2024 00:00:00 GMT\r\n", "new"),
-        Answer::with("503 Service Unavailable", "", ""),
-        Answer::with("503 Service Unavailable", "", ""),
-        Answer::with("503 Service Unavailable", "", ""),
-        Answer::with("503 Service Unavailable", "", ""),
-        Answer::with("503 Service Unavailable", "", ""),
-        Answer::with("403 Forbidden", "", ""),
+        MockResponse::ok("Last-Modified: Mon, 01 Jan 2024 00:00:00 GMT\r\n", "old"),
+        MockResponse::ok("Last-Modified: Tue, 02 Jan 2024 00:00:00 GMT\r\n", "new"),
+        MockResponse::with("503 Service Unavailable", "", ""),
+        MockResponse::with("503 Service Unavailable", "", ""),
+        MockResponse::with("503 Service Unavailable", "", ""),
+        MockResponse::with("503 Service Unavailable", "", ""),
+        MockResponse::with("503 Service Unavailable", "", ""),
+        MockResponse::with("403 Forbidden", "", ""),
     ])
     .await;
     let fixture = TestDir::new();
@@ -285,10 +285,10 @@ async fn a_cached_file_is_updated_when_the_server_changes_it() {
     assert!(error.ends_with("status 403 Forbidden"), "{error}");
 }
 
-/// The server sends neither a tag nor a time, and the new file has the size of the old one.
+/// The server sends neither `ETag` nor `Last-Modified`, and the new file has the size of the old one.
 #[tokio::test]
 async fn a_cached_file_of_unknown_version_is_downloaded_again() {
-    let server = Server::start(vec![Answer::ok("", "old"), Answer::ok("", "new")]).await;
+    let server = Server::start(vec![MockResponse::ok("", "old"), MockResponse::ok("", "new")]).await;
     let fixture = TestDir::new();
     let cached = || Settings {
         cache: Some(fixture.dir.path().join("cache")),
@@ -304,7 +304,7 @@ async fn a_cached_file_of_unknown_version_is_downloaded_again() {
 
 #[tokio::test]
 async fn the_cache_is_bounded() {
-    let server = Server::start(vec![Answer::ok("", [b'x'; 400])]).await;
+    let server = Server::start(vec![MockResponse::ok("", [b'x'; 400])]).await;
     let fixture = TestDir::new();
     let cache = fixture.dir.path().join("cache");
     for name in ["a", "b", "c", "d"] {
@@ -321,7 +321,7 @@ async fn the_cache_is_bounded() {
 
 #[tokio::test]
 async fn progress_is_reported() {
-    let server = Server::start(vec![Answer::ok("", ARCHIVE)]).await;
+    let server = Server::start(vec![MockResponse::ok("", ARCHIVE)]).await;
     let lines = Mutex::new(Vec::new());
     let fetcher = Fetcher::new(settings()).unwrap();
     let fixture = TestDir::new();

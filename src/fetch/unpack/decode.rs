@@ -1,6 +1,6 @@
 //! Decompresses files. The magic number at the start determines the format.
 
-use super::BUFFER;
+use super::BUFFER_SIZE;
 use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
@@ -22,7 +22,7 @@ pub fn decoder(file: &File, memory: u64) -> io::Result<Box<dyn Read>> {
         // The window may be larger than the whole content. Memory is only allocated for actual
         // content, so limit that instead.
         Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
-            Ok(Box::new(LimitedReader { source: decoder_with(file, MAX_WINDOW)?, left: memory }))
+            Ok(Box::new(LimitedReader { source: decoder_with(file, MAX_WINDOW)?, remaining: memory }))
         }
         // The first decoder has consumed a byte.
         _ => decoder_with(file, memory),
@@ -54,25 +54,25 @@ pub fn gzip(file: &File) -> io::Result<impl Read + use<>> {
 fn from_start(file: &File) -> io::Result<BufReader<File>> {
     let mut file = file.try_clone()?;
     file.rewind()?;
-    Ok(BufReader::with_capacity(BUFFER, file))
+    Ok(BufReader::with_capacity(BUFFER_SIZE, file))
 }
 
-/// Returns an error after `left` bytes.
+/// Returns an error after `remaining` bytes.
 struct LimitedReader<R> {
     source: R,
-    left: u64,
+    remaining: u64,
 }
 
 impl<R: Read> Read for LimitedReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.source.read(buffer)?;
-        self.left = self.left.checked_sub(length as u64).ok_or(io::ErrorKind::OutOfMemory)?;
+        self.remaining = self.remaining.checked_sub(length as u64).ok_or(io::ErrorKind::OutOfMemory)?;
         Ok(length)
     }
 }
 
-/// Decompresses all members of a gzip file. Like gzip, it ignores trailing data, such as the zeros
-/// at the end of tapes.
+/// Decompresses all members of a gzip file. Like gzip, it ignores trailing data, such as the zero padding
+/// of tape archives.
 struct Gzip<R> {
     member: Option<GzDecoder<R>>,
 }

@@ -15,12 +15,12 @@ use std::io::{self, Read, Seek as _, Write as _};
 use std::os::unix::ffi::OsStrExt as _;
 
 /// Extensions of archives.
-const ARCHIVES: [&str; 9] =
+const ARCHIVE_EXTENSIONS: [&str; 9] =
     [".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz", ".tar.zst", ".zip"];
 /// The first bytes of a ZIP archive.
-const ZIP: &[u8; 2] = b"PK";
+const ZIP_MAGIC: &[u8; 2] = b"PK";
 /// Buffer size, in bytes.
-const BUFFER: usize = 128 * 1024;
+const BUFFER_SIZE: usize = 128 * 1024;
 
 /// How to unpack a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ pub enum Kind {
 impl Kind {
     /// `None` if the file is not unpacked.
     pub fn of(name: &str) -> Option<Self> {
-        if ARCHIVES.iter().any(|end| name.ends_with(end)) {
+        if ARCHIVE_EXTENSIONS.iter().any(|end| name.ends_with(end)) {
             return Some(Self::Archive);
         }
         let name = name.strip_suffix(".gz").filter(|name| !name.is_empty())?;
@@ -50,26 +50,26 @@ pub fn unpack(
     budget: &mut Budget,
 ) -> Result<(), Cause> {
     let memory = budget.limits().memory_bytes;
-    let mut start = Vec::new();
+    let mut magic = Vec::new();
     file.rewind().map_err(archive_error)?;
-    (&file).take(2).read_to_end(&mut start).map_err(archive_error)?;
+    (&file).take(2).read_to_end(&mut magic).map_err(archive_error)?;
     let mut target = Extraction { folder, budget, created: BTreeSet::new() };
-    let done = match kind {
-        _ if start.is_empty() => Err(Cause::Archive("the file is empty".to_owned())),
+    let result = match kind {
+        _ if magic.is_empty() => Err(Cause::Archive("the file is empty".to_owned())),
         Kind::Gzip { name } => {
             decode::gzip(&file).map_err(archive_error).and_then(|mut content| {
                 target.write_file(name.as_bytes(), 0o644, &mut content).map(drop)
             })
         }
-        Kind::Archive if start == ZIP => zip::unpack(file, &mut target),
+        Kind::Archive if magic == ZIP_MAGIC => zip::unpack(file, &mut target),
         Kind::Archive => decode::decoder(&file, memory)
             .map_err(archive_error)
             .and_then(|content| tar::unpack(content, &mut target)),
     };
-    if done.is_err() {
+    if result.is_err() {
         target.clean_up();
     }
-    done
+    result
 }
 
 /// The destination of an archive's entries, within the budget.
@@ -116,7 +116,7 @@ impl Extraction<'_> {
         let Some(path) = self.begin_entry(entry)? else { return Ok(None) };
         let write = |source| Cause::Write { path: display_name(entry), source };
         let mut file = self.folder.create_file(&path, mode).map_err(write)?;
-        let mut buffer = vec![0; BUFFER];
+        let mut buffer = vec![0; BUFFER_SIZE];
         loop {
             let length = match content.read(&mut buffer) {
                 Ok(0) => return Ok(Some(file)),
@@ -131,7 +131,7 @@ impl Extraction<'_> {
 
     /// Reads and discards the rest of an entry.
     fn skip(&mut self, content: &mut dyn Read) -> Result<(), Cause> {
-        let mut buffer = vec![0; BUFFER];
+        let mut buffer = vec![0; BUFFER_SIZE];
         while let length @ 1.. = content.read(&mut buffer).map_err(archive_error)? {
             self.budget.take_bytes(length)?;
         }

@@ -12,33 +12,33 @@ use tar::{Archive, Entry, EntryType};
 /// Maximum size of the headers of an entry, in bytes. Long names and attributes are read into
 /// memory.
 const MAX_HEADERS: u64 = 1024 * 1024;
-/// Maximum length of the padding at the end of an archive, in bytes. Tapes have some megabytes.
-const MAX_REST: u64 = 16 * 1024 * 1024;
+/// Maximum length of the padding at the end of an archive, in bytes. Tape archives can have a few megabytes.
+const MAX_PADDING: u64 = 16 * 1024 * 1024;
 
 pub fn unpack(source: impl Read, target: &mut Extraction<'_>) -> Result<(), Cause> {
-    let allowed = Rc::new(Cell::new(MAX_HEADERS));
-    let mut archive = Archive::new(HeaderLimit { source, allowed: allowed.clone() });
+    let remaining = Rc::new(Cell::new(MAX_HEADERS));
+    let mut archive = Archive::new(HeaderLimit { source, remaining: remaining.clone() });
     // Permissions are set at the end, since the owner may not have write access to some folders.
     let mut modes = Vec::new();
     for entry in archive.entries().map_err(archive_error)? {
         let mut entry = entry.map_err(archive_error)?;
-        allowed.set(u64::MAX);
+        remaining.set(u64::MAX);
         if let Some(mode) = unpack_entry(&mut entry, target)? {
             modes.push(mode);
         }
         // Read the rest of the entry's content here, so that it does not count as headers.
         target.skip(&mut entry)?;
-        allowed.set(MAX_HEADERS);
+        remaining.set(MAX_HEADERS);
     }
     target.set_modes(modes)?;
     // Read to the end, where compressed files have their checksums.
-    allowed.set(u64::MAX);
-    io::copy(&mut archive.into_inner().take(MAX_REST), &mut io::sink())
+    remaining.set(u64::MAX);
+    io::copy(&mut archive.into_inner().take(MAX_PADDING), &mut io::sink())
         .map(drop)
         .map_err(archive_error)
 }
 
-/// Returns the final permissions of a folder.
+/// Unpacks one entry. For a folder, returns its path and the mode to set at the end.
 fn unpack_entry(
     entry: &mut Entry<'_, impl Read>,
     target: &mut Extraction<'_>,
@@ -76,7 +76,7 @@ fn unpack_entry(
             let time = entry.header().mtime().unwrap_or_default();
             if let Some(file) = target.write_file(&name, mode, entry)? {
                 let time = SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(time));
-                // An invalid time is no reason to fail.
+                // An invalid mtime is ignored.
                 let _ = time.map(|time| file.set_modified(time));
             }
         }
@@ -88,26 +88,26 @@ fn special(name: &[u8], kind: &'static str) -> Cause {
     Cause::Special { entry: display_name(name), kind }
 }
 
-/// A reader that returns an error after `allowed` bytes. [`unpack`] lifts this limit while it reads the content of an
+/// A reader that returns an error after `remaining` bytes. [`unpack`] lifts this limit while it reads the content of an
 /// entry.
 struct HeaderLimit<R> {
     source: R,
-    allowed: Rc<Cell<u64>>,
+    remaining: Rc<Cell<u64>>,
 }
 
 impl<R: Read> Read for HeaderLimit<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let allowed = self.allowed.get();
-        if allowed == 0 {
+        let remaining = self.remaining.get();
+        if remaining == 0 {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 "the headers of an entry are too long",
             ));
         }
-        let length = buffer.len().min(usize::try_from(allowed).unwrap_or(usize::MAX));
+        let length = buffer.len().min(usize::try_from(remaining).unwrap_or(usize::MAX));
         let length = self.source.read(buffer.get_mut(..length).unwrap_or_default())?;
-        if allowed != u64::MAX {
-            self.allowed.set(allowed.saturating_sub(length as u64));
+        if remaining != u64::MAX {
+            self.remaining.set(remaining.saturating_sub(length as u64));
         }
         Ok(length)
     }

@@ -1,4 +1,4 @@
-use super::{BUFFER, Extraction, archive_error, display_name};
+use super::{BUFFER_SIZE, Extraction, archive_error, display_name};
 use crate::Cause;
 use std::ffi::OsStr;
 use std::fs::File;
@@ -11,7 +11,7 @@ const MAX_LINK: u64 = 4096;
 
 pub fn unpack(file: File, target: &mut Extraction<'_>) -> Result<(), Cause> {
     let mut archive =
-        ZipArchive::new(BufReader::with_capacity(BUFFER, file)).map_err(archive_error)?;
+        ZipArchive::new(BufReader::with_capacity(BUFFER_SIZE, file)).map_err(archive_error)?;
     let mut modes = Vec::new();
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).map_err(archive_error)?;

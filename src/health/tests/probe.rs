@@ -14,15 +14,15 @@ use tokio::net::TcpListener;
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 const SHORT_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// Sends `answer` to the first request, returns that request, and keeps the connection open.
-async fn server(answer: &'static [u8]) -> (SocketAddr, tokio::task::JoinHandle<String>) {
+/// Sends `response` to the first request, returns that request, and keeps the connection open.
+async fn server(response: &'static [u8]) -> (SocketAddr, tokio::task::JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let served = tokio::spawn(async move {
         let (mut stream, _) = listener.accept().await.unwrap();
         let mut request = Vec::new();
         while !request.ends_with(b"\r\n\r\n") && stream.read_buf(&mut request).await.unwrap() > 0 {}
-        stream.write_all(answer).await.unwrap();
+        stream.write_all(response).await.unwrap();
         let mut rest = [0; 16];
         let _ = stream.read(&mut rest).await;
         String::from_utf8(request).unwrap()
@@ -35,8 +35,8 @@ fn http_probe(address: SocketAddr, path: &str) -> Probe {
     Probe::Http { tls: false, address, host, path: path.into(), ignore_1xx: false }
 }
 
-async fn result_of(answer: &'static [u8], timeout: Duration) -> Option<Result<(), String>> {
-    http_probe(server(answer).await.0, "/health").run(timeout).await
+async fn result_of(response: &'static [u8], timeout: Duration) -> Option<Result<(), String>> {
+    http_probe(server(response).await.0, "/health").run(timeout).await
 }
 
 fn failure(cause: &str) -> Option<Result<(), String>> {
@@ -45,20 +45,20 @@ fn failure(cause: &str) -> Option<Result<(), String>> {
 
 #[tokio::test]
 async fn a_status_from_200_to_399_is_healthy() {
-    for answer in [
+    for response in [
         &b"HTTP/1.1 200 OK\r\n\r\n"[..],
         b"HTTP/1.0 302 Found\r\nLocation: /x\r\n\r\n",
         b"HTTP/1.1 399\n",
     ] {
-        assert_eq!(result_of(answer, TEST_TIMEOUT).await, Some(Ok(())));
+        assert_eq!(result_of(response, TEST_TIMEOUT).await, Some(Ok(())));
     }
     let unavailable = b"HTTP/1.1 503 Service Unavailable\r\n\r\n";
     assert_eq!(result_of(unavailable, TEST_TIMEOUT).await, failure("status 503"));
     assert_eq!(result_of(b"HTTP/1.1 400 \r\n\r\n", TEST_TIMEOUT).await, failure("status 400"));
 }
 
-/// An HTTP server that sends `answer(path)` for each request.
-async fn http_server(answer: impl Fn(&str) -> String + Send + 'static) -> SocketAddr {
+/// An HTTP server that sends `response(path)` for each request.
+async fn http_server(response: impl Fn(&str) -> String + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -69,8 +69,8 @@ async fn http_server(answer: impl Fn(&str) -> String + Send + 'static) -> Socket
                 && stream.read_buf(&mut request).await.unwrap() > 0
             {}
             let request = String::from_utf8(request).unwrap();
-            let answer = answer(request.split(' ').nth(1).unwrap());
-            stream.write_all(format!("HTTP/1.1 {answer}\r\n\r\n").as_bytes()).await.unwrap();
+            let response = response(request.split(' ').nth(1).unwrap());
+            stream.write_all(format!("HTTP/1.1 {response}\r\n\r\n").as_bytes()).await.unwrap();
         }
     });
     address
@@ -128,9 +128,9 @@ async fn the_path_is_escaped_in_the_request() {
 
 #[tokio::test]
 async fn informational_statuses_can_be_ignored() {
-    let answer = b"HTTP/1.1 101 Switching Protocols\r\n\r\n";
-    assert_eq!(result_of(answer, TEST_TIMEOUT).await, failure("status 101"));
-    let address = server(answer).await.0;
+    let response = b"HTTP/1.1 101 Switching Protocols\r\n\r\n";
+    assert_eq!(result_of(response, TEST_TIMEOUT).await, failure("status 101"));
+    let address = server(response).await.0;
     let probe = Probe::Http {
         tls: false,
         address,

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The backlog always has room for this many bodies of the size of the newest one. Otherwise two
 /// clients that read different versions of a response larger than the limit would abort each
 /// other again and again.
-const VERSIONS: usize = 4;
+const MIN_BODIES: usize = 4;
 
 /// The large response bodies that all connections of a server are sending. Above the limit,
 /// the oldest bodies are dropped, which aborts their responses. A body that many
@@ -19,11 +19,11 @@ pub(crate) struct Backlog {
 #[derive(Debug, Default)]
 struct Bodies {
     bytes: usize,
-    /// By sequence number: the oldest body has the lowest.
-    waiting: BTreeMap<u64, Waiting>,
-    /// The sequence number of each body, by address and length: clones of [`Bytes`] have the same.
-    numbers: HashMap<BodyKey, u64>,
-    next: u64,
+    /// By id, which increases: the oldest body comes first.
+    pending: BTreeMap<u64, PendingBody>,
+    /// The id of each body, by address and length: clones of a [`Bytes`] share both.
+    ids: HashMap<BodyKey, u64>,
+    next_id: u64,
 }
 
 /// Address and length.
@@ -31,7 +31,7 @@ type BodyKey = (usize, usize);
 
 /// A body that at least one connection has not sent completely.
 #[derive(Debug)]
-struct Waiting {
+struct PendingBody {
     body: SharedBody,
     key: BodyKey,
     readers: usize,
@@ -44,7 +44,7 @@ type SharedBody = Arc<Mutex<Option<Bytes>>>;
 #[derive(Debug)]
 pub(crate) struct BufferedBody {
     backlog: Arc<Backlog>,
-    number: u64,
+    id: u64,
     body: SharedBody,
     sent: usize,
     length: usize,
@@ -57,29 +57,29 @@ impl Backlog {
 
     pub(crate) fn add(self: &Arc<Self>, body: Bytes) -> BufferedBody {
         let length = body.len();
-        let (number, body) = lock(&self.bodies).add(body, self.limit);
-        BufferedBody { backlog: self.clone(), number, body, sent: 0, length }
+        let (id, body) = lock(&self.bodies).add(body, self.limit);
+        BufferedBody { backlog: self.clone(), id, body, sent: 0, length }
     }
 }
 
 impl Bodies {
     fn add(&mut self, body: Bytes, limit: usize) -> (u64, SharedBody) {
         let key = (body.as_ptr().addr(), body.len());
-        if let Some(number) = self.numbers.get(&key).copied()
-            && let Some(waiting) = self.waiting.get_mut(&number)
+        if let Some(id) = self.ids.get(&key).copied()
+            && let Some(pending) = self.pending.get_mut(&id)
         {
-            waiting.readers += 1;
-            return (number, waiting.body.clone());
+            pending.readers += 1;
+            return (id, pending.body.clone());
         }
-        let number = self.next;
-        self.next += 1;
+        let id = self.next_id;
+        self.next_id += 1;
         self.bytes += body.len();
-        let limit = limit.max(body.len().saturating_mul(VERSIONS));
+        let limit = limit.max(body.len().saturating_mul(MIN_BODIES));
         let body = Arc::new(Mutex::new(Some(body)));
-        self.numbers.insert(key, number);
-        self.waiting.insert(number, Waiting { body: body.clone(), key, readers: 1 });
+        self.ids.insert(key, id);
+        self.pending.insert(id, PendingBody { body: body.clone(), key, readers: 1 });
         while self.bytes > limit
-            && let Some((_, oldest)) = self.waiting.pop_first()
+            && let Some((_, oldest)) = self.pending.pop_first()
         {
             tracing::debug!(
                 readers = oldest.readers,
@@ -87,22 +87,22 @@ impl Bodies {
             );
             self.drop_body(&oldest);
         }
-        (number, body)
+        (id, body)
     }
 
-    fn drop_body(&mut self, waiting: &Waiting) {
-        self.numbers.remove(&waiting.key);
-        self.bytes -= waiting.key.1;
-        *lock(&waiting.body) = None;
+    fn drop_body(&mut self, pending: &PendingBody) {
+        self.ids.remove(&pending.key);
+        self.bytes -= pending.key.1;
+        *lock(&pending.body) = None;
     }
 
-    fn release(&mut self, number: u64) {
-        let Some(waiting) = self.waiting.get_mut(&number) else { return };
-        waiting.readers -= 1;
-        if waiting.readers == 0
-            && let Some(waiting) = self.waiting.remove(&number)
+    fn release(&mut self, id: u64) {
+        let Some(pending) = self.pending.get_mut(&id) else { return };
+        pending.readers -= 1;
+        if pending.readers == 0
+            && let Some(pending) = self.pending.remove(&id)
         {
-            self.drop_body(&waiting);
+            self.drop_body(&pending);
         }
     }
 }
@@ -113,9 +113,9 @@ impl BufferedBody {
     pub(crate) fn take(&mut self, max: usize) -> Option<Bytes> {
         let body = lock(&self.body).clone()?;
         let end = self.length.min(self.sent + max);
-        let piece = Bytes::copy_from_slice(body.get(self.sent..end)?);
+        let chunk = Bytes::copy_from_slice(body.get(self.sent..end)?);
         self.sent = end;
-        Some(piece)
+        Some(chunk)
     }
 
     pub(crate) fn remaining(&self) -> usize {
@@ -125,7 +125,7 @@ impl BufferedBody {
 
 impl Drop for BufferedBody {
     fn drop(&mut self) {
-        lock(&self.backlog.bodies).release(self.number);
+        lock(&self.backlog.bodies).release(self.id);
     }
 }
 

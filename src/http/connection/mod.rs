@@ -40,15 +40,15 @@ use tower::Service;
 
 /// The server pings HTTP/2 clients and closes the connection if they do not answer. A host that was
 /// cut off sends no FIN.
-const PING_EVERY: Duration = Duration::from_secs(20);
+const PING_INTERVAL: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
-/// Concurrent requests on one HTTP/2 connection. The client delays further ones.
-const STREAMS: u32 = 64;
-/// Bytes that a client may send on one HTTP/2 connection before the server has read them.
-const WINDOW: u32 = 256 << 10;
-/// Bytes that are buffered of an HTTP/1 request's head, and of a response that
+/// Concurrent requests on one HTTP/2 connection. The client queues any further requests.
+const MAX_STREAMS: u32 = 64;
+/// The HTTP/2 flow-control window, in bytes.
+const WINDOW_SIZE: u32 = 256 << 10;
+/// Maximum number of buffered bytes, for an HTTP/1 request head and for a response that
 /// the client does not read.
-const BUFFER: usize = 64 << 10;
+const MAX_BUFFER_SIZE: usize = 64 << 10;
 
 /// A connection that occupies one of the server's slots.
 pub(crate) struct Connection {
@@ -65,15 +65,15 @@ impl Connection {
 
     pub(crate) async fn run(self, stream: TcpStream) {
         let handshake = timeout(self.context.limits.handshake, self.handshake(stream));
-        let handshaken = tokio::select! {
+        let handshake_result = tokio::select! {
             () = self.context.shutdown.cancelled() => return,
             () = self.slot.evicted.cancelled() => {
                 tracing::debug!(remote = %self.remote, "evicted during the handshake: another client needed the slot");
                 return;
             }
-            handshaken = handshake => handshaken,
+            handshake_result = handshake => handshake_result,
         };
-        match handshaken {
+        match handshake_result {
             Ok(Ok(AcceptedStream::Plain(stream))) => {
                 // HTTP/2 without TLS is rare, and shows only in the first bytes of the request.
                 let http1 = true;
@@ -139,7 +139,7 @@ impl Connection {
         let service = http_service(router, client, monitor.clone(), backlog, pacer);
         let mut served = pin!(builder.serve_connection(io, service));
         tokio::select! {
-            ended = served.as_mut() => return log_end(remote, ended),
+            result = served.as_mut() => return log_end(remote, result),
             () = shutdown.cancelled() => {}
             cause = monitor.wait_for_timeout() => {
                 tracing::debug!(%remote, ?cause, "the connection timed out");
@@ -150,14 +150,14 @@ impl Connection {
             }
         }
         served.as_mut().graceful_shutdown();
-        if let Ok(ended) = timeout(limits.drain, served).await {
-            log_end(remote, ended);
+        if let Ok(result) = timeout(limits.drain, served).await {
+            log_end(remote, result);
         }
     }
 }
 
-fn log_end(remote: SocketAddr, ended: Result<(), Box<dyn std::error::Error + Send + Sync>>) {
-    if let Err(error) = ended {
+fn log_end(remote: SocketAddr, result: Result<(), Box<dyn std::error::Error + Send + Sync>>) {
+    if let Err(error) = result {
         tracing::debug!(%remote, %error, "the connection failed");
     }
 }
@@ -213,17 +213,17 @@ fn http_service(
 fn http_builder() -> Builder<TokioExecutor> {
     let mut builder = Builder::new(TokioExecutor::new());
     // `ConnectionTimeouts` enforces the time-outs: hyper's `header_read_timeout` would also end idle connections.
-    // With `half_close`, hyper would read nothing during a response. A stream of events would then notice only after one
+    // With `half_close`, hyper would read nothing during a response. An event stream would then notice only after one
     // or two heartbeats that its client has closed the connection.
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(None).max_buf_size(BUFFER);
+    builder.http1().timer(TokioTimer::new()).header_read_timeout(None).max_buf_size(MAX_BUFFER_SIZE);
     builder
         .http2()
         .timer(TokioTimer::new())
-        .keep_alive_interval(PING_EVERY)
+        .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
-        .max_concurrent_streams(STREAMS)
-        .initial_connection_window_size(WINDOW)
-        .initial_stream_window_size(WINDOW)
-        .max_send_buf_size(BUFFER);
+        .max_concurrent_streams(MAX_STREAMS)
+        .initial_connection_window_size(WINDOW_SIZE)
+        .initial_stream_window_size(WINDOW_SIZE)
+        .max_send_buf_size(MAX_BUFFER_SIZE);
     builder
 }

@@ -11,10 +11,10 @@ const BURST: usize = 64 << 10;
 /// Keeps large responses from delaying short requests.
 ///
 /// Tokio runs ready tasks in order. If all large responses were ready at once, a short request would wait for one burst
-/// of each. So they pause after each burst, and only a few pauses end before the runtime has looked for new requests.
+/// of each. So they pause after each burst, and only a few resume before the runtime has polled for new requests.
 #[derive(Debug, Clone)]
 pub(crate) struct Pacer {
-    /// One permit for each pause that is about to end.
+    /// Limits how many paused responses resume at a time.
     resuming: Arc<Semaphore>,
 }
 
@@ -23,7 +23,7 @@ pub(crate) struct Pacer {
 pub(super) struct Pace {
     pacer: Pacer,
     sent: usize,
-    /// A task of its own, so that a client that stops reading cannot hold a permit.
+    /// The pause runs as a separate task, so that a client that stops reading cannot hold a permit.
     pause: Option<AbortOnDropHandle<()>>,
 }
 

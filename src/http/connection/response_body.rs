@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker, ready};
 
 /// Size of the chunks of a response that hyper gets, in bytes. It limits the memory for slow
 /// clients, and shows whether the client still reads.
-const CHUNK: usize = 16 << 10;
+const CHUNK_SIZE: usize = 16 << 10;
 
 /// A response body that hyper reads in chunks.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl ResponseBody {
         let mut response = Self { body, buffered: None, pace, request, backlog };
         // A body of known length is already in memory: count it in the backlog now, not only when
         // the client first reads.
-        if response.body.size_hint().exact().is_some_and(|bytes| bytes > CHUNK as u64)
+        if response.body.size_hint().exact().is_some_and(|bytes| bytes > CHUNK_SIZE as u64)
             && let Poll::Ready(Some(Ok(frame))) =
                 Pin::new(&mut response.body).poll_frame(&mut Context::from_waker(Waker::noop()))
             && let Ok(data) = frame.into_data()
@@ -53,7 +53,7 @@ impl ResponseBody {
     /// there is no buffered data.
     fn take_chunk(&mut self) -> NextFrame {
         let buffered = self.buffered.as_mut()?;
-        let chunk = buffered.take(CHUNK);
+        let chunk = buffered.take(CHUNK_SIZE);
         if chunk.is_none() || buffered.remaining() == 0 {
             self.buffered = None;
         }
@@ -69,7 +69,7 @@ impl ResponseBody {
             end => return Poll::Ready(end),
         };
         Poll::Ready(match frame.into_data() {
-            Ok(data) if data.len() > CHUNK => {
+            Ok(data) if data.len() > CHUNK_SIZE => {
                 self.buffered = Some(self.backlog.add(data));
                 self.take_chunk()
             }

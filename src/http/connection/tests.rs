@@ -21,7 +21,7 @@ use tokio_util::sync::CancellationToken;
 
 const GET: &str = "GET /who HTTP/1.1\r\nhost: h\r\n\r\n";
 /// Capacity of the pipe, like that of a socket's buffers.
-const PIPE: usize = 4 << 10;
+const PIPE_CAPACITY: usize = 4 << 10;
 
 /// A client's connection to a server in the same process.
 struct TestConnection {
@@ -35,7 +35,7 @@ struct TestConnection {
 impl TestConnection {
     async fn new(credentials: Option<Credentials>, client_kind: ClientKind) -> Self {
         let policy = AccessPolicy::Api { credentials, loopback_only: false, host: None };
-        let (client, server_end) = duplex(PIPE);
+        let (client, server_end) = duplex(PIPE_CAPACITY);
         let stop = CancellationToken::new();
         let limits = Limits { body: 10_000, ..Limits::default() };
         let context =
@@ -180,7 +180,7 @@ async fn a_client_that_stops_reading_is_disconnected() {
         reader.send(format!("GET {path} HTTP/1.1\r\nhost: h\r\n\r\n")).await;
         for _ in 0..5 {
             sleep(Duration::from_secs(19)).await;
-            reader.client.read_exact(&mut [0; 8 * PIPE]).await.unwrap();
+            reader.client.read_exact(&mut [0; 8 * PIPE_CAPACITY]).await.unwrap();
         }
         // `seconds_until_closed` would read the rest of the response.
         let TestConnection { served, started, .. } = reader;

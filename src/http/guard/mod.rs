@@ -52,7 +52,7 @@ impl AccessPolicy {
 
     /// Returns the sender of a request, or the response that rejects it.
     fn authorize(&self, peer: Option<Peer>, parts: &Parts) -> Result<Caller, Box<Response>> {
-        // Services keep their keys to themselves, but an operator's certificate may be installed in
+        // Browsers never have the key of a service, but an operator's certificate may be installed in
         // a browser.
         let is_service = peer.as_ref().is_some_and(|peer| peer.role != Role::Operator);
         if !is_service
@@ -91,7 +91,7 @@ impl AccessPolicy {
         }
     }
 
-    /// Whether this certificate gives access. The error is the reason why not.
+    /// Whether this certificate gives access. The error is the reason for the rejection.
     fn check_peer(&self, peer: &Peer) -> Result<(), String> {
         match self {
             Self::MutualTls { roles, .. } if roles.contains(&peer.role) => Ok(()),
@@ -114,7 +114,7 @@ fn authenticate_user(
 ) -> Result<Caller, Box<Response>> {
     let Some(credentials) = credentials else { return Ok(Caller::Anonymous) };
     let header = parts.headers.get(header::AUTHORIZATION);
-    match header.and_then(|header| credentials.user_of(header)) {
+    match header.and_then(|header| credentials.authenticate(header)) {
         Some(user) => Ok(Caller::User(user)),
         None if PUBLIC_PATHS.contains(&parts.uri.path()) => Ok(Caller::Anonymous),
         None => Err(Box::new(unauthorized())),

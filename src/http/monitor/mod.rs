@@ -58,18 +58,18 @@ impl ConnectionMonitor {
     /// A request was received. It counts as open until the returned handle is dropped. HTTP/2
     /// connections are `multiplexed`.
     pub(crate) fn request_started(self: &Arc<Self>, multiplexed: bool) -> OpenRequest {
-        let number = self.timeouts().request_started(multiplexed, Instant::now());
-        OpenRequest { monitor: self.clone(), number }
+        let id = self.timeouts().request_started(multiplexed, Instant::now());
+        OpenRequest { monitor: self.clone(), id }
     }
 
     /// Returns when a time-out has expired. The caller must then close the connection.
     pub(crate) async fn wait_for_timeout(&self) -> TimeoutCause {
         loop {
             let earlier_timeout = self.earlier_timeout.notified();
-            let until = self.timeouts().next_check();
+            let deadline = self.timeouts().next_check();
             tokio::select! {
                 () = earlier_timeout => continue,
-                () = sleep_until(until) => {}
+                () = sleep_until(deadline) => {}
             }
             if let Some(expired) = self.timeouts().expired(Instant::now()) {
                 return expired;
@@ -77,7 +77,7 @@ impl ConnectionMonitor {
         }
     }
 
-    /// `event` reports an event, and returns whether the next time-out is now earlier.
+    /// Applies `event`, and wakes the timer if `event` returns true, which means that the next timeout is earlier.
     fn record(&self, event: impl FnOnce(&mut ConnectionTimeouts, Instant) -> bool) {
         let is_earlier = event(&mut self.timeouts(), Instant::now());
         if is_earlier {
@@ -91,9 +91,9 @@ impl ConnectionMonitor {
     }
 }
 
-async fn sleep_until(until: Option<Instant>) {
-    match until {
-        Some(until) => tokio::time::sleep_until(until).await,
+async fn sleep_until(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
         None => std::future::pending().await,
     }
 }
@@ -102,24 +102,24 @@ async fn sleep_until(until: Option<Instant>) {
 #[derive(Debug)]
 pub(crate) struct OpenRequest {
     monitor: Arc<ConnectionMonitor>,
-    /// Its number on this connection.
-    number: u64,
+    /// Unique within the connection.
+    id: u64,
 }
 
 impl OpenRequest {
-    /// hyper has got a chunk of the response.
+    /// A chunk of the response was passed to hyper.
     pub(crate) fn chunk_offered(&self) {
-        self.monitor.record(|timeouts, now| timeouts.chunk_offered(self.number, now));
+        self.monitor.record(|timeouts, now| timeouts.chunk_offered(self.id, now));
     }
 
-    /// hyper has sent the last chunk and asks for the next one.
+    /// hyper has sent the previous chunk and asks for the next one.
     pub(crate) fn chunk_taken(&self) {
-        self.monitor.timeouts().chunk_taken(self.number);
+        self.monitor.timeouts().chunk_taken(self.id);
     }
 }
 
 impl Drop for OpenRequest {
     fn drop(&mut self) {
-        self.monitor.record(|timeouts, now| timeouts.request_finished(self.number, now));
+        self.monitor.record(|timeouts, now| timeouts.request_finished(self.id, now));
     }
 }

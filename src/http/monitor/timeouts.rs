@@ -21,7 +21,7 @@ pub(crate) enum TimeoutCause {
 /// earlier than the last result of [`Self::next_check`].
 #[derive(Debug)]
 pub(crate) struct ConnectionTimeouts {
-    /// The first three are time limits, as in [`Limits`].
+    /// `head`, `idle` and `stall` are timeouts, as in [`Limits`].
     head: Duration,
     idle: Duration,
     stall: Duration,
@@ -30,12 +30,11 @@ pub(crate) struct ConnectionTimeouts {
     phase: Phase,
     /// Requests without a complete response.
     open_requests: usize,
-    /// Since when the socket accepts no data.
+    /// When writes to the socket began to block.
     blocked_since: Option<Instant>,
-    /// The numbers of the requests whose client has not read the last chunk of the response, and
-    /// since when the chunk waits.
+    /// When each unsent response chunk was passed to hyper, by request id.
     offered_chunks: HashMap<u64, Instant>,
-    /// The number of the latest request.
+    /// The id of the latest request.
     last_request: u64,
     /// The last result of [`Self::next_check`], or an earlier time that was reported since.
     next_check_at: Option<Instant>,
@@ -47,9 +46,9 @@ enum Phase {
     First { since: Instant },
     /// HTTP/1, after the first request. `head_since` is when the first byte of the next request's
     /// head was received.
-    Single { idle_since: Instant, head_since: Option<Instant> },
+    Http1 { idle_since: Instant, head_since: Option<Instant> },
     /// HTTP/2: there is also data between requests, such as pings.
-    Multiplexed { idle_since: Instant },
+    Http2 { idle_since: Instant },
 }
 
 impl ConnectionTimeouts {
@@ -75,7 +74,7 @@ impl ConnectionTimeouts {
     /// The socket delivered data.
     pub(crate) fn data_received(&mut self, now: Instant) -> bool {
         if self.open_requests == 0
-            && let Phase::Single { head_since: head_since @ None, .. } = &mut self.phase
+            && let Phase::Http1 { head_since: head_since @ None, .. } = &mut self.phase
         {
             *head_since = Some(now);
             return self.schedule_check(now + self.head);
@@ -87,7 +86,7 @@ impl ConnectionTimeouts {
     pub(crate) fn data_sent(&mut self, now: Instant) -> bool {
         let was_blocked = self.blocked_since.take().is_some();
         // HTTP/2 also writes the responses to pings, so this does not count as activity.
-        if let Phase::Single { idle_since, .. } = &mut self.phase {
+        if let Phase::Http1 { idle_since, .. } = &mut self.phase {
             *idle_since = now;
         }
         was_blocked && self.open_requests == 0 && self.schedule_check(now + self.idle)
@@ -104,18 +103,18 @@ impl ConnectionTimeouts {
         self.schedule_check(since + self.stall)
     }
 
-    /// A request was received. Returns its number.
+    /// A request was received. Returns its id.
     pub(crate) fn request_started(&mut self, multiplexed: bool, now: Instant) -> u64 {
         self.open_requests += 1;
         self.phase = match multiplexed {
-            true => Phase::Multiplexed { idle_since: now },
-            false => Phase::Single { idle_since: now, head_since: None },
+            true => Phase::Http2 { idle_since: now },
+            false => Phase::Http1 { idle_since: now, head_since: None },
         };
         self.last_request += 1;
         self.last_request
     }
 
-    /// hyper has got a chunk of the response.
+    /// A chunk of the response was passed to hyper.
     pub(crate) fn chunk_offered(&mut self, request: u64, now: Instant) -> bool {
         self.offered_chunks.insert(request, now);
         self.schedule_check(now + self.stall)
@@ -130,7 +129,7 @@ impl ConnectionTimeouts {
     pub(crate) fn request_finished(&mut self, request: u64, now: Instant) -> bool {
         self.offered_chunks.remove(&request);
         self.open_requests = self.open_requests.saturating_sub(1);
-        if let Phase::Single { idle_since, .. } | Phase::Multiplexed { idle_since } =
+        if let Phase::Http1 { idle_since, .. } | Phase::Http2 { idle_since } =
             &mut self.phase
         {
             *idle_since = now;
@@ -144,10 +143,10 @@ impl ConnectionTimeouts {
         let stalled = stalled.map(|since| (*since + self.stall, TimeoutCause::Stalled));
         let idle = (self.open_requests == 0).then(|| match self.phase {
             Phase::First { since } => (since + self.head, TimeoutCause::Silent),
-            Phase::Single { head_since: Some(since), .. } => {
+            Phase::Http1 { head_since: Some(since), .. } => {
                 (since + self.head, TimeoutCause::Silent)
             }
-            Phase::Single { idle_since, .. } | Phase::Multiplexed { idle_since } => {
+            Phase::Http1 { idle_since, .. } | Phase::Http2 { idle_since } => {
                 (idle_since + self.idle, TimeoutCause::Idle)
             }
         });

@@ -70,7 +70,7 @@ impl RequestBody {
             received_bytes: 0,
             first_and_last: None,
         };
-        // `poll_frame` sets the time before it waits.
+        // `poll_frame` resets the timer before it waits.
         let timer = Box::pin(sleep_until(Instant::now()));
         Self { body, limit: limits.body, deadline, timer, reservation, shared_outcome }
     }
@@ -148,8 +148,8 @@ struct BodyDeadline {
 impl BodyDeadline {
     fn received(&mut self, bytes: usize, now: Instant) {
         if bytes > 0 {
-            let begin = self.first_and_last.map_or(now, |(begin, _)| begin);
-            self.first_and_last = Some((begin, now));
+            let start = self.first_and_last.map_or(now, |(start, _)| start);
+            self.first_and_last = Some((start, now));
             self.received_bytes = self.received_bytes.saturating_add(bytes);
         }
     }
@@ -157,9 +157,9 @@ impl BodyDeadline {
     /// When the body times out if no more bytes are received. The transfer begins with the first
     /// call, or with the first bytes.
     fn expires_at(&mut self, now: Instant) -> Instant {
-        let (begin, last) = *self.first_and_last.get_or_insert((now, now));
+        let (start, last) = *self.first_and_last.get_or_insert((now, now));
         let allowed = Duration::from_secs((self.received_bytes / self.rate) as u64);
-        (last + self.stall).min(begin + self.stall + allowed)
+        (last + self.stall).min(start + self.stall + allowed)
     }
 }
 

@@ -5,10 +5,10 @@ pub(crate) struct SlotLimits {
     pub(crate) handshaking: usize,
     /// Connections after the handshake.
     pub(crate) assigned: usize,
-    /// Of these, connections without a certificate of the cluster. The rest is reserved for the
+    /// The part of `assigned` for connections without a cluster certificate. The rest is reserved for the
     /// cluster's services.
     pub(crate) without_certificate: usize,
-    /// Of these, unauthenticated connections from one network.
+    /// The part of `without_certificate` for unauthenticated connections from one network.
     pub(crate) per_network: usize,
     /// Connections of one agent. An agent's key is the easiest to steal: its host runs the users'
     /// tasks.

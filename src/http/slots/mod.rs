@@ -92,7 +92,7 @@ impl Shared {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The error is when to ask again.
+    /// The error is the time at which to retry.
     fn acquire(self: &Arc<Self>, address: IpAddr) -> Result<ConnectionSlot, Instant> {
         let mut state = self.state();
         match state.table.acquire(address.into(), Instant::now()) {

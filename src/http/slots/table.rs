@@ -9,7 +9,7 @@ use tokio::time::Instant;
 /// Minimum age of a handshake before it is evicted, unless its network has more than half of all
 /// handshakes.
 pub(crate) const EVICTION_AGE: Duration = Duration::from_secs(1);
-/// The same if no network has more than one handshake: then all clients may just be slow.
+/// Replaces [`EVICTION_AGE`] if no network has more than one handshake: then all clients may just be slow.
 pub(crate) const EVICTION_AGE_ONE_PER_NETWORK: Duration = Duration::from_secs(5);
 
 /// The id of a connection.
@@ -50,9 +50,9 @@ impl SlotsFull {
 /// The result of a request for a handshake slot.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
-    /// The connection has a slot; `evicted` lost its own.
+    /// The connection has a slot. `evicted` is the connection that was evicted to free it.
     Admitted { id: SlotId, evicted: Option<SlotId> },
-    /// No handshake may be evicted yet. Ask again at `until`, or when a slot is released.
+    /// No handshake may be evicted yet. Retry at `until`, or when a slot is released.
     Wait { until: Instant },
 }
 
@@ -68,8 +68,8 @@ enum Holder {
 #[derive(Debug)]
 pub(crate) struct SlotTable {
     limits: SlotLimits,
-    next: SlotId,
-    /// Connections in the handshake, and since when they have a slot.
+    next_id: SlotId,
+    /// Connections in the handshake, and when they got their slot.
     handshaking: BTreeMap<SlotId, (ClientNetwork, Instant)>,
     /// The same connections by network, oldest first. Networks without connections are removed.
     by_network: HashMap<ClientNetwork, VecDeque<SlotId>>,
@@ -89,7 +89,7 @@ impl SlotTable {
     pub(crate) fn new(limits: SlotLimits) -> Self {
         Self {
             limits,
-            next: 0,
+            next_id: 0,
             handshaking: BTreeMap::new(),
             by_network: HashMap::new(),
             rejected: BTreeSet::new(),
@@ -114,14 +114,14 @@ impl SlotTable {
                 Err(until) => return Admission::Wait { until },
             }
         }
-        let id = self.next;
-        self.next += 1;
+        let id = self.next_id;
+        self.next_id += 1;
         self.handshaking.insert(id, (network, now));
         self.by_network.entry(network).or_default().push_back(id);
         Admission::Admitted { id, evicted }
     }
 
-    /// The handshake to evict, or when to ask again.
+    /// The handshake to evict. The error is the time at which to retry.
     fn eviction_candidate(&self, now: Instant) -> Result<SlotId, Instant> {
         if let Some(rejected) = self.rejected.first() {
             return Ok(*rejected);
@@ -175,13 +175,13 @@ impl SlotTable {
                 if self.without_certificate >= self.limits.without_certificate {
                     return Err(SlotsFull::Uncertified);
                 }
-                count_up(&mut self.anonymous, network, self.limits.per_network)?;
+                increment(&mut self.anonymous, network, self.limits.per_network)?;
                 self.without_certificate += 1;
                 Holder::Anonymous(network)
             }
             ClientKind::ClusterMember { agent_host } => {
                 if let Some(host) = &agent_host {
-                    count_up(&mut self.agents, host.clone(), self.limits.per_agent)?;
+                    increment(&mut self.agents, host.clone(), self.limits.per_agent)?;
                 }
                 Holder::ClusterMember { agent_host }
             }
@@ -194,7 +194,7 @@ impl SlotTable {
         if let Some(holder @ Holder::Anonymous(_)) = self.assigned.get_mut(&id)
             && let Holder::Anonymous(network) = std::mem::replace(holder, Holder::User)
         {
-            count_down(&mut self.anonymous, &network);
+            decrement(&mut self.anonymous, &network);
         }
     }
 
@@ -212,18 +212,18 @@ impl SlotTable {
         match self.assigned.remove(&id) {
             Some(Holder::Anonymous(network)) => {
                 self.without_certificate -= 1;
-                count_down(&mut self.anonymous, &network);
+                decrement(&mut self.anonymous, &network);
             }
             Some(Holder::User) => self.without_certificate -= 1,
             Some(Holder::ClusterMember { agent_host: Some(host) }) => {
-                count_down(&mut self.agents, &host)
+                decrement(&mut self.agents, &host)
             }
             Some(Holder::ClusterMember { agent_host: None }) | None => {}
         }
     }
 }
 
-fn count_up<K: std::hash::Hash + Eq>(
+fn increment<K: std::hash::Hash + Eq>(
     counts: &mut HashMap<K, usize>,
     key: K,
     cap: usize,
@@ -236,7 +236,7 @@ fn count_up<K: std::hash::Hash + Eq>(
     Ok(())
 }
 
-fn count_down<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, usize>, key: &K) {
+fn decrement<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, usize>, key: &K) {
     if let Some(count) = counts.get_mut(key) {
         *count -= 1;
         if *count == 0 {

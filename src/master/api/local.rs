@@ -31,20 +31,20 @@ pub async fn redirect(State(lookup): State<LeaderLookup>) -> Response {
 
 pub async fn metrics(State(lookup): State<LeaderLookup>) -> Response {
     let (route, started) = (lookup.route(), lookup.started);
-    let show = move |leader_metrics: Option<BTreeMap<String, f64>>| {
+    let render = move |leader_metrics: Option<BTreeMap<String, f64>>| {
         let standby_metrics = || BTreeMap::from([("master/elected".to_owned(), 0.0)]);
-        let mut numbers = leader_metrics.unwrap_or_else(standby_metrics);
-        numbers.insert("master/uptime_secs".to_owned(), started.elapsed().as_secs_f64());
-        numbers.extend(system_metrics());
-        Json(numbers).into_response()
+        let mut metrics = leader_metrics.unwrap_or_else(standby_metrics);
+        metrics.insert("master/uptime_secs".to_owned(), started.elapsed().as_secs_f64());
+        metrics.extend(system_metrics());
+        Json(metrics).into_response()
     };
     match route {
         Route::Local(engine) => {
-            // `()`: the response is not used again, since the uptime changes without the engine.
+            // `()`: the response is not reused, since the uptime changes even if the engine's state does not.
             engine
-                .answer("metrics", (), move |core| show(core.ok().map(|core| core.metrics())))
+                .respond("metrics", (), move |core| render(core.ok().map(|core| core.metrics())))
                 .await
         }
-        _ => show(None),
+        _ => render(None),
     }
 }

@@ -127,9 +127,9 @@ async fn handle_call(
         let id = value.to_str().ok().and_then(|id| Uuid::parse_str(id).ok());
         StreamId(id.map_or(0, |id| id.as_u128()))
     });
-    // Only UPDATE_FRAMEWORK is complete with the response. The effects of the other calls follow as events.
-    let is_complete = matches!(body, CallBody::UpdateFramework(_));
-    let success = if is_complete { StatusCode::OK } else { StatusCode::ACCEPTED };
+    // Only UPDATE_FRAMEWORK is synchronous. The effects of the other calls follow as events.
+    let is_synchronous = matches!(body, CallBody::UpdateFramework(_));
+    let success = if is_synchronous { StatusCode::OK } else { StatusCode::ACCEPTED };
     match engine.apply(move |core, now| core.call(id, stream, body, now)).await {
         Ok(()) => text(success, ""),
         Err(failure) => error_response(&failure),

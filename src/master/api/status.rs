@@ -53,5 +53,5 @@ pub async fn status(State(lookup): State<LeaderLookup>) -> Response {
         };
         Json(status).into_response()
     };
-    engine.answer("status", engine.changes(), build).await
+    engine.respond("status", engine.changes(), build).await
 }

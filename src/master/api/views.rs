@@ -24,5 +24,5 @@ pub async fn show(
         Ok(core) => Json(view(&core)).into_response(),
         Err(failure) => text(StatusCode::SERVICE_UNAVAILABLE, failure.to_string()),
     };
-    engine.answer(name, engine.changes(), build).await
+    engine.respond(name, engine.changes(), build).await
 }

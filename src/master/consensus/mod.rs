@@ -47,7 +47,7 @@ pub enum RegistryError {
     /// Nothing was written, and the quorum would refuse the same write again.
     #[error("{0}")]
     Refused(String),
-    /// The write may have been applied. It can be repeated.
+    /// The write may have been applied. It is safe to retry.
     #[error("{0}")]
     TryAgain(String),
 }
@@ -78,7 +78,7 @@ pub trait Consensus: Clone + Send + Sync + 'static {
     fn agents(&self) -> impl Future<Output = Result<Vec<AgentRecord>, ConsensusError>> + Send;
 }
 
-/// A leadership after a won election. Dropping it resigns.
+/// The leadership of an elected master. Dropping it resigns.
 pub trait Leadership: Send + Sync + 'static {
     /// The fencing token.
     fn fence(&self) -> FencingToken;

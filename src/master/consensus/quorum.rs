@@ -20,13 +20,13 @@ impl Quorum {
     /// Must be called within a tokio runtime.
     pub fn new(coordination: Coordination) -> Self {
         let (sender, leader) = watch::channel(None);
-        tokio::spawn(follow(coordination.observe(ELECTION), sender));
+        tokio::spawn(forward_leader(coordination.observe(ELECTION), sender));
         Self { coordination, leader }
     }
 }
 
-/// Forwards the elected leader to `published`, until that has no receivers.
-async fn follow(
+/// Forwards the elected leader to `published`, until all its receivers are dropped.
+async fn forward_leader(
     mut observed: watch::Receiver<Option<mesoform_coordination::Leader>>,
     published: watch::Sender<Option<Leader>>,
 ) {
@@ -120,7 +120,7 @@ impl Leadership for mesoform_coordination::Leadership {
         match Self::write(self, ops).await {
             Ok(_) => Ok(()),
             Err(WriteError::Deposed) => Err(RegistryError::Deposed),
-            // This includes writes with an unknown result. They can be repeated, since `Self::write` makes sure that a
+            // This includes writes with an unknown result. They can be retried, since `Self::write` makes sure that a
             // lost write does not take effect after the next one.
             Err(error) if error.is_temporary() => Err(RegistryError::TryAgain(error.to_string())),
             Err(error) => Err(RegistryError::Refused(error.to_string())),

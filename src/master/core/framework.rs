@@ -27,7 +27,7 @@ pub struct Framework {
     pub offer_filters: BTreeMap<AgentId, Vec<OfferFilter>>,
     /// Seconds since the Unix epoch.
     pub registered_at: f64,
-    /// The latest subscription after the first one, also in seconds since the Unix epoch.
+    /// When the framework last resubscribed, in seconds since the Unix epoch.
     pub reregistered_at: Option<f64>,
     /// The framework is only known from its tasks, since it has not reconnected after the election.
     pub recovered: bool,
@@ -76,12 +76,12 @@ impl Framework {
         self.offer_filters.get(agent).is_some_and(|filters| filters.iter().any(matches))
     }
 
-    /// The task `id` for changes. A task that a snapshot shares is copied first.
+    /// Mutable access to a task. Clones the task first if a snapshot shares it (copy-on-write).
     pub fn task_mut(&mut self, id: &TaskId) -> Option<&mut Task> {
         self.tasks.get_mut(id).map(Arc::make_mut)
     }
 
-    /// `state`, such as UNREACHABLE or GONE, or LOST if the framework does not know these states (`PARTITION_AWARE`).
+    /// Returns `state`, such as UNREACHABLE or GONE, if the framework is `PARTITION_AWARE`, and LOST otherwise.
     pub fn partition_state(&self, state: TaskState) -> TaskState {
         if self.info.has_capability(capability::PARTITION_AWARE) { state } else { TaskState::Lost }
     }

@@ -28,12 +28,12 @@ impl Limits {
     }
 
     /// Time for an agent to answer a ping, or to reconnect, before frameworks are informed that it does not answer.
-    pub fn answer_timeout(&self) -> Duration {
+    pub fn pong_timeout(&self) -> Duration {
         self.ping_interval / 2
     }
 
-    /// Time without a response after which an agent is unreachable. After an election, the other agents have this time
-    /// from the last registration, once half of them have registered again.
+    /// Time without a response after which an agent is unreachable. After an election, once half of the agents have
+    /// reregistered, the remaining agents get this much time after the latest reregistration.
     pub fn unreachable_after(&self) -> Duration {
         self.ping_interval.saturating_mul(self.max_missed_pings)
     }

@@ -1,7 +1,7 @@
-//! The decisions of a leading master, as a state machine without IO. Each input contains its time
+//! The state machine of a leading master, without IO. Each input contains its time
 //! and returns the effects to carry out. [`Core::tick`] must be called at [`Core::next_deadline`].
 //!
-//! A `Core` exists for one leadership, from a won election until this master loses the leadership. The next
+//! A `Core` exists for one term, from this master's election until it loses the leadership. The next
 //! leader starts from the registry of the cluster's agents, and gets the rest from the agents and
 //! frameworks when they reconnect.
 //!
@@ -169,7 +169,7 @@ impl Core {
                 Timer::OfferFilters => self.remove_expired_offer_filters(),
                 Timer::Reregister => self.mark_missing_unreachable(|_| true),
                 Timer::Ping(agent) => self.ping(&agent),
-                Timer::Answer(agent) => self.mark_if_unresponsive(&agent),
+                Timer::PongTimeout(agent) => self.mark_if_unresponsive(&agent),
                 Timer::Heartbeat(framework) => self.heartbeat(&framework),
                 Timer::Failover(framework) => self.remove_framework(&framework),
             }

@@ -9,7 +9,7 @@ pub struct Now {
     pub unix: f64,
 }
 
-/// The result is a time like [`Now::since_start`], as timers use it.
+/// Returns a timer deadline, on the same clock as [`Now::since_start`].
 impl std::ops::Add<Duration> for Now {
     type Output = Duration;
 

@@ -58,8 +58,8 @@ impl Task {
         }
     }
 
-    /// Stores a status for the API, in place of an earlier one with the same state, since some clients reject a task
-    /// with two.
+    /// Stores a status for the API. Replaces an earlier status with the same state, since some clients reject
+    /// duplicates.
     pub fn add_status(&mut self, status: &TaskStatus) {
         self.statuses.retain(|earlier| earlier.state != status.state);
         self.statuses.push(status.clone());

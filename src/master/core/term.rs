@@ -1,12 +1,12 @@
 use mesoform_mesos::agent_protocol::FencingToken;
 use mesoform_mesos::{Address, MasterInfo};
 
-/// One leadership of this master, which begins with a won election.
+/// One term of this master as leader, which begins with its election.
 #[derive(Debug, Clone)]
 pub struct Term {
     /// The fencing token.
     pub fence: FencingToken,
-    /// Unique to this leadership. New ids start with it.
+    /// Unique to this term. New ids start with it.
     pub master_id: String,
     pub cluster: String,
     pub hostname: String,

@@ -11,8 +11,8 @@ pub enum Timer {
     /// The time limit for agents to register again after an election has expired.
     Reregister,
     Ping(AgentId),
-    /// The agent should have answered the last ping, or reconnected.
-    Answer(AgentId),
+    /// The deadline for the agent to answer the last ping, or to reconnect.
+    PongTimeout(AgentId),
     Heartbeat(FrameworkId),
     /// The framework's failover time-out has expired.
     Failover(FrameworkId),

@@ -19,7 +19,7 @@ impl Core {
     fn update(&mut self, agent_id: &AgentId, mut update: StatusUpdate) {
         update.status.agent_id = Some(agent_id.clone());
         let key = (update.framework_id.clone(), update.status.task_id.clone());
-        if self.is_ownerless(agent_id, &key) {
+        if self.is_orphaned(agent_id, &key) {
             self.acknowledge_to_agent(agent_id, update);
             return;
         }
@@ -28,7 +28,7 @@ impl Core {
     }
 
     /// Whether the framework was removed, or runs this task on another agent.
-    fn is_ownerless(&self, agent_id: &AgentId, (framework_id, task_id): &TaskKey) -> bool {
+    fn is_orphaned(&self, agent_id: &AgentId, (framework_id, task_id): &TaskKey) -> bool {
         self.frameworks.get(framework_id).is_none_or(|framework| {
             framework.tasks.get(task_id).is_some_and(|task| task.agent_id != *agent_id)
         })

@@ -24,7 +24,7 @@ pub struct EngineHandle {
     commands: mpsc::Sender<Command>,
     closed_streams: mpsc::UnboundedSender<StreamId>,
     ended: CancellationToken,
-    answers: SharedResponses,
+    responses: SharedResponses,
     changes: watch::Receiver<()>,
     write_error: watch::Receiver<Option<String>>,
 }
@@ -45,8 +45,8 @@ impl EngineHandle {
         let (commands, command_queue) = mpsc::channel(COMMAND_CAPACITY);
         // Bounded: each stream sends one message, and the HTTP server limits the number of streams.
         let (closed_streams, receiver) = mpsc::unbounded_channel();
-        let answers = SharedResponses::default();
-        let handle = Self { fence, commands, closed_streams, ended, answers, changes, write_error };
+        let responses = SharedResponses::default();
+        let handle = Self { fence, commands, closed_streams, ended, responses, changes, write_error };
         (handle, Inbox { commands: command_queue, closed_streams: receiver })
     }
 
@@ -97,19 +97,19 @@ impl EngineHandle {
     /// Builds a response from a snapshot of the core, so that the engine is not blocked. Requests
     /// with the same `key` share one response until `source` changes: [`Self::changes`], or `()` if
     /// the response also depends on the time.
-    pub async fn answer<F>(&self, key: &str, source: impl DataSource, build: F) -> Response
+    pub async fn respond<F>(&self, key: &str, source: impl DataSource, build: F) -> Response
     where
         F: FnOnce(Result<Box<Core>, EngineError>) -> Response + Send + 'static,
     {
         let engine = self.clone();
         let snapshot = async move { engine.snapshot().await };
-        self.answers.get(key.to_owned(), source, snapshot, build).await
+        self.responses.get(key.to_owned(), source, snapshot, build).await
     }
 
     async fn snapshot(&self) -> Result<Box<Core>, EngineError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         self.commands.send(Command::Snapshot(reply)).await.map_err(|_| EngineError::NotLeading)?;
-        answer.await.map_err(|_| EngineError::NotLeading)
+        response.await.map_err(|_| EngineError::NotLeading)
     }
 
     async fn send(
@@ -117,9 +117,9 @@ impl EngineHandle {
         new_stream: Option<(StreamId, Outbox)>,
         change: CoreChange,
     ) -> Result<(), EngineError> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, response) = oneshot::channel();
         let command = Command::Apply { new_stream, change, reply };
         self.commands.send(command).await.map_err(|_| EngineError::NotLeading)?;
-        Ok(answer.await.map_err(|_| EngineError::NotLeading)??)
+        Ok(response.await.map_err(|_| EngineError::NotLeading)??)
     }
 }

@@ -1,4 +1,4 @@
-//! Runs a [`Core`] for one leadership. A single task owns the core and the streams, and receives
+//! Runs a [`Core`] for one term as leader. A single task owns the core and the streams, and receives
 //! commands over a channel.
 
 mod handle;

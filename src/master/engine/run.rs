@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 /// Maximum time between two checks of the clock.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
 
-/// The engine of one leadership.
+/// The engine of one term as leader.
 struct Engine<L> {
     core: Tracked<Core>,
     clock: Clock,
@@ -49,7 +49,7 @@ pub fn start<L: Leadership>(
     let engine = Engine { core, clock, leadership, streams, writes, ended };
     let task = async move {
         engine.run(inbox, written).await;
-        // The writer also has a reference to the leadership. The leader loop can only resign with the last one.
+        // The writer also has a reference to the leadership. The leader loop must hold the last reference to resign.
         let _ = writer.await;
     };
     (handle, tokio::spawn(task))
@@ -71,8 +71,8 @@ impl<L: Leadership> Engine<L> {
                 Some(command) = inbox.commands.recv() => self.handle_command(command),
                 () = tokio::time::sleep(sleep.min(MAX_SLEEP)) => {}
             }
-            // Checked in every iteration, so that a flood of commands cannot delay timers. A call of `tick` counts as a
-            // change of the core, after which responses are built again, so it must be necessary.
+            // Checked in every iteration, so a flood of commands cannot delay timers. Only call `tick` when needed:
+            // it counts as a change of the core, which invalidates the cached responses.
             let now = self.clock.now();
             if self.core.needs_tick(now) {
                 let effects = self.core.tick(now);
@@ -94,13 +94,13 @@ impl<L: Leadership> Engine<L> {
                 if let (Err(_), Some(stream_id)) = (&result, stream_id) {
                     self.streams.remove(&stream_id);
                 }
-                let done = match result {
+                let outcome = match result {
                     Ok(effects) => self.perform(effects).then_some(Ok(())),
                     Err(refusal) => Some(Err(refusal)),
                 };
                 // Without a reply, the caller gets `EngineError::NotLeading`.
-                if let Some(done) = done {
-                    let _ = reply.send(done);
+                if let Some(outcome) = outcome {
+                    let _ = reply.send(outcome);
                 }
             }
         }
@@ -115,25 +115,25 @@ impl<L: Leadership> Engine<L> {
     /// Carries out the effects. Returns false if the leadership has ended before all were carried out.
     fn perform(&mut self, effects: Vec<Effect>) -> bool {
         // If the whole process was paused, the leadership may have expired without notice. Without effects nothing is
-        // lost, and a renewal may be on its way.
+        // lost, and a lease renewal may be in flight.
         if !effects.is_empty() && !self.leadership.is_current() {
             self.ended.cancel();
             return false;
         }
-        let mut waiting = VecDeque::from(effects);
-        while let Some(effect) = waiting.pop_front() {
+        let mut queue = VecDeque::from(effects);
+        while let Some(effect) = queue.pop_front() {
             if self.ended.is_cancelled() {
                 return false;
             }
             if let Err(stream_id) = self.perform_one(effect) {
                 self.streams.remove(&stream_id);
-                waiting.extend(self.core.handle_closed_stream(stream_id, self.clock.now()));
+                queue.extend(self.core.handle_closed_stream(stream_id, self.clock.now()));
             }
         }
         true
     }
 
-    /// Carries out one effect. The error is a stream that reads too slowly.
+    /// Carries out one effect. The error is the id of a stream whose receiver is too slow.
     fn perform_one(&mut self, effect: Effect) -> Result<(), StreamId> {
         match effect {
             Effect::Message { stream_id, message } => self.send(stream_id, &*message),

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Writes changes to the registry in order and in batches, and sends each finished one to
-/// `written`. A failed batch is repeated, which is safe since puts and deletes are idempotent.
+/// `written`. A failed batch is retried, which is safe since puts and deletes are idempotent.
 /// Until it succeeds, `write_error` contains the cause.
 pub(super) async fn run<L: Leadership>(
     leadership: Arc<L>,

@@ -114,14 +114,14 @@ impl<T: TokenStore> JoinHandler<T> {
     ) -> Result<(String, JoinAnswer), JoinError> {
         let now = Timestamp::now();
         let handler = Arc::clone(self);
-        let (verified_join, answer) = run_blocking(move || handler.check(&request, now)).await?;
+        let (verified_join, response) = run_blocking(move || handler.check(&request, now)).await?;
         self.token_store.mark_used(&verified_join, now).await?;
         let (handler, host) = (Arc::clone(self), verified_join.host.clone());
-        let answer = run_blocking(move || handler.sign(&verified_join, answer, now)).await?;
-        Ok((host, answer))
+        let response = run_blocking(move || handler.sign(&verified_join, response, now)).await?;
+        Ok((host, response))
     }
 
-    /// Checks the request. Returns an answer with the secret files, but without certificates.
+    /// Checks the request. Returns a response with the secret files, but without certificates.
     fn check(
         &self,
         request: &JoinRequest,
@@ -138,23 +138,23 @@ impl<T: TokenStore> JoinHandler<T> {
         {
             return Err(JoinError::Master);
         }
-        let mut answer = JoinAnswer::default();
+        let mut response = JoinAnswer::default();
         for name in &request.secrets {
             let path = self
                 .files
                 .path(name)
                 .filter(|_| is_secret_allowed(name, &verified_join.claims.roles));
             let path = path.ok_or_else(|| JoinError::Secret(name.chars().take(64).collect()))?;
-            answer.secrets.insert(name.clone(), read(path)?);
+            response.secrets.insert(name.clone(), read(path)?);
         }
-        Ok((verified_join, answer))
+        Ok((verified_join, response))
     }
 
-    /// Adds the certificates to the answer.
+    /// Adds the certificates to the response.
     fn sign(
         &self,
         verified_join: &VerifiedJoin,
-        mut answer: JoinAnswer,
+        mut response: JoinAnswer,
         now: Timestamp,
     ) -> Result<JoinAnswer, JoinError> {
         let authority = MasterCa::load(&self.issuer).map_err(unavailable)?;
@@ -166,9 +166,9 @@ impl<T: TokenStore> JoinHandler<T> {
             )));
         }
         for (role, approved) in &verified_join.approved {
-            answer.chains.insert(*role, authority.sign(approved, now).map_err(unavailable)?);
+            response.chains.insert(*role, authority.sign(approved, now).map_err(unavailable)?);
         }
-        Ok(answer)
+        Ok(response)
     }
 }
 
@@ -178,7 +178,7 @@ async fn join<T: TokenStore>(
     body: Bytes,
 ) -> Response {
     let refuse = |status, message: String| {
-        // Above the rate limit, any client can cause this message at any rate, so it is no warning.
+        // Above the rate limit, any client can cause this message at any rate, so log it at debug level.
         match status {
             StatusCode::TOO_MANY_REQUESTS => {
                 tracing::debug!(peer = %from, "rejected a join request: {message}")
@@ -200,9 +200,9 @@ async fn join<T: TokenStore>(
         return refuse(StatusCode::BAD_REQUEST, "the body is not a valid join request".to_owned());
     };
     match handler.join_host(request).await {
-        Ok((host, answer)) => {
+        Ok((host, response)) => {
             tracing::info!(peer = %from, ?host, "a host has joined");
-            Json(answer).into_response()
+            Json(response).into_response()
         }
         Err(error) => refuse(error.status(), error.to_string()),
     }
@@ -212,8 +212,8 @@ async fn join<T: TokenStore>(
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, JoinError> + Send + 'static,
 ) -> Result<T, JoinError> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|_| {
+    let result = tokio::task::spawn_blocking(work).await;
+    result.unwrap_or_else(|_| {
         Err(JoinError::Unavailable("the request failed with an internal error".to_owned()))
     })
 }

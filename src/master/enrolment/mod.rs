@@ -38,7 +38,7 @@ pub const CONNECTIONS: usize = 512;
 const MAX_BODY: usize = 32 << 10;
 /// Maximum total size of the requests that are read at the same time, in bytes.
 const MAX_BODIES: usize = 4 << 20;
-/// Renewals that a service may request in a row. After that, one more is allowed in each interval.
+/// The rate limit for the renewals of a service: a burst, and then one more per interval.
 const RENEWAL_BURST: u32 = 8;
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of services whose renewals are counted at the same time.

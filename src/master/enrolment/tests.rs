@@ -52,8 +52,8 @@ impl Harness {
     }
 
     async fn renew(&self, grant: &Grant) -> (u16, String) {
-        let answer = self.send_renewal(&self.client(grant), request()).await.unwrap();
-        (answer.status().as_u16(), answer.text().await.unwrap())
+        let response = self.send_renewal(&self.client(grant), request()).await.unwrap();
+        (response.status().as_u16(), response.text().await.unwrap())
     }
 }
 
@@ -80,12 +80,12 @@ async fn certificates_are_renewed_with_the_same_role_and_names() {
         let old_grant = grant(role, "h7", 10 * DAY);
         let (status, body) = harness.renew(&old_grant).await;
         assert_eq!(status, 200, "{body}");
-        let answer: RenewAnswer = serde_json::from_str(&body).unwrap();
-        let info = inspect(&answer.chain_pem, harness.root.certificate_pem()).unwrap();
+        let response: RenewAnswer = serde_json::from_str(&body).unwrap();
+        let info = inspect(&response.chain_pem, harness.root.certificate_pem()).unwrap();
         assert_eq!((info.role, info.host.as_str()), (role, "h7"));
         assert_eq!((info.dns, info.ips), (old_grant.dns, old_grant.ips));
-        let left = info.not_after.duration_since(Timestamp::now());
-        assert!(left.as_hours() / 24 >= 89, "{left}");
+        let remaining = info.not_after.duration_since(Timestamp::now());
+        assert!(remaining.as_hours() / 24 >= 89, "{remaining}");
     }
 }
 
@@ -109,8 +109,8 @@ async fn operators_early_renewals_and_foreign_certificates_are_refused() {
 #[tokio::test]
 async fn an_expired_certificate_is_refused() {
     let harness = Harness::new().await;
-    let ended = grant(Role::Agent, "h1", Duration::ZERO);
-    let paths = issue(&harness.root, &harness.dir.path().join("client"), &ended);
+    let expired = grant(Role::Agent, "h1", Duration::ZERO);
+    let paths = issue(&harness.root, &harness.dir.path().join("client"), &expired);
     let client = client_without_own_check(&paths);
     let end = inspect_file(&paths.cert, &paths.ca).unwrap().not_after;
     // Certificates have a precision of one second.
@@ -152,8 +152,8 @@ async fn invalid_and_oversized_requests_are_refused() {
         (csr("x".repeat(MAX_BODY)), 413),
         ("{}".to_owned(), 422),
     ] {
-        let answer = harness.send_renewal(&client, body).await.unwrap();
-        let (found, message) = (answer.status().as_u16(), answer.text().await.unwrap());
+        let response = harness.send_renewal(&client, body).await.unwrap();
+        let (found, message) = (response.status().as_u16(), response.text().await.unwrap());
         assert_eq!(found, status, "{message}");
     }
 }
@@ -234,8 +234,8 @@ impl Harness {
         let client = builder.no_proxy().build().unwrap();
         let url = format!("https://{}{JOIN_PATH}", self.address);
         let body = serde_json::to_string(request).unwrap();
-        let answer = client.post(url).body(body).send().await.unwrap();
-        (answer.status().as_u16(), answer.text().await.unwrap())
+        let response = client.post(url).body(body).send().await.unwrap();
+        (response.status().as_u16(), response.text().await.unwrap())
     }
 }
 
@@ -248,10 +248,10 @@ async fn a_host_joins_with_its_token_once() {
     for _ in 0..2 {
         let (status, body) = harness.join(&request).await;
         assert_eq!(status, 200, "{body}");
-        let answer: JoinAnswer = serde_json::from_str(&body).unwrap();
-        assert_eq!(answer.secrets["credentials"], CREDENTIALS_LINE);
+        let response: JoinAnswer = serde_json::from_str(&body).unwrap();
+        assert_eq!(response.secrets["credentials"], CREDENTIALS_LINE);
         for role in [Role::Agent, Role::Scheduler] {
-            let info = inspect(&answer.chains[&role], harness.root.certificate_pem()).unwrap();
+            let info = inspect(&response.chains[&role], harness.root.certificate_pem()).unwrap();
             assert_eq!((info.role, info.host.as_str()), (role, "h7"));
             assert_eq!((info.dns, info.ips), (claims.dns.clone(), claims.ips.clone()));
         }
@@ -267,8 +267,8 @@ async fn a_host_joins_with_its_token_once() {
 #[tokio::test]
 async fn a_master_with_an_expired_ca_signs_nothing() {
     let harness = Harness::new().await;
-    let ended = Grant { lifetime: Duration::ZERO, ..Grant::new(Role::Issuer, "m1") };
-    issue(&harness.root, harness.dir.path(), &ended);
+    let expired = Grant { lifetime: Duration::ZERO, ..Grant::new(Role::Issuer, "m1") };
+    issue(&harness.root, harness.dir.path(), &expired);
     let request = harness.join_request(&harness.claims(), &[Role::Agent]);
     let (status, message) = harness.join(&request).await;
     assert_eq!((status, message.contains("expired on")), (503, true), "{message}");
@@ -279,7 +279,7 @@ async fn rejected_join_requests_get_the_cause() {
     let harness = Harness::new().await;
     let good = harness.claims();
     let agent = [Role::Agent];
-    let ended = JoinClaims { until: Timestamp::now().as_second() - 1, ..good.clone() };
+    let expired = JoinClaims { until: Timestamp::now().as_second() - 1, ..good.clone() };
     let for_operator =
         JoinClaims { server: mesoform_identity::JoinServer::Operator, ..good.clone() };
     let mut with_forbidden_secret = harness.join_request(&good, &agent);
@@ -288,7 +288,7 @@ async fn rejected_join_requests_get_the_cause() {
     forged.token =
         Authority::create("test").unwrap().sign_join_token(&good).unwrap().expose().to_owned();
     for (request, status, expected) in [
-        (harness.join_request(&ended, &agent), 403, "expired on"),
+        (harness.join_request(&expired, &agent), 403, "expired on"),
         (harness.join_request(&for_operator, &agent), 403, "accepted by `mesoform serve`"),
         (harness.join_request(&good, &[Role::Master]), 403, "can add a master"),
         (harness.join_request(&good, &[Role::Quorum]), 403, "the role quorum"),

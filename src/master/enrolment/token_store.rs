@@ -16,7 +16,7 @@ const ATTEMPTS: usize = 8;
 pub enum ClaimError {
     #[error(transparent)]
     Refused(#[from] JoinRefusal),
-    /// The quorum did not answer. The request can be repeated.
+    /// The quorum did not answer. The request can be retried.
     #[error("{0}")]
     Unknown(String),
 }

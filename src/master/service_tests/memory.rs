@@ -57,7 +57,7 @@ impl MemoryQuorum {
         }
     }
 
-    /// Lets writes fail, as while the disks are full, until `count` have failed.
+    /// Makes writes fail, as if the disks were full, until `count` have failed.
     pub async fn fail_writes(&self, count: usize) {
         let mut failed = self.failed_writes.subscribe();
         self.failed_writes.send_replace(Some(0));

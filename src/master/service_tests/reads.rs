@@ -71,8 +71,8 @@ async fn the_state_is_serialised_once_for_each_change() {
     assert_eq!(first, third);
 }
 
-/// Only the leader loop informs the engine of the end, and this master has none. So the leadership ends without notice,
-/// as while the whole process is paused.
+/// This master has no leader loop to tell the engine that the leadership has ended. So the engine gets no notice,
+/// as if the whole process had been paused.
 #[tokio::test]
 async fn a_change_after_the_leadership_has_expired_is_an_error() {
     let (_router, engine, quorum) = leading_master().await;

@@ -66,12 +66,12 @@ impl Master {
         }
     }
 
-    /// Polls until the status matches `wanted`.
-    async fn wait_until(&self, http: &reqwest::Client, wanted: impl Fn(&Value) -> bool) -> Value {
+    /// Polls until the status matches `predicate`.
+    async fn wait_until(&self, http: &reqwest::Client, predicate: impl Fn(&Value) -> bool) -> Value {
         let status = async {
             loop {
                 let status = self.status(http).await;
-                if wanted(&status) {
+                if predicate(&status) {
                     return status;
                 }
                 tokio::time::sleep(Duration::from_millis(20)).await;
@@ -136,7 +136,7 @@ async fn run_scenario(dir: &Path, service_manager: UnixDatagram) {
     let issue = |role, host| issue(&authority, &dir.join(host), role, host);
     let operator = client(&issue(Role::Operator, "operator"));
     let pki = ["m1", "m2"].map(|host| issue(Role::Master, host));
-    // For clients, and for other members.
+    // The client port and the peer port.
     let etcd_ports = [Port::reserve(), Port::reserve()];
     let _etcd = etcd::Server::start(dir, &issue(Role::Quorum, "q1"), &etcd_ports, &[]);
     let [first_http, first_agents, second_http, second_agents] = &[(); 4].map(|()| Port::reserve());

@@ -22,8 +22,8 @@ impl FromStr for QuorumId {
     type Err = InvalidQuorumId;
 
     fn from_str(text: &str) -> Result<Self, InvalidQuorumId> {
-        let digits = !text.is_empty() && text.chars().all(|c| c.is_ascii_hexdigit());
-        let id = digits.then(|| u64::from_str_radix(text, 16).ok()).flatten();
+        let is_hex = !text.is_empty() && text.chars().all(|c| c.is_ascii_hexdigit());
+        let id = is_hex.then(|| u64::from_str_radix(text, 16).ok()).flatten();
         id.map(Self).ok_or_else(|| InvalidQuorumId(text.chars().take(40).collect()))
     }
 }
@@ -42,7 +42,7 @@ impl<'de> Deserialize<'de> for QuorumId {
 }
 
 /// A fencing token, which identifies one term of a leading master. Revisions grow with each
-/// election, and start anew in another quorum.
+/// election, and restart in a new quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingToken {
     pub quorum: QuorumId,

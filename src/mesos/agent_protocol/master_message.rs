@@ -43,7 +43,7 @@ pub enum MasterMessageKind {
     Kill {
         framework_id: FrameworkId,
         task_id: TaskId,
-        /// The time between SIGTERM and SIGKILL, in place of the one in the task's kill policy.
+        /// The time between SIGTERM and SIGKILL. Overrides the task's kill policy.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         grace_ms: Option<u64>,
     },
@@ -61,7 +61,7 @@ pub enum MasterMessageKind {
     Shutdown {
         reason: String,
     },
-    /// A message of a later version, which the agent logs and ignores.
+    /// An unknown message from a newer version, which the agent logs and ignores.
     #[serde(other)]
     Unknown,
 }

@@ -2,7 +2,7 @@ use super::{FencingToken, QuorumId, StatusUpdate};
 use crate::{AgentId, AgentInfo, FrameworkInfo, TaskInfo, TaskState, TaskStatus};
 use serde::{Deserialize, Serialize};
 
-/// The request of an agent to be registered, for the first time or again.
+/// An agent's request to register or reregister.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Subscribe {
     /// [`super::PROTOCOL`] of the agent.
@@ -36,7 +36,7 @@ pub struct TaskReport {
     pub task: TaskInfo,
     /// The task's current state, even if the framework has not received it yet.
     pub state: TaskState,
-    /// Unacknowledged updates, oldest first. The agent repeats them without a request of the master.
+    /// Unacknowledged updates, oldest first. The agent resends them on its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<StatusUpdate>,
     /// The last status of each state, oldest first, for the master's `/state`. Earlier versions send none.

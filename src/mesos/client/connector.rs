@@ -1,5 +1,5 @@
 use super::{
-    ANSWER_TIMEOUT, CONNECT_TIMEOUT, ClientError, ClientOptions, SCHEDULER_PATH, STREAM_ID,
+    RESPONSE_TIMEOUT, CONNECT_TIMEOUT, ClientError, ClientOptions, SCHEDULER_PATH, STREAM_ID,
 };
 use crate::scheduler::Call;
 use mesoform_errors::cause;
@@ -11,7 +11,7 @@ use url::Url;
 /// Protects against redirect loops.
 const MAX_REDIRECTS: usize = 5;
 /// Maximum length of an error response, in bytes.
-const MAX_REFUSAL: usize = 4096;
+const MAX_ERROR_BODY: usize = 4096;
 
 /// The HTTP client and the addresses of the masters.
 #[derive(Debug, Clone)]
@@ -90,13 +90,13 @@ impl Connector {
         if let Some(login) = &self.options.credentials {
             request = request.basic_auth(&login.user, Some(&login.password));
         }
-        match tokio::time::timeout(ANSWER_TIMEOUT, request.send()).await {
-            Ok(answer) => answer.map_err(|e| ClientError::Unreachable {
+        match tokio::time::timeout(RESPONSE_TIMEOUT, request.send()).await {
+            Ok(result) => result.map_err(|e| ClientError::Unreachable {
                 master: master.to_string(),
                 cause: cause(&e),
             }),
             Err(_) => {
-                Err(ClientError::NoAnswer { master: master.to_string(), after: ANSWER_TIMEOUT })
+                Err(ClientError::NoAnswer { master: master.to_string(), after: RESPONSE_TIMEOUT })
             }
         }
     }
@@ -161,20 +161,20 @@ fn redirect_target(master: &Url, response: &Response) -> Result<Url, ClientError
     Ok(target)
 }
 
-/// Reads the body of an error response, up to [`MAX_REFUSAL`].
+/// Reads the body of an error response, up to [`MAX_ERROR_BODY`].
 async fn read_refusal(master: Url, mut response: Response) -> ClientError {
     let status = response.status().as_u16();
     let mut text = Vec::new();
     let read = async {
         while let Ok(Some(bytes)) = response.chunk().await {
             text.extend_from_slice(&bytes);
-            if text.len() > MAX_REFUSAL {
+            if text.len() > MAX_ERROR_BODY {
                 break;
             }
         }
     };
-    let _ = tokio::time::timeout(ANSWER_TIMEOUT, read).await;
-    text.truncate(MAX_REFUSAL);
+    let _ = tokio::time::timeout(RESPONSE_TIMEOUT, read).await;
+    text.truncate(MAX_ERROR_BODY);
     ClientError::Refused {
         master: master.to_string(),
         status,

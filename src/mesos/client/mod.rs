@@ -31,7 +31,7 @@ pub const STREAM_ID: &str = "Mesos-Stream-Id";
 /// next master is tried only after that.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit for a response, or for the start of the event stream.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A client for a set of masters.
 #[derive(Debug, Clone)]
@@ -59,7 +59,7 @@ impl SchedulerClient {
             match self.connector.post(master, &call, None).await {
                 Ok(reply) => return Subscription::new(self.connector.clone(), reply),
                 Err(error) if error.is_refusal() => return Err(error),
-                // A response explains more than a time-out of another master.
+                // An error response is more informative than a later master's timeout.
                 Err(error) if error.is_unreachable() && failure.is_some() => {}
                 Err(error) => failure = Some(error),
             }

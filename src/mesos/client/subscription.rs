@@ -11,9 +11,9 @@ use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 /// The master counts as unreachable after this many missed heartbeats.
-const MISSED_HEARTBEATS: u32 = 5;
+const MAX_MISSED_HEARTBEATS: u32 = 5;
 /// Used until SUBSCRIBED contains the master's interval.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
+const DEFAULT_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// An item of the event stream.
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl Subscription {
             master,
             body: response.bytes_stream().boxed(),
             decoder: Decoder::new(),
-            heartbeat_interval: HEARTBEAT_INTERVAL,
+            heartbeat_interval: DEFAULT_HEARTBEAT_INTERVAL,
             last_received: Instant::now(),
             ended: false,
         })
@@ -93,7 +93,7 @@ impl Subscription {
 
     async fn receive(&mut self) -> Result<(), ClientError> {
         let master = || self.master.to_string();
-        let after = self.heartbeat_interval * MISSED_HEARTBEATS;
+        let after = self.heartbeat_interval * MAX_MISSED_HEARTBEATS;
         match timeout_at(self.last_received + after, self.body.next()).await {
             Ok(Some(Ok(bytes))) => {
                 self.last_received = Instant::now();

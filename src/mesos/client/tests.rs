@@ -10,21 +10,21 @@ use tokio::net::{TcpListener, TcpStream};
 const HEAD: &str = "HTTP/1.1 200 OK\r\nMesos-Stream-Id: s1\r\nContent-Type: application/json\r\n\
                     Connection: close\r\n\r\n";
 
-/// Starts a master that sends `answer` to every request, and then closes or keeps the connection. Returns its address.
-async fn master(answer: String, after: After) -> String {
+/// Starts a master that sends `response` to every request, then closes or keeps the connection. Returns its address.
+async fn master(response: String, after: AfterResponse) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    tokio::spawn(answer_requests(listener, answer, after));
+    tokio::spawn(answer_requests(listener, response, after));
     address
 }
 
-async fn answer_requests(listener: TcpListener, answer: String, after: After) {
+async fn answer_requests(listener: TcpListener, response: String, after: AfterResponse) {
     let mut open = Vec::new();
     loop {
         let (mut stream, _) = listener.accept().await.unwrap();
         read_request(&mut stream).await;
-        stream.write_all(answer.as_bytes()).await.unwrap();
-        if after == After::KeepOpen {
+        stream.write_all(response.as_bytes()).await.unwrap();
+        if after == AfterResponse::KeepOpen {
             open.push(stream);
         }
     }
@@ -38,7 +38,7 @@ fn redirect_to(location: &str) -> String {
 }
 
 #[derive(PartialEq)]
-enum After {
+enum AfterResponse {
     Close,
     KeepOpen,
 }
@@ -99,12 +99,12 @@ async fn unused_address() -> String {
 
 #[tokio::test]
 async fn dead_masters_and_standbys_are_skipped() {
-    let leader = master(format!("{HEAD}{}", subscribed(15.0)), After::Close).await;
+    let leader = master(format!("{HEAD}{}", subscribed(15.0)), AfterResponse::Close).await;
     let standby = redirect_to(&format!("//{leader}/api/v1/scheduler"));
-    let standby = master(standby, After::Close).await;
+    let standby = master(standby, AfterResponse::Close).await;
     let without_leader =
         "HTTP/1.1 503 Service Unavailable\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
-    let without_leader = master(without_leader.to_owned(), After::Close).await;
+    let without_leader = master(without_leader.to_owned(), AfterResponse::Close).await;
     let subscription = subscribe(&[unused_address().await, without_leader, standby]).await.unwrap();
     let port = leader.rsplit_once(':').unwrap().1;
     assert_eq!(subscription.caller().master().port(), port.parse().ok());
@@ -115,7 +115,7 @@ async fn dead_masters_and_standbys_are_skipped() {
 
 #[tokio::test]
 async fn missing_heartbeats_end_the_subscription() {
-    let silent = master(format!("{HEAD}{}", subscribed(0.02)), After::KeepOpen).await;
+    let silent = master(format!("{HEAD}{}", subscribed(0.02)), AfterResponse::KeepOpen).await;
     let (_, cause) = drain(subscribe(&[silent]).await.unwrap()).await;
     assert!(matches!(cause, ClientError::Heartbeats { .. }), "{cause}");
 }
@@ -125,7 +125,7 @@ async fn a_malformed_stream_ends_the_subscription() {
     for (body, expected) in
         [("5\nhello", "sent an invalid event:"), ("hello\n", "sent an invalid event stream")]
     {
-        let malformed = master(format!("{HEAD}{body}"), After::KeepOpen).await;
+        let malformed = master(format!("{HEAD}{body}"), AfterResponse::KeepOpen).await;
         let (_, cause) = drain(subscribe(&[malformed]).await.unwrap()).await;
         assert!(cause.to_string().contains(expected), "{cause}");
     }
@@ -134,13 +134,13 @@ async fn a_malformed_stream_ends_the_subscription() {
 #[tokio::test]
 async fn refusals_and_invalid_redirects_are_reported() {
     let refusal = "HTTP/1.1 400 Bad Request\r\nContent-Length: 3\r\nConnection: close\r\n\r\nno!";
-    let refusing = master(refusal.to_owned(), After::Close).await;
+    let refusing = master(refusal.to_owned(), AfterResponse::Close).await;
     let other = unused_address().await;
     let error = subscribe(&[refusing, other.clone()]).await.err().unwrap();
     assert!(error.is_refusal() && error.to_string().ends_with("answered 400: no!"), "{error}");
 
     for location in ["https://127.0.0.1:1/", "", "/api/v1/scheduler"] {
-        let redirecting = master(redirect_to(location), After::Close).await;
+        let redirecting = master(redirect_to(location), AfterResponse::Close).await;
         let error = subscribe(&[redirecting]).await.err().unwrap();
         assert!(matches!(error, ClientError::Redirect { .. }), "{error}");
     }
@@ -155,8 +155,8 @@ async fn masters_that_redirect_to_each_other_are_named() {
     let addresses = [&one, &other].map(|listener| listener.local_addr().unwrap().to_string());
     let [to_one, to_other] =
         addresses.each_ref().map(|address| redirect_to(&format!("//{address}")));
-    tokio::spawn(answer_requests(one, to_other, After::Close));
-    tokio::spawn(answer_requests(other, to_one, After::Close));
+    tokio::spawn(answer_requests(one, to_other, AfterResponse::Close));
+    tokio::spawn(answer_requests(other, to_one, AfterResponse::Close));
     let error = subscribe(&addresses[..1]).await.err().unwrap().to_string();
     assert!(error.contains("too many redirects"), "{error}");
     assert!(addresses.iter().all(|address| error.contains(address)), "{error}");

@@ -60,11 +60,11 @@ impl Resources {
     /// Whether `self` includes all of `other`.
     pub fn contains(&self, other: &Self) -> bool {
         other.scalars.iter().all(|(name, milli)| self.milli(name) >= *milli)
-            && other.ranges.iter().all(|(name, foreign)| {
-                self.ranges.get(name).is_some_and(|ours| ours.contains(foreign))
+            && other.ranges.iter().all(|(name, theirs)| {
+                self.ranges.get(name).is_some_and(|ours| ours.contains(theirs))
             })
-            && other.sets.iter().all(|(name, foreign)| {
-                self.sets.get(name).is_some_and(|ours| ours.is_superset(foreign))
+            && other.sets.iter().all(|(name, theirs)| {
+                self.sets.get(name).is_some_and(|ours| ours.is_superset(theirs))
             })
     }
 
@@ -73,23 +73,23 @@ impl Resources {
         other
             .ranges
             .iter()
-            .any(|(name, foreign)| self.ranges.get(name).is_some_and(|ours| ours.overlaps(foreign)))
-            || other.sets.iter().any(|(name, foreign)| {
-                self.sets.get(name).is_some_and(|ours| !ours.is_disjoint(foreign))
+            .any(|(name, theirs)| self.ranges.get(name).is_some_and(|ours| ours.overlaps(theirs)))
+            || other.sets.iter().any(|(name, theirs)| {
+                self.sets.get(name).is_some_and(|ours| !ours.is_disjoint(theirs))
             })
     }
 
-    /// Adds amounts, and unites ranges and sets.
+    /// Adds amounts, and takes the union of ranges and of sets.
     pub fn add(&mut self, other: &Self) {
         for (name, milli) in &other.scalars {
             let sum = self.scalars.entry(name.clone()).or_default();
             *sum = sum.saturating_add(*milli);
         }
-        for (name, foreign) in &other.ranges {
-            self.ranges.entry(name.clone()).or_default().add(foreign);
+        for (name, theirs) in &other.ranges {
+            self.ranges.entry(name.clone()).or_default().add(theirs);
         }
-        for (name, foreign) in &other.sets {
-            self.sets.entry(name.clone()).or_default().extend(foreign.iter().cloned());
+        for (name, theirs) in &other.sets {
+            self.sets.entry(name.clone()).or_default().extend(theirs.iter().cloned());
         }
     }
 
@@ -102,21 +102,21 @@ impl Resources {
         })
     }
 
-    /// Subtracts `other`, at most down to zero.
+    /// Subtracts `other`, saturating at zero.
     pub fn subtract(&mut self, other: &Self) {
         for (name, milli) in &other.scalars {
             if let Some(ours) = self.scalars.get_mut(name) {
                 *ours = ours.saturating_sub(*milli);
             }
         }
-        for (name, foreign) in &other.ranges {
+        for (name, theirs) in &other.ranges {
             if let Some(ours) = self.ranges.get_mut(name) {
-                ours.subtract(foreign);
+                ours.subtract(theirs);
             }
         }
-        for (name, foreign) in &other.sets {
+        for (name, theirs) in &other.sets {
             if let Some(ours) = self.sets.get_mut(name) {
-                ours.retain(|item| !foreign.contains(item));
+                ours.retain(|item| !theirs.contains(item));
             }
         }
         self.remove_empty();

@@ -9,14 +9,14 @@ impl RangeSet {
     pub fn new(ranges: impl IntoIterator<Item = (u64, u64)>) -> Self {
         let mut ranges: Vec<_> = ranges.into_iter().filter(|(begin, end)| begin <= end).collect();
         ranges.sort_unstable();
-        let mut joined: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
+        let mut merged: Vec<(u64, u64)> = Vec::with_capacity(ranges.len());
         for (begin, end) in ranges {
-            match joined.last_mut() {
+            match merged.last_mut() {
                 Some(last) if begin <= last.1.saturating_add(1) => last.1 = last.1.max(end),
-                _ => joined.push((begin, end)),
+                _ => merged.push((begin, end)),
             }
         }
-        Self(joined)
+        Self(merged)
     }
 
     /// The ranges, ascending.
@@ -56,12 +56,12 @@ impl RangeSet {
 
     /// Whether any integer is in both sets.
     pub fn overlaps(&self, other: &Self) -> bool {
-        let (mut ours, mut foreign) = (self.0.iter().peekable(), other.0.iter().peekable());
-        while let (Some(a), Some(b)) = (ours.peek(), foreign.peek()) {
+        let (mut ours, mut theirs) = (self.0.iter().peekable(), other.0.iter().peekable());
+        while let (Some(a), Some(b)) = (ours.peek(), theirs.peek()) {
             if a.1 < b.0 {
                 ours.next();
             } else if b.1 < a.0 {
-                foreign.next();
+                theirs.next();
             } else {
                 return true;
             }

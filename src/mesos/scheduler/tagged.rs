@@ -1,4 +1,4 @@
-/// Unions in Mesos' JSON: a message with `"type": "ACCEPT"` and a field `"accept"`.
+/// Tagged unions in Mesos' JSON: a message with `"type": "ACCEPT"` and a field `"accept"`.
 /// The macro defines the enum `$name` (with variants that have a message, an optional message, or
 /// none), the struct `$wire` in the form of the JSON, and the conversions between them.
 macro_rules! tagged {

@@ -1,4 +1,4 @@
-//! Decides when units start, restart and stop. Does no IO, and gets the time as an argument.
+//! The state machine that decides when units start, restart and stop. Does no IO, and gets the time as an argument.
 //!
 //! A unit starts after all its dependencies were ready once. A later restart of a dependency does
 //! not affect it.
@@ -24,7 +24,7 @@ pub(crate) const RESTART_GRACE: Duration = Duration::from_secs(10);
 
 pub(crate) struct Core {
     slots: Vec<UnitSlot>,
-    /// The time limit of a requested stop. While it is set, no unit starts.
+    /// The grace period of a requested stop. While it is set, no unit starts.
     stop_grace: Option<Duration>,
     /// Whether the result of the start was reported: all ready, or the first failure.
     start_reported: bool,
@@ -196,8 +196,8 @@ impl Core {
                 .needed_by
                 .iter()
                 .any(|dependent| self.slots[*dependent].state != State::Stopped);
-            let runs = matches!(slot.state, State::Starting { .. } | State::Ready { .. });
-            if runs && !needed {
+            let is_running = matches!(slot.state, State::Starting { .. } | State::Ready { .. });
+            if is_running && !needed {
                 let restart = false;
                 self.terminate(unit, now + grace, restart);
             }

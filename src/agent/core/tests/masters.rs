@@ -3,11 +3,11 @@ use super::*;
 #[test]
 fn messages_of_a_deposed_master_are_refused() {
     let mut agent = Agent::registered();
-    let end = MasterMessageKind::Shutdown { reason: "x".into() };
+    let shutdown = MasterMessageKind::Shutdown { reason: "x".into() };
     let [former, leader, next] =
         [4, REVISION, 9].map(|revision| FencingToken::new(QUORUM, revision));
     assert_eq!(
-        agent.receive_from(former, end),
+        agent.receive_from(former, shutdown),
         [Effect::RejectMessage { leader: former, newest_leader: leader }]
     );
     let effects = agent.receive_from(next, MasterMessageKind::Ping);
@@ -27,9 +27,9 @@ fn messages_of_another_quorum_are_refused_at_any_revision() {
     let newest_leader = agent.core.newest_leader().unwrap();
     for revision in [1, REVISION, 900] {
         let leader = FencingToken::new(QuorumId(8), revision);
-        let end = MasterMessageKind::Shutdown { reason: "x".into() };
+        let shutdown = MasterMessageKind::Shutdown { reason: "x".into() };
         assert_eq!(
-            agent.receive_from(leader, end),
+            agent.receive_from(leader, shutdown),
             [Effect::RejectMessage { leader, newest_leader }]
         );
     }

@@ -9,7 +9,7 @@ use crate::executor::{Exit, Outcome};
 use mesoform_mesos::agent_protocol::{MasterMessage, MasterMessageKind, QuorumId};
 use mesoform_mesos::{CommandInfo, FrameworkId, FrameworkInfo, TaskId, TaskInfo, TaskStatus};
 
-/// The decisions of an agent, with a simulated clock.
+/// An agent's state machine, with a simulated clock.
 struct Agent {
     core: Core,
     now: Now,
@@ -29,7 +29,7 @@ impl Agent {
         Self::with_tasks(vec![], "boot")
     }
 
-    /// An agent that starts with stored tasks, in the boot of the host with the id `boot`.
+    /// An agent that starts with stored tasks, on a host whose boot id is `boot`.
     fn with_tasks(stored: Vec<(Launch, Progress)>, boot: &str) -> Self {
         let host = Host { address: "10.0.0.1".into(), boot_id: boot.into() };
         let leader = FencingToken::new(QUORUM, REVISION);

@@ -37,7 +37,7 @@ pub trait Runtime {
     /// Kills all processes of the task. Called again until the end is reported.
     fn kill(&mut self);
 
-    /// Removes the remains of a task whose main process has ended.
+    /// Cleans up after the task's main process has ended.
     fn clean_up(&mut self);
 
     /// Whether everything is removed.
@@ -50,10 +50,10 @@ pub trait Runtime {
         None
     }
 
-    /// Runs a command next to the task's own processes.
+    /// Runs an additional command in the task's environment, like `docker exec`.
     fn execute(&mut self, execute: Execute);
 
-    /// Kills the commands whose result nothing waits for. Runtimes that detect this by themselves keep the default.
+    /// Kills the commands whose reply channel is closed. Runtimes that detect this by themselves keep the default.
     fn kill_timed_out_commands(&mut self) {}
 }
 

@@ -28,7 +28,7 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Process {
     task: Arc<TaskFile>,
     pid: Option<Pid>,
-    /// Commands that run next to the task, and the receivers of their exit status.
+    /// Additional commands, such as health checks, and the reply channels for their exit codes.
     commands: BTreeMap<Pid, oneshot::Sender<Result<i32, String>>>,
 }
 
@@ -59,8 +59,8 @@ impl Runtime for Process {
 
     /// Processes may fork while they are killed, so this repeats until there are none.
     fn clean_up(&mut self) {
-        let until = Instant::now() + KILL_TIMEOUT;
-        while tree::kill_descendants() > 0 && Instant::now() < until {
+        let deadline = Instant::now() + KILL_TIMEOUT;
+        while tree::kill_descendants() > 0 && Instant::now() < deadline {
             while reap_one().is_some() {}
             std::thread::yield_now();
         }
@@ -195,7 +195,7 @@ fn prepare_child(executor: Pid, account: Option<&Account>) -> io::Result<()> {
             nix::sys::prctl::set_no_new_privs()?;
         }
     }
-    // After changing the user, which resets it.
+    // Must follow `setuid`, which clears the parent-death signal.
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     if nix::unistd::getppid() != executor {
         // The executor has died already. No message, since memory must not be allocated here.
@@ -204,7 +204,7 @@ fn prepare_child(executor: Pid, account: Option<&Account>) -> io::Result<()> {
     Ok(())
 }
 
-/// Resets the protection of the executor from the kernel's OOM killer.
+/// Resets `oom_score_adj`, so that the task does not inherit the executor's protection from the OOM killer.
 fn expose_to_oom_killer() {
     let flags = OFlag::O_WRONLY | OFlag::O_CLOEXEC;
     if let Ok(score) = nix::fcntl::open(c"/proc/self/oom_score_adj", flags, Mode::empty()) {

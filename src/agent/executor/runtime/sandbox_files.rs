@@ -1,8 +1,8 @@
 //! Changes the owner and the permissions of a task's files.
 //!
 //! The sandbox belongs to the task's user as soon as files are fetched. Another process of this user could then replace
-//! a file or a folder by a link to a key of the host, whose owner the executor would change as root. So each file is
-//! opened in its open folder without following links, and changed through this handle.
+//! a file or a folder with a symlink to a key of the host, which the executor would chown as root. So each file is
+//! opened with `openat` and `O_NOFOLLOW`, and changed through its file descriptor.
 
 use crate::path_handle::{path_handle, path_of};
 use nix::fcntl::{AtFlags, OFlag, openat};
@@ -43,7 +43,7 @@ pub fn for_each_file(
             continue;
         }
         if with_subfolders {
-            change_content(&file, change)?;
+            change_recursively(&file, change)?;
         }
         change(&file)?;
     }
@@ -52,10 +52,10 @@ pub fn for_each_file(
 
 /// Calls `change` for everything below `file`, if it is a folder. A folder is changed after its content, since
 /// [`open_files_in`] needs its owner.
-fn change_content(file: &File, change: &dyn Fn(&File) -> io::Result<()>) -> io::Result<()> {
+fn change_recursively(file: &File, change: &dyn Fn(&File) -> io::Result<()>) -> io::Result<()> {
     if file.metadata()?.is_dir() {
         for (_, file) in open_files_in(file)? {
-            change_content(&file, change)?;
+            change_recursively(&file, change)?;
             change(&file)?;
         }
     }
@@ -70,9 +70,9 @@ fn open_files_in(folder: &File) -> io::Result<impl Iterator<Item = (OsString, Fi
         let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
         // Fails if the file was deleted in the meantime.
         let file = File::from(openat(folder, name.as_os_str(), flags, Mode::empty()).ok()?);
-        let found = file.metadata().ok()?;
-        let is_foreign = !found.is_dir() && found.nlink() > 1 && found.uid() != owner;
-        (!found.is_symlink() && !is_foreign).then_some((name, file))
+        let metadata = file.metadata().ok()?;
+        let is_foreign = !metadata.is_dir() && metadata.nlink() > 1 && metadata.uid() != owner;
+        (!metadata.is_symlink() && !is_foreign).then_some((name, file))
     };
     // Archives may contain folders that their owner cannot read. Without root, their content is left out.
     let entries = fs::read_dir(path_of(folder)).into_iter().flatten().flatten();
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn linked_files_of_other_users_keep_their_owner() {
         if !nix::unistd::geteuid().is_root() {
-            // Only root can give files to others.
+            // Only root can chown files to other users.
             return;
         }
         const TASK_USER: u32 = 65533;

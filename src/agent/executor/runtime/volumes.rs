@@ -1,8 +1,8 @@
 //! Mounts the volumes of a plain command.
 //!
 //! systemd could mount them with the unit, but follows symbolic links after the agent has checked the paths. In
-//! between, a task could replace a folder that it may write to by a link, for example to the cluster's keys. So the
-//! executor opens each path, checks what it has opened, and mounts that.
+//! between, a task could replace a writable folder with a symlink, for example to the cluster's keys. So the
+//! executor opens each path, checks the open handle, and mounts that handle.
 
 use crate::container::{
     CommandVolumes, HostPathPolicy, Mount, Source, create_folder_in, open_in_sandbox, open_source,
@@ -46,7 +46,7 @@ fn enter_new_namespace() -> io::Result<()> {
 
 struct Mounter<'a> {
     sandbox: &'a Path,
-    /// The path of the sandbox without links.
+    /// The canonical path of the sandbox.
     real_sandbox: PathBuf,
     /// The paths of the host that may be mounted, or hidden by a mount.
     host_paths: &'a HostPathPolicy,
@@ -97,7 +97,7 @@ fn bind(source: &Path, target: &Path) -> io::Result<()> {
     Ok(mount(Some(source), target, None::<&str>, flags, None::<&str>)?)
 }
 
-/// A mount becomes read-only in a second step, which needs its path. So it is first mounted at `staging`, which tasks
+/// A bind mount needs a remount by path to become read-only. So it is first mounted at `staging`, which tasks
 /// cannot change.
 fn bind_read_only(source: &Path, target: &Path, staging: &Path, is_folder: bool) -> io::Result<()> {
     if is_folder {
@@ -115,7 +115,7 @@ fn bind_read_only(source: &Path, target: &Path, staging: &Path, is_folder: bool)
     if is_folder { fs::remove_dir(staging) } else { fs::remove_file(staging) }
 }
 
-/// The mount points at and below `path`, which contains no links.
+/// The mount points at and below `path`, which must be canonical.
 fn mounts_below(path: &Path) -> io::Result<Vec<PathBuf>> {
     let table = fs::read("/proc/thread-self/mountinfo")?;
     let table = String::from_utf8_lossy(&table);
@@ -129,13 +129,13 @@ fn mounts_below(path: &Path) -> io::Result<Vec<PathBuf>> {
 
 /// The present options of the mount at `path`, which a remount without them would reset.
 fn options(path: &Path) -> io::Result<MsFlags> {
-    let found = statvfs(path)?.flags();
+    let current = statvfs(path)?.flags();
     let options = [
         (FsFlags::ST_NOSUID, MsFlags::MS_NOSUID),
         (FsFlags::ST_NODEV, MsFlags::MS_NODEV),
         (FsFlags::ST_NOEXEC, MsFlags::MS_NOEXEC),
     ];
-    let set = options.into_iter().filter(|(option, _)| found.contains(*option));
+    let set = options.into_iter().filter(|(option, _)| current.contains(*option));
     Ok(set.map(|(_, flag)| flag).collect())
 }
 
@@ -164,8 +164,8 @@ mod tests {
             Self { root, sandbox, data, keys }
         }
 
-        /// Mounts the volumes (source, target, read-only) and calls `check`, in a thread: the others do not see the
-        /// mounts.
+        /// Mounts the volumes (source, target, read-only) and calls `check`, in a new thread, so that other threads do
+        /// not see the mounts.
         fn mount<T: Send>(
             &self,
             volumes: &[(&Path, &str, bool)],

@@ -117,10 +117,10 @@ async fn a_new_leader_gets_unacknowledged_updates() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_that_the_master_does_not_know_registers_again() {
     let (_cluster, mut master, _agent) = start_agent().await;
-    master.answer_reports(StatusCode::FORBIDDEN);
+    master.set_report_status(StatusCode::FORBIDDEN);
     master.launch("t1", "exec sleep 1000");
     master.wait_for_update("t1", TaskState::Starting).await;
-    master.answer_reports(StatusCode::ACCEPTED);
+    master.set_report_status(StatusCode::ACCEPTED);
     assert_eq!(master.accept_agent().await.tasks.len(), 1);
     master.expect("t1", TaskState::Starting).await;
     master.expect("t1", TaskState::Running).await;

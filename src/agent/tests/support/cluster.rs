@@ -109,11 +109,11 @@ impl Cluster {
         self.agent_with(&self.settings(masters), |_| {})
     }
 
-    /// Starts an agent. `adapt` can change its command, for example add variables.
+    /// Starts an agent. `configure` can change its command, for example add variables.
     pub fn agent_with(
         &self,
         settings: &AgentSettings,
-        adapt: impl FnOnce(&mut Command),
+        configure: impl FnOnce(&mut Command),
     ) -> AgentProcess {
         let path = self.dir.path().join("agent.yml");
         std::fs::write(&path, mesoform_settings::to_yaml(settings).unwrap()).unwrap();
@@ -126,7 +126,7 @@ impl Cluster {
             .stdin(Stdio::null())
             .stdout(log.try_clone().unwrap());
         command.stderr(log);
-        adapt(&mut command);
+        configure(&mut command);
         let work_dir = settings.work_dir.clone();
         AgentProcess { child: command.spawn().unwrap(), api: settings.http.listen, work_dir }
     }
@@ -164,8 +164,8 @@ impl AgentProcess {
 
     pub async fn get(&self, path: &str) -> (StatusCode, String) {
         let url = format!("http://{}{path}", self.api);
-        let answer = client().get(url).send().await.unwrap();
-        (answer.status(), answer.text().await.unwrap())
+        let response = client().get(url).send().await.unwrap();
+        (response.status(), response.text().await.unwrap())
     }
 
     /// The length in the response's header.
@@ -274,7 +274,7 @@ impl Master {
     }
 
     /// Sets the status of the responses to reports.
-    pub fn answer_reports(&self, status: StatusCode) {
+    pub fn set_report_status(&self, status: StatusCode) {
         *self.shared.report_response.lock().unwrap() = status;
     }
 
@@ -397,9 +397,9 @@ async fn subscribe(
 }
 
 async fn report(State(shared): State<Arc<MasterState>>, Json(body): Json<Report>) -> StatusCode {
-    let answer = *shared.report_response.lock().unwrap();
+    let status = *shared.report_response.lock().unwrap();
     let _ = shared.messages.send(AgentMessage::Report(body));
-    answer
+    status
 }
 
 async fn pong(State(shared): State<Arc<MasterState>>, Json(body): Json<Pong>) -> StatusCode {

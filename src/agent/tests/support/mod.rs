@@ -30,12 +30,12 @@ pub fn executor_program() -> PathBuf {
 
 /// Polls until `done` returns a value.
 pub fn eventually<T>(what: &str, mut done: impl FnMut() -> Option<T>) -> T {
-    let until = Instant::now() + TEST_TIMEOUT;
+    let deadline = Instant::now() + TEST_TIMEOUT;
     loop {
         if let Some(found) = done() {
             return found;
         }
-        assert!(Instant::now() < until, "timed out after {TEST_TIMEOUT:?}: {what}");
+        assert!(Instant::now() < deadline, "timed out after {TEST_TIMEOUT:?}: {what}");
         std::thread::sleep(Duration::from_millis(5));
     }
 }
@@ -108,12 +108,12 @@ impl Task {
         self.start_with(|_| {})
     }
 
-    pub fn start_with(mut self, adapt: impl FnOnce(&mut Command)) -> Self {
+    pub fn start_with(mut self, configure: impl FnOnce(&mut Command)) -> Self {
         let json = serde_json::to_vec(&self.file).unwrap();
         std::fs::write(TaskFile::path(self.dir.path()), json).unwrap();
         let mut command = Command::new(executor_program());
         command.arg("executor").arg("--dir").arg(self.dir.path()).stdin(Stdio::null());
-        adapt(&mut command);
+        configure(&mut command);
         self.executor = Some(command.spawn().unwrap());
         self
     }

@@ -7,7 +7,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// The response to one request.
 #[derive(Debug, Clone)]
-pub enum Answer {
+pub enum MockResponse {
     /// Send these bytes and close the connection.
     Bytes(Vec<u8>),
     /// Send these bytes and keep the connection open.
@@ -16,7 +16,7 @@ pub enum Answer {
     Endless(Vec<u8>, Vec<u8>),
 }
 
-impl Answer {
+impl MockResponse {
     /// A response with status 200 and the correct length.
     pub fn ok(headers: &str, content: impl AsRef<[u8]>) -> Self {
         Self::with("200 OK", headers, content)
@@ -39,7 +39,7 @@ pub struct Server {
 }
 
 impl Server {
-    pub async fn start(answers: Vec<Answer>) -> Self {
+    pub async fn start(responses: Vec<MockResponse>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let requests = Arc::new(Mutex::new(Vec::new()));
@@ -47,7 +47,7 @@ impl Server {
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                tokio::spawn(serve(stream, answers.clone(), recorded.clone()));
+                tokio::spawn(serve(stream, responses.clone(), recorded.clone()));
             }
         });
         Self { address, requests }
@@ -63,7 +63,7 @@ impl Server {
     }
 }
 
-async fn serve(mut stream: TcpStream, answers: Vec<Answer>, recorded: Arc<Mutex<Vec<String>>>) {
+async fn serve(mut stream: TcpStream, responses: Vec<MockResponse>, recorded: Arc<Mutex<Vec<String>>>) {
     let mut request = Vec::new();
     while !request.ends_with(b"\r\n\r\n") {
         if stream.read_buf(&mut request).await.unwrap_or(0) == 0 {
@@ -80,17 +80,17 @@ async fn serve(mut stream: TcpStream, answers: Vec<Answer>, recorded: Arc<Mutex<
         recorded.push(lines.collect::<Vec<_>>().join(" | ").replace(" HTTP/1.1", ""));
         recorded.len() - 1
     };
-    match answers.get(number).or(answers.last()) {
-        Some(Answer::Bytes(bytes)) => {
+    match responses.get(number).or(responses.last()) {
+        Some(MockResponse::Bytes(bytes)) => {
             let _ = stream.write_all(bytes).await;
             let _ = stream.shutdown().await;
         }
-        Some(Answer::Stall(bytes)) => {
+        Some(MockResponse::Stall(bytes)) => {
             let _ = stream.write_all(bytes).await;
             // Returns when the client closes the connection.
             let _ = stream.read(&mut [0; 16]).await;
         }
-        Some(Answer::Endless(head, bytes)) => {
+        Some(MockResponse::Endless(head, bytes)) => {
             let _ = stream.write_all(head).await;
             while stream.write_all(bytes).await.is_ok() {}
         }

@@ -11,7 +11,7 @@ const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Much longer than any time-out of these tests.
 const TEST_TIMEOUT: Duration = Duration::from_secs(90);
 /// Longer than a busy machine needs to send all frames of a test.
-const SHORT: Duration = Duration::from_secs(2);
+const SHORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 const DATA: u8 = 0;
 const HEADERS: u8 = 1;
@@ -102,9 +102,9 @@ async fn rapid_resets_end_the_connection() {
         bytes.extend(frame(HEADERS, END_HEADERS | END_STREAM, stream, &get("/endless")));
         bytes.extend(frame(RESET, 0, stream, &CANCEL.to_be_bytes()));
     }
-    let mut answer = Vec::new();
-    let both = async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut answer)) };
-    // The answer ends only when the server closes the connection.
+    let mut received = Vec::new();
+    let both = async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut received)) };
+    // `read_to_end` returns only when the server closes the connection.
     drop(timeout(TEST_TIMEOUT, both).await.unwrap());
     let other = crate::support::plain().get(api.http("/ping")).send().await.unwrap();
     assert_eq!(other.status(), 200);
@@ -112,7 +112,7 @@ async fn rapid_resets_end_the_connection() {
 
 #[tokio::test]
 async fn endless_headers_end_the_connection() {
-    let api = api(Limits { head: SHORT, ..Limits::default() }).await;
+    let api = api(Limits { head: SHORT_TIMEOUT, ..Limits::default() }).await;
     let mut stream = connect(&api, &[]).await;
     // The header block has no end, and no further frames follow.
     stream.write_all(&frame(HEADERS, END_STREAM, 1, &get("/ping"))).await.unwrap();
@@ -124,14 +124,14 @@ async fn endless_headers_end_the_connection() {
     // The header `x: y`, 1000 times.
     let filler = [0x40, 1, b'x', 1, b'y'].repeat(1000);
     (0..500).for_each(|_| bytes.extend(frame(CONTINUATION, 0, 1, &filler)));
-    let mut answer = Vec::new();
-    let both = async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut answer)) };
+    let mut received = Vec::new();
+    let both = async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut received)) };
     drop(timeout(TEST_TIMEOUT, both).await.unwrap());
 }
 
 #[tokio::test]
 async fn pings_do_not_keep_an_idle_connection_open() {
-    let api = api(Limits { idle_anonymous: SHORT, drain: SHORT, ..Limits::default() }).await;
+    let api = api(Limits { idle_anonymous: SHORT_TIMEOUT, drain: SHORT_TIMEOUT, ..Limits::default() }).await;
     let mut stream = connect(&api, &[]).await;
     stream.write_all(&frame(HEADERS, END_HEADERS | END_STREAM, 1, &get("/ping"))).await.unwrap();
     let (mut reader, mut writer) = stream.into_split();
@@ -140,8 +140,8 @@ async fn pings_do_not_keep_an_idle_connection_open() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     });
-    let mut answer = Vec::new();
-    let _ = timeout(TEST_TIMEOUT, reader.read_to_end(&mut answer)).await.unwrap();
+    let mut received = Vec::new();
+    let _ = timeout(TEST_TIMEOUT, reader.read_to_end(&mut received)).await.unwrap();
     pinging.abort();
 }
 
@@ -149,7 +149,7 @@ async fn pings_do_not_keep_an_idle_connection_open() {
 #[tokio::test]
 async fn a_client_that_opens_no_window_is_disconnected() {
     let api =
-        api(Limits { stall: SHORT, idle_anonymous: SHORT, drain: SHORT, ..Limits::default() })
+        api(Limits { stall: SHORT_TIMEOUT, idle_anonymous: SHORT_TIMEOUT, drain: SHORT_TIMEOUT, ..Limits::default() })
             .await;
     // SETTINGS_INITIAL_WINDOW_SIZE (4) is 2 bytes.
     let tiny_window = [0, 4, 0, 0, 0, 2];

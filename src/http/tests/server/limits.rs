@@ -93,12 +93,12 @@ async fn a_server_can_have_its_own_threads() {
     let api = TestServer::start_plain_http(Limits::default()).await;
     let response = tokio::spawn(plain().get(api.http("/busy")).send());
     // If the server used the test's only thread, the request would block this loop.
-    let begun = async {
+    let started = async {
         while !BUSY.load(Ordering::SeqCst) {
             tokio::task::yield_now().await;
         }
     };
-    timeout(TEST_TIMEOUT, begun).await.unwrap();
+    timeout(TEST_TIMEOUT, started).await.unwrap();
     RELEASED.store(true, Ordering::SeqCst);
     let thread_name = response.await.unwrap().unwrap().text().await.unwrap();
     assert_eq!(thread_name, "api");
@@ -119,13 +119,13 @@ async fn above_the_limit_the_oldest_responses_are_aborted() {
     }
     let mut complete = Vec::new();
     for mut reader in readers {
-        let (mut taken, mut piece) = (0, vec![0; 1 << 20]);
-        while taken < LARGE
-            && let Ok(Ok(bytes @ 1..)) = timeout(TEST_TIMEOUT, reader.read(&mut piece)).await
+        let (mut received, mut buffer) = (0, vec![0; 1 << 20]);
+        while received < LARGE
+            && let Ok(Ok(bytes @ 1..)) = timeout(TEST_TIMEOUT, reader.read(&mut buffer)).await
         {
-            taken += bytes;
+            received += bytes;
         }
-        complete.push(taken >= LARGE);
+        complete.push(received >= LARGE);
     }
     assert_eq!(complete, [false, false, true, true, true, true]);
 }

@@ -50,15 +50,15 @@ async fn send_and_get_codes(server: &TestServer, request: &str) -> Vec<u16> {
 /// Runs all cases concurrently, since each may take as long as the idle time-out.
 async fn expect_codes(server: &TestServer, cases: Vec<(String, Vec<u16>)>) {
     let requests = cases.iter().map(|(request, _)| send_and_get_codes(server, request));
-    let answers = futures::future::join_all(requests).await;
-    for ((request, expected), codes) in cases.iter().zip(answers) {
+    let responses = futures::future::join_all(requests).await;
+    for ((request, expected), codes) in cases.iter().zip(responses) {
         let start: String = request.chars().take(200).collect();
         assert_eq!(codes, *expected, "{start}");
     }
 }
 
-fn status_codes_in(answer: &[u8]) -> Vec<u16> {
-    let text = String::from_utf8_lossy(answer).into_owned();
+fn status_codes_in(response: &[u8]) -> Vec<u16> {
+    let text = String::from_utf8_lossy(response).into_owned();
     let starts = text.match_indices("HTTP/1.").map(|(at, _)| &text[at + 9..at + 12]);
     starts.map(|code| code.parse().unwrap()).collect()
 }
@@ -221,8 +221,8 @@ async fn bodies_share_a_memory_budget() {
     };
     timeout(TEST_TIMEOUT, refused).await.unwrap();
     first.write_all(b"x").await.unwrap();
-    let mut answer = Vec::new();
-    timeout(TEST_TIMEOUT, first.read_to_end(&mut answer)).await.unwrap().unwrap();
-    assert_eq!(status_codes_in(&answer), [200]);
+    let mut response = Vec::new();
+    timeout(TEST_TIMEOUT, first.read_to_end(&mut response)).await.unwrap().unwrap();
+    assert_eq!(status_codes_in(&response), [200]);
     assert_eq!(status_codes_in(&send(&server, post.as_bytes(), KEEP_OPEN).await), [200]);
 }

@@ -53,7 +53,7 @@ impl Cluster {
         self.member_on("h1", role)
     }
 
-    /// The same with a certificate of another host.
+    /// Like [`Self::member`], with a certificate for `host`.
     pub fn member_on(&self, host: &str, role: Role) -> reqwest::Client {
         let identity = self.identity_on(host, role);
         let config = identity.client_config(&[b"h2", b"http/1.1"]).unwrap();
@@ -170,7 +170,7 @@ fn routes() -> Router {
         ))
 }
 
-/// A stream without an end.
+/// An infinite stream.
 async fn endless_body() -> Body {
     let ticks = tokio_stream::wrappers::IntervalStream::new(tokio::time::interval(
         Duration::from_millis(20),

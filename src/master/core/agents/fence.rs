@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Maximum number of fenced agents that are listed.
 const MAX_FENCED: usize = 10_000;
-/// Agents retry every few seconds. One that has not done so for this long is removed from the list.
+/// Agents retry every few seconds. An agent that has not retried for this long is removed from the list.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// An agent that would refuse this master's messages, since it has accepted messages from
@@ -29,14 +29,14 @@ impl Core {
         };
         let hostname = subscribe.info.hostname.clone();
         let (id, last_attempt) = (subscribe.agent_id.clone(), self.now.since_start);
-        let known = self.fenced.contains_key(&hostname);
-        if !known && self.fenced.len() >= MAX_FENCED {
+        let is_listed = self.fenced.contains_key(&hostname);
+        if !is_listed && self.fenced.len() >= MAX_FENCED {
             self.remove_expired_fenced();
         }
-        if known || self.fenced.len() < MAX_FENCED {
+        if is_listed || self.fenced.len() < MAX_FENCED {
             self.fenced.insert(hostname.clone(), Fenced { id, accepted, last_attempt });
         }
-        if !known {
+        if !is_listed {
             tracing::warn!(
                 host = hostname,
                 %accepted,

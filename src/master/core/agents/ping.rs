@@ -40,16 +40,16 @@ impl Core {
     /// Sends a ping, or removes the agent if it has not responded for too long.
     pub(in crate::core) fn ping(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get_mut(id).filter(|a| !a.being_removed) else { return };
-        let end = agent.last_heard.saturating_add(self.limits.unreachable_after());
-        if self.now.since_start >= end {
+        let deadline = agent.last_heard.saturating_add(self.limits.unreachable_after());
+        if self.now.since_start >= deadline {
             self.begin_agent_loss(id);
             return;
         }
-        let next = end.min(self.now + self.limits.ping_interval);
+        let next = deadline.min(self.now + self.limits.ping_interval);
         agent.last_ping = self.now.since_start;
         self.timers.set(Timer::Ping(id.clone()), next);
         self.timers
-            .set_at_latest(Timer::Answer(id.clone()), self.now + self.limits.answer_timeout());
+            .set_at_latest(Timer::PongTimeout(id.clone()), self.now + self.limits.pong_timeout());
         self.send_message(id, MasterMessageKind::Ping);
     }
 
@@ -65,7 +65,7 @@ impl Core {
         };
         agent.stream_id = None;
         tracing::info!(agent = %id, "agent disconnected");
-        self.timers.set(Timer::Answer(id.clone()), self.now + self.limits.answer_timeout());
+        self.timers.set(Timer::PongTimeout(id.clone()), self.now + self.limits.pong_timeout());
         self.withdraw_offers_of_agent(id);
     }
 

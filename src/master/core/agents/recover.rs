@@ -27,7 +27,7 @@ impl Core {
     }
 
     /// Counts an agent that has registered again after an election. Once half of the agents have,
-    /// the others must follow within `Limits::unreachable_after`.
+    /// the remaining agents must reregister within `Limits::unreachable_after`.
     pub(in crate::core) fn count_returned_agent(&mut self) {
         self.recovered += 1;
         if self.recovering.is_empty() {
@@ -37,13 +37,13 @@ impl Core {
         // After the time limit, the records of all missing agents are being written already.
         let is_before_time_limit = self.timers.is_set(&Timer::Reregister);
         if is_before_time_limit && self.recovered >= self.recovering.len() {
-            let rest_deadline = self.now + self.limits.unreachable_after();
-            self.timers.set(Timer::Reregister, rest_deadline.min(self.reregister_deadline));
+            let deadline = self.now + self.limits.unreachable_after();
+            self.timers.set(Timer::Reregister, deadline.min(self.reregister_deadline));
             self.mark_silent_host_unreachable();
         }
     }
 
-    /// The host of the former leading master does not answer, so its agent has failed with it.
+    /// Call this if the former leader's host does not respond. The agent on that host is assumed to have failed, too.
     pub fn handle_silent_host(&mut self, hostname: &str, now: Now) -> Vec<Effect> {
         self.now = now;
         self.silent_host = Some(hostname.to_owned());
@@ -62,7 +62,7 @@ impl Core {
         }
     }
 
-    /// Marks agents as unreachable that have not registered again: those for which `is_lost` is true.
+    /// Among the agents that have not reregistered, marks those that match `is_lost` as unreachable.
     pub(in crate::core) fn mark_missing_unreachable(
         &mut self,
         is_lost: impl Fn(&AgentRecord) -> bool,

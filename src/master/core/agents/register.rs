@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 impl Core {
-    /// The agent is in the registry: completes its registration, and takes over its tasks.
+    /// Completes the registration of an agent that is stored in the registry, and takes over its tasks.
     pub(in crate::core) fn admit(&mut self, id: &AgentId) {
         let Some(Admission { stream_id, subscribe, total }) = self.admitting.remove(id) else {
             self.delete_unused_record(id);
@@ -41,10 +41,10 @@ impl Core {
 
     /// Deletes the registry's record of an agent that disconnected before it was registered.
     fn delete_unused_record(&mut self, id: &AgentId) {
-        let known = self.agents.contains_key(id)
+        let is_in_use = self.agents.contains_key(id)
             || self.recovering.contains_key(id)
             || self.unreachable.contains_key(id);
-        if !known {
+        if !is_in_use {
             self.effects.push(Effect::Write(RegistryWrite::Delete(id.clone())));
         }
     }

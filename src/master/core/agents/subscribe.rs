@@ -23,13 +23,13 @@ impl Core {
         self.check_id_and_host(&subscribe)?;
         self.check_fence(&subscribe)?;
         let id = subscribe.agent_id.clone().unwrap_or_else(|| self.new_agent_id());
-        let known = self.is_in_registry(&id)?;
+        let is_in_registry = self.is_in_registry(&id)?;
         let admission = Admission { stream_id, subscribe, total };
         let record = AgentRecord::new(id.clone(), &admission.subscribe.info.hostname);
         if let Some(earlier) = self.admitting.insert(id.clone(), admission) {
             self.effects.push(Effect::Close { stream_id: earlier.stream_id });
         }
-        if known {
+        if is_in_registry {
             self.admit(&id);
         } else {
             self.effects.push(Effect::Write(RegistryWrite::Put(record)));

@@ -7,19 +7,19 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Core {
-    /// Compares the tasks that the agent reports with those that it was `known` to have.
+    /// Compares the tasks that the agent reports with `known_tasks`, the master's previous view.
     /// With `was_unreachable`, the frameworks have been informed that the tasks are unreachable.
     pub(super) fn take_over_tasks(
         &mut self,
         agent_id: &AgentId,
         reports: Vec<TaskReport>,
-        mut known: BTreeSet<TaskKey>,
+        mut known_tasks: BTreeSet<TaskKey>,
         was_unreachable: bool,
     ) {
         let mut shut_down_frameworks = BTreeSet::new();
         for report in reports {
             let Some(framework_id) = report.framework.id.clone() else { continue };
-            known.remove(&(framework_id.clone(), report.task.task_id.clone()));
+            known_tasks.remove(&(framework_id.clone(), report.task.task_id.clone()));
             if self.completed.contains(&framework_id) {
                 if shut_down_frameworks.insert(framework_id.clone()) {
                     self.send_message(
@@ -32,7 +32,7 @@ impl Core {
             self.recover_framework(&framework_id, &report.framework);
             self.take_over(agent_id, &framework_id, report, was_unreachable);
         }
-        for key in known {
+        for key in known_tasks {
             self.remove_missing_task(agent_id, &key, was_unreachable);
         }
     }
@@ -62,8 +62,8 @@ impl Core {
         let Some(framework) = self.frameworks.get_mut(framework_id) else { return };
         let task_id = report.task.task_id.clone();
         if framework.tasks.get(&task_id).is_some_and(|t| t.agent_id != *agent_id) {
-            // The framework has started a task with the same id on another agent. There must not be
-            // two.
+            // The framework has started a task with the same id on another agent. Kill this
+            // duplicate.
             let framework_id = framework_id.clone();
             self.send_message(
                 agent_id,

@@ -29,7 +29,7 @@ impl Core {
         self.timers.set_at_latest(Timer::Allocate, self.now + self.limits.offer_delay);
     }
 
-    /// Schedules offers for a framework that asks for them: at once, unless others were made just before.
+    /// Schedules offers for a framework that asks for them: at once, but at least `offer_delay` after the last round.
     pub(super) fn allocate_at_once(&mut self) {
         let earliest = self.last_offer_time.saturating_add(self.limits.offer_delay);
         self.timers.set_at_latest(Timer::Allocate, earliest.max(self.now.since_start));

@@ -31,8 +31,8 @@ impl Core {
     /// SUPPRESS: stops offers to these roles (all, if none is named).
     pub(super) fn suppress(&mut self, id: &FrameworkId, suppress: Suppress) {
         let Some(framework) = self.frameworks.get_mut(id) else { return };
-        let named = !suppress.roles.is_empty();
-        let roles = if named { suppress.roles } else { framework.info.effective_roles() };
+        let has_roles = !suppress.roles.is_empty();
+        let roles = if has_roles { suppress.roles } else { framework.info.effective_roles() };
         framework.suppressed.0.extend(roles);
     }
 }

@@ -4,7 +4,7 @@ use mesoform_mesos::scheduler::{Event, Subscribe, Subscribed};
 use mesoform_mesos::{FrameworkId, FrameworkInfo};
 
 impl Core {
-    /// A framework subscribes, for the first time or again, and gets its events on `stream_id`. If
+    /// Subscribes or resubscribes a framework, which gets its events on `stream_id`. If
     /// the framework's data is invalid, it gets an ERROR event.
     /// # Errors
     /// The call contains two different ids.
@@ -48,10 +48,10 @@ impl Core {
         info.id = Some(id.clone());
         self.end_previous_subscription(&id);
         let now = self.now;
-        let is_known = self.frameworks.contains_key(&id);
+        let is_resubscription = self.frameworks.contains_key(&id);
         let framework =
             self.frameworks.entry(id.clone()).or_insert_with(|| Framework::new(info.clone(), now));
-        framework.reregistered_at = is_known.then_some(now.unix);
+        framework.reregistered_at = is_resubscription.then_some(now.unix);
         framework.info = info;
         framework.stream_id = Some(stream_id);
         framework.recovered = false;
@@ -83,7 +83,7 @@ impl Core {
         self.heartbeat(id);
     }
 
-    /// Sends unacknowledged updates again at once. Their agents also repeat them, but only after some time.
+    /// Sends unacknowledged updates again at once. Their agents also resend them, but only after some time.
     fn resend_pending_updates(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let pending = framework.tasks.values().filter(|t| !t.unreachable);

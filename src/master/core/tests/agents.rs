@@ -314,8 +314,8 @@ fn an_agent_with_messages_from_another_quorum_or_a_later_leader_is_refused_and_s
         assert_eq!(refused, Err(Refusal::Fenced { accepted, master: FENCE }));
         let refused = refused.unwrap_err().to_string();
         assert!(refused.contains(message) && refused.contains("--accept-quorum"), "{refused}");
-        let shown = simulation.core.fenced_summaries();
-        assert_eq!((shown.len(), shown[0].hostname.as_str()), (1, "h1"));
+        let summaries = simulation.core.fenced_summaries();
+        assert_eq!((summaries.len(), summaries[0].hostname.as_str()), (1, "h1"));
         assert!(simulation.core.agent_summaries().is_empty());
         simulation.advance_by(Duration::from_secs(61));
         assert!(

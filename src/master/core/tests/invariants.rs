@@ -24,12 +24,12 @@ fn check_hosts_and_streams(core: &Core) {
     let agents = core.agents.iter().map(|(id, agent)| (id, &agent.info.hostname));
     let recovering = core.recovering.iter().map(|(id, record)| (id, &record.hostname));
     let lost = core.unreachable.iter().map(|(id, lost)| (id, &lost.record.hostname));
-    let mut known = 0;
+    let mut agent_count = 0;
     for (id, hostname) in agents.chain(recovering).chain(lost) {
         assert!(core.hosts[hostname].contains(id));
-        known += 1;
+        agent_count += 1;
     }
-    assert_eq!(core.hosts.values().map(BTreeSet::len).sum::<usize>(), known);
+    assert_eq!(core.hosts.values().map(BTreeSet::len).sum::<usize>(), agent_count);
     let streams = core.agents.values().filter_map(|a| a.stream_id);
     let streams = streams.chain(core.frameworks.values().filter_map(|f| f.stream_id));
     streams.for_each(|stream_id| assert!(core.streams.contains_key(&stream_id)));

@@ -226,8 +226,8 @@ impl RandomFaults {
         let state = states[usize::from(state) % states.len()];
         *current = state;
         let (key, Some(id)) = (key.clone(), agent.id.clone()) else { return };
-        let known = self.simulation.core.agents.get(&id).is_some_and(|agent| agent.is_active());
-        if known {
+        let is_active = self.simulation.core.agents.get(&id).is_some_and(|agent| agent.is_active());
+        if is_active {
             self.simulation.report(&format!("h{agent_index}"), &id, &key.0, &key.1, state);
         }
     }

@@ -129,7 +129,7 @@ fn updates_of_tasks_without_a_framework_are_acknowledged_by_the_master() {
     assert!(matches!(&simulation.take_messages(h1)[..], [MasterMessageKind::Acknowledge { .. }]));
 }
 
-/// Alerts of Prometheus are about the number of failed tasks, which must not decrease.
+/// Prometheus alerts treat the number of failed tasks as a counter, so it must not decrease.
 #[test]
 fn ended_tasks_are_counted_by_their_final_state() {
     let mut simulation = Simulation::new();
@@ -148,9 +148,9 @@ fn ended_tasks_are_counted_by_their_final_state() {
     simulation.close_stream(h1);
     simulation.subscribe_agent(None, "h1", cpus(4.0), Vec::new()).unwrap();
     let metrics = simulation.core.metrics();
-    let numbers = ["failed", "gone", "staging", "finished"]
+    let counts = ["failed", "gone", "staging", "finished"]
         .map(|state| metrics[&format!("master/tasks_{state}")]);
-    assert_eq!(numbers, [1.0, 1.0, 0.0, 0.0]);
+    assert_eq!(counts, [1.0, 1.0, 0.0, 0.0]);
     let state = simulation.core.state_json();
     let ended = state["frameworks"][0]["completed_tasks"].as_array().unwrap();
     let states: Vec<_> = ended.iter().map(|task| task["state"].as_str().unwrap()).collect();
@@ -158,7 +158,7 @@ fn ended_tasks_are_counted_by_their_final_state() {
     simulation.check_invariants();
 }
 
-/// Interfaces such as that of DC/OS show which frameworks use an agent.
+/// UIs such as that of DC/OS show which frameworks use an agent.
 #[test]
 fn the_summary_relates_agents_and_frameworks() {
     let mut simulation = Simulation::new();
@@ -172,8 +172,8 @@ fn the_summary_relates_agents_and_frameworks() {
     let related = |simulation: &Simulation| {
         let summary = simulation.core.state_summary_json();
         let ids = |list: &str, name: &str| -> BTreeMap<String, Value> {
-            let shown = summary[list].as_array().unwrap().iter();
-            shown.map(|item| (item["id"].as_str().unwrap().into(), item[name].clone())).collect()
+            let items = summary[list].as_array().unwrap().iter();
+            items.map(|item| (item["id"].as_str().unwrap().into(), item[name].clone())).collect()
         };
         (ids("slaves", "framework_ids"), ids("frameworks", "slave_ids"))
     };

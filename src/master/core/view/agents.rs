@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 impl Core {
     /// The agents in Mesos' `/slaves` and `/state`.
     pub fn agents_json(&self) -> Vec<Value> {
-        self.agents.iter().map(|(id, agent)| show(id, agent)).collect()
+        self.agents.iter().map(|(id, agent)| render(id, agent)).collect()
     }
 
     /// Agents in the registry that have not registered again since the election.
     pub fn recovering_json(&self) -> Vec<Value> {
-        let shown = self.recovering.values();
-        shown.map(|r| json!({ "id": r.id.value, "hostname": r.hostname })).collect()
+        let rendered = self.recovering.values();
+        rendered.map(|r| json!({ "id": r.id.value, "hostname": r.hostname })).collect()
     }
 
     /// Mesos' `/slaves`.
@@ -22,7 +22,7 @@ impl Core {
     }
 }
 
-fn show(id: &AgentId, agent: &Agent) -> Value {
+fn render(id: &AgentId, agent: &Agent) -> Value {
     let info = &agent.info;
     json!({
         "id": id.value,

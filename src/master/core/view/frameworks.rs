@@ -30,11 +30,11 @@ impl Core {
                 resources.add(&allocated.take().unwrap_or_default());
             }
         }
-        let show = |(name, (frameworks, resources)): (String, (Vec<&str>, Resources))| {
+        let render = |(name, (frameworks, resources)): (String, (Vec<&str>, Resources))| {
             let resources = resources_json(&resources);
             json!({ "name": name, "weight": 1.0, "resources": resources, "frameworks": frameworks })
         };
-        json!({ "roles": roles.into_iter().map(show).collect::<Vec<_>>() })
+        json!({ "roles": roles.into_iter().map(render).collect::<Vec<_>>() })
     }
 
     pub(super) fn framework_list(&self) -> Vec<Value> {
@@ -43,7 +43,7 @@ impl Core {
 
     /// Only the ids of removed frameworks are known. Clients expect all lists.
     pub(super) fn completed_json(&self) -> Vec<Value> {
-        let show = |id: &FrameworkId| {
+        let render = |id: &FrameworkId| {
             json!({
                 "id": id.value,
                 "name": "",
@@ -55,7 +55,7 @@ impl Core {
                 "executors": [],
             })
         };
-        self.completed.iter().map(show).collect()
+        self.completed.iter().map(render).collect()
     }
 
     fn framework_json(&self, id: &FrameworkId, framework: &Framework) -> Value {
@@ -65,11 +65,11 @@ impl Core {
         let (unreachable, reachable): (Vec<_>, Vec<_>) =
             framework.tasks.values().partition(|t| t.unreachable);
         let tasks_json = |list: Vec<&Arc<Task>>| {
-            list.into_iter().map(|t| tasks::show(id, t)).collect::<Vec<_>>()
+            list.into_iter().map(|t| tasks::render(id, t)).collect::<Vec<_>>()
         };
         let kinds: Vec<_> = info.capabilities.iter().map(|c| &c.kind).collect();
         // As in Mesos, frameworks that use the HTTP API have no `pid`. Clients fail to parse an empty one.
-        let mut shown = json!({
+        let mut rendered = json!({
             "id": id.value,
             "name": info.name,
             "user": info.user,
@@ -94,14 +94,14 @@ impl Core {
             "offers": framework.offers.iter().map(|o| json!({ "id": o.value })).collect::<Vec<_>>(),
             "executors": [],
         });
-        shown["roles"] = json!(info.effective_roles());
+        rendered["roles"] = json!(info.effective_roles());
         if let [role] = info.effective_roles().as_slice() {
-            shown["role"] = json!(role);
+            rendered["role"] = json!(role);
         }
         if let Some(time) = framework.reregistered_at {
-            shown["reregistered_time"] = json!(time);
+            rendered["reregistered_time"] = json!(time);
         }
-        shown
+        rendered
     }
 
     /// The resources in the framework's open offers.

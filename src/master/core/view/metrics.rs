@@ -2,7 +2,7 @@ use crate::core::Core;
 use mesoform_mesos::{Resources, TaskState};
 use std::collections::BTreeMap;
 
-/// The states whose metrics are also shown while they are 0.
+/// The states whose metrics are reported even if they are 0.
 const COUNTED_STATES: [TaskState; 13] = [
     TaskState::Staging,
     TaskState::Starting,
@@ -23,8 +23,8 @@ impl Core {
     /// Mesos' `/metrics/snapshot`, with the same names.
     #[allow(clippy::cast_precision_loss)] // Counts are far below 2^53.
     pub fn metrics(&self) -> BTreeMap<String, f64> {
-        let mut numbers = BTreeMap::new();
-        let mut put = |name: &str, value: f64| numbers.insert(format!("master/{name}"), value);
+        let mut metrics = BTreeMap::new();
+        let mut put = |name: &str, value: f64| metrics.insert(format!("master/{name}"), value);
         let connected = self.agents.values().filter(|a| a.is_active()).count();
         let subscribed = self.frameworks.values().filter(|f| f.stream_id.is_some()).count();
         put("elected", 1.0);
@@ -42,41 +42,41 @@ impl Core {
         put("frameworks_disconnected", (self.frameworks.len() - subscribed) as f64);
         put("frameworks_inactive", (self.frameworks.len() - subscribed) as f64);
         put("outstanding_offers", self.offers.len() as f64);
-        for (name, number) in self.task_numbers() {
-            put(&name, number as f64);
+        for (name, count) in self.task_metrics() {
+            put(&name, count as f64);
         }
-        for (name, value) in self.resource_numbers() {
+        for (name, value) in self.resource_metrics() {
             put(&name, value);
         }
-        numbers
+        metrics
     }
 
-    /// The numbers of present tasks by state, and of all tasks that have ended since the election by final state.
-    fn task_numbers(&self) -> BTreeMap<String, u64> {
-        let mut numbers: BTreeMap<TaskState, u64> =
+    /// The number of tasks by state. The counts of terminal states are cumulative since the election.
+    fn task_metrics(&self) -> BTreeMap<String, u64> {
+        let mut metrics: BTreeMap<TaskState, u64> =
             COUNTED_STATES.into_iter().map(|state| (state, 0)).collect();
         for (state, ended) in &self.ended_tasks {
-            *numbers.entry(*state).or_default() += ended;
+            *metrics.entry(*state).or_default() += ended;
         }
         for task in self.frameworks.values().flat_map(|f| f.tasks.values()) {
-            *numbers.entry(Self::visible_state(task)).or_default() += 1;
+            *metrics.entry(Self::visible_state(task)).or_default() += 1;
         }
-        numbers.into_iter().map(|(state, number)| (state.metric(), number)).collect()
+        metrics.into_iter().map(|(state, count)| (state.metric(), count)).collect()
     }
 
-    fn resource_numbers(&self) -> Vec<(String, f64)> {
+    fn resource_metrics(&self) -> Vec<(String, f64)> {
         let sum = |resources_of: fn(&crate::core::agent::Agent) -> &Resources, name: &str| {
             self.agents.values().map(|a| resources_of(a).scalar(name)).sum::<f64>()
         };
-        let mut numbers = Vec::new();
+        let mut metrics = Vec::new();
         for name in ["cpus", "mem", "disk", "gpus"] {
             let (total, used) = (sum(|a| &a.total, name), sum(|a| &a.used, name));
             // A fraction in spite of its name, as in Mesos.
             let percent = if total > 0.0 { used / total } else { 0.0 };
-            numbers.push((format!("{name}_total"), total));
-            numbers.push((format!("{name}_used"), used));
-            numbers.push((format!("{name}_percent"), percent));
+            metrics.push((format!("{name}_total"), total));
+            metrics.push((format!("{name}_used"), used));
+            metrics.push((format!("{name}_percent"), percent));
         }
-        numbers
+        metrics
     }
 }

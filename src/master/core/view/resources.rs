@@ -4,9 +4,9 @@ use serde_json::{Map, Value, json};
 /// Resources in Mesos' format: amounts as numbers, including zeros for the common ones; ranges and
 /// sets as text.
 pub fn resources_json(resources: &Resources) -> Value {
-    let mut shown = Map::new();
+    let mut rendered = Map::new();
     for name in ["cpus", "gpus", "mem", "disk"] {
-        shown.insert(name.to_owned(), json!(resources.scalar(name)));
+        rendered.insert(name.to_owned(), json!(resources.scalar(name)));
     }
     for resource in resources.to_message() {
         let value = if resource.scalar.is_some() {
@@ -16,7 +16,7 @@ pub fn resources_json(resources: &Resources) -> Value {
         } else {
             json!(resource.set.map(|set| format!("{{{}}}", set.item.join(", "))))
         };
-        shown.insert(resource.name, value);
+        rendered.insert(resource.name, value);
     }
-    Value::Object(shown)
+    Value::Object(rendered)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 impl Core {
     /// Mesos' `/state`.
     pub fn state_json(&self) -> Value {
-        let mut state = self.head();
+        let mut state = self.master_fields();
         state.insert("slaves".into(), json!(self.agents_json()));
         state.insert("recovered_slaves".into(), json!(self.recovering_json()));
         state.insert("frameworks".into(), json!(self.framework_list()));
@@ -16,10 +16,10 @@ impl Core {
     }
 
     /// The fields that describe the master itself.
-    fn head(&self) -> Map<String, Value> {
+    fn master_fields(&self) -> Map<String, Value> {
         let info = self.term.master_info();
         let inactive = self.agents.values().filter(|a| !a.is_active()).count();
-        let head = json!({
+        let master_fields = json!({
             "version": env!("CARGO_PKG_VERSION"),
             "start_time": self.term.started,
             "elected_time": self.term.elected,
@@ -39,34 +39,34 @@ impl Core {
             "unreachable_slaves": self.unreachable.len(),
             "flags": {},
         });
-        match head {
+        match master_fields {
             Value::Object(map) => map,
             _ => Map::new(),
         }
     }
 
-    /// Mesos' `/state-summary`: agents and frameworks with their numbers of tasks, and the ids of each other.
+    /// Mesos' `/state-summary`: agents with their framework ids, frameworks with their agent ids, and task counts.
     pub fn state_summary_json(&self) -> Value {
         let agents_of_frameworks = self.agents_of_frameworks();
         let mut agents = self.agents_json();
-        for ((id, agent), shown) in self.agents.iter().zip(&mut agents) {
+        for ((id, agent), rendered) in self.agents.iter().zip(&mut agents) {
             let frameworks =
                 agents_of_frameworks.iter().filter(|(_, ids)| ids.contains(id.as_str()));
-            shown["framework_ids"] = frameworks.map(|(framework, _)| *framework).collect();
+            rendered["framework_ids"] = frameworks.map(|(framework, _)| *framework).collect();
             let tasks = agent.tasks.iter().filter_map(|(framework, task)| {
                 self.frameworks.get(framework).and_then(|f| f.tasks.get(task))
             });
-            add_task_counts(tasks.map(|task| Self::visible_state(task)), shown);
+            add_task_counts(tasks.map(|task| Self::visible_state(task)), rendered);
         }
         let mut frameworks = self.framework_list();
-        let known = self.frameworks.values().zip(&agents_of_frameworks);
-        for ((framework, (_, agents)), shown) in known.zip(&mut frameworks) {
-            shown["slave_ids"] = json!(agents);
-            add_task_counts(framework.tasks.values().map(|task| Self::visible_state(task)), shown);
-            if let Some(shown) = shown.as_object_mut() {
+        let frameworks_with_agents = self.frameworks.values().zip(&agents_of_frameworks);
+        for ((framework, (_, agents)), rendered) in frameworks_with_agents.zip(&mut frameworks) {
+            rendered["slave_ids"] = json!(agents);
+            add_task_counts(framework.tasks.values().map(|task| Self::visible_state(task)), rendered);
+            if let Some(rendered) = rendered.as_object_mut() {
                 for list in ["tasks", "unreachable_tasks", "completed_tasks", "offers", "executors"]
                 {
-                    shown.remove(list);
+                    rendered.remove(list);
                 }
             }
         }
@@ -91,10 +91,10 @@ impl Core {
 }
 
 /// Adds the number of tasks in each state, such as `TASK_RUNNING: 3`.
-fn add_task_counts(states: impl Iterator<Item = mesoform_mesos::TaskState>, shown: &mut Value) {
+fn add_task_counts(states: impl Iterator<Item = mesoform_mesos::TaskState>, rendered: &mut Value) {
     use mesoform_mesos::TaskState as S;
-    // The states that are also shown if no task has them.
-    let mut numbers = std::collections::BTreeMap::from([
+    // These states are reported even if their count is 0.
+    let mut counts = std::collections::BTreeMap::from([
         (S::Staging, 0u64),
         (S::Starting, 0),
         (S::Running, 0),
@@ -107,9 +107,9 @@ fn add_task_counts(states: impl Iterator<Item = mesoform_mesos::TaskState>, show
         (S::Unreachable, 0),
     ]);
     for state in states {
-        *numbers.entry(state).or_default() += 1;
+        *counts.entry(state).or_default() += 1;
     }
-    for (state, number) in numbers {
-        shown[state.as_str()] = json!(number);
+    for (state, count) in counts {
+        rendered[state.as_str()] = json!(count);
     }
 }

@@ -45,13 +45,13 @@ pub struct FencedSummary {
 
 impl Core {
     pub fn fenced_summaries(&self) -> Vec<FencedSummary> {
-        let shown = self.fenced().map(|(hostname, fenced)| FencedSummary {
+        let rendered = self.fenced().map(|(hostname, fenced)| FencedSummary {
             id: fenced.id.as_ref().map(|id| id.value.clone()),
             hostname: hostname.clone(),
             seen_quorum: fenced.accepted.quorum,
             seen_revision: fenced.accepted.revision,
         });
-        shown.collect()
+        rendered.collect()
     }
 
     /// Agents that are registered or may return.
@@ -80,14 +80,14 @@ impl Core {
     }
 
     pub fn framework_summaries(&self) -> Vec<FrameworkSummary> {
-        let shown = self.frameworks.iter().map(|(id, framework)| FrameworkSummary {
+        let rendered = self.frameworks.iter().map(|(id, framework)| FrameworkSummary {
             id: id.value.clone(),
             name: framework.info.name.clone(),
             connected: framework.stream_id.is_some(),
             recovered: framework.recovered,
             tasks: framework.tasks.len(),
         });
-        shown.collect()
+        rendered.collect()
     }
 }
 

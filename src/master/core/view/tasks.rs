@@ -9,7 +9,7 @@ impl Core {
     pub(in crate::core) fn task_json(&self, (framework_id, task_id): &TaskKey) -> Value {
         let framework = self.frameworks.get(framework_id);
         let task = framework.and_then(|f| f.tasks.get(task_id));
-        task.map_or(Value::Null, |task| show(framework_id, task))
+        task.map_or(Value::Null, |task| render(framework_id, task))
     }
 
     /// The state that the API shows.
@@ -24,7 +24,7 @@ impl Core {
     /// Mesos' `/tasks`.
     pub fn tasks_json(&self) -> Value {
         let all = self.frameworks.iter().flat_map(|(id, framework)| {
-            let current = framework.tasks.values().map(move |task| show(id, task));
+            let current = framework.tasks.values().map(move |task| render(id, task));
             current.chain(framework.completed_tasks.iter().map(|task| (**task).clone()))
         });
         json!({ "tasks": all.collect::<Vec<_>>() })
@@ -32,10 +32,10 @@ impl Core {
 }
 
 /// A task in Mesos' `/state`.
-pub fn show(framework_id: &FrameworkId, task: &Task) -> Value {
+pub fn render(framework_id: &FrameworkId, task: &Task) -> Value {
     let info = &task.info;
-    let mut shown = Map::new();
-    let mut put = |name: &str, value: Value| shown.insert(name.to_owned(), value);
+    let mut rendered = Map::new();
+    let mut put = |name: &str, value: Value| rendered.insert(name.to_owned(), value);
     put("id", json!(info.task_id.value));
     put("name", json!(info.name));
     put("framework_id", json!(framework_id.value));
@@ -58,13 +58,13 @@ pub fn show(framework_id: &FrameworkId, task: &Task) -> Value {
             put(name, value);
         }
     }
-    Value::Object(shown)
+    Value::Object(rendered)
 }
 
 fn status(status: &TaskStatus) -> Value {
-    let mut shown = Map::new();
-    shown.insert("state".to_owned(), json!(status.state));
-    shown.insert("timestamp".to_owned(), json!(status.timestamp));
+    let mut rendered = Map::new();
+    rendered.insert("state".to_owned(), json!(status.state));
+    rendered.insert("timestamp".to_owned(), json!(status.timestamp));
     for (name, value) in [
         ("healthy", json!(status.healthy)),
         ("message", json!(status.message)),
@@ -73,8 +73,8 @@ fn status(status: &TaskStatus) -> Value {
         ("labels", json!(status.labels.as_ref().map(|l| &l.labels))),
     ] {
         if !value.is_null() {
-            shown.insert(name.to_owned(), value);
+            rendered.insert(name.to_owned(), value);
         }
     }
-    Value::Object(shown)
+    Value::Object(rendered)
 }

@@ -11,13 +11,13 @@ use bollard::query_parameters::ListNetworksOptions;
 use std::path::{Path, PathBuf};
 
 /// Init programs: they must be process 1 of their container, and reap zombies themselves.
-const INITS: [&str; 7] =
+const INIT_PROGRAMS: [&str; 7] =
     ["init", "systemd", "tini", "dumb-init", "catatonit", "docker-init", "s6-svscan"];
 /// Network modes that are not the name of a network.
 const NETWORK_MODES: [&str; 5] = ["host", "bridge", "none", "default", "private"];
 
 /// The request to create the container. `checked_mounts` replace its host paths and folders in the sandbox, which a
-/// task could otherwise exchange between their check and their mount. None: the engine mounts the original paths.
+/// task could otherwise swap between check and mount (TOCTOU). With `None`, the engine mounts the original paths.
 ///
 /// # Errors
 /// A path must not be mounted, or cannot be created.
@@ -137,10 +137,10 @@ fn starts_init(request: &ContainerCreateBody, image: &ImageConfig) -> bool {
     let command = || request.cmd.as_ref().or(image.cmd.as_ref());
     let first = entrypoint.and_then(|list| list.first()).or_else(|| command()?.first());
     let name = first.and_then(|program| Path::new(program).file_name()?.to_str());
-    name.is_some_and(|name| INITS.contains(&name))
+    name.is_some_and(|name| INIT_PROGRAMS.contains(&name))
 }
 
-/// Removes an optional setting that the engine or the image does not support, and returns what it was.
+/// Removes an optional setting that the engine or the image does not support, and returns its description.
 /// `fallback_user` is that of the [`Container`].
 pub fn drop_unsupported(
     error: &EngineError,
@@ -153,9 +153,9 @@ pub fn drop_unsupported(
         && has(&["unable to find user"])
     {
         let user = Some(fallback.to_owned()).filter(|user| !user.is_empty());
-        let is_other = request.user != user;
+        let changed = request.user != user;
         request.user = user;
-        return is_other.then_some("the user of its app, which is not in the image");
+        return changed.then_some("the user of its app, which is not in the image");
     }
     let host = request.host_config.as_mut()?;
     if host.init == Some(true) && has(&["docker-init", "container-init", "catatonit"]) {
@@ -185,13 +185,13 @@ pub async fn check_network(engine: &Engine, container: &Container) -> Result<(),
         docker.list_networks(None::<ListNetworksOptions>).await
     });
     let networks = list.await.map_err(|error| error.to_string())?;
-    let is_wanted = |network: &bollard::models::Network| {
-        // Engines also accept the beginning of an id.
+    let matches_name = |network: &bollard::models::Network| {
+        // Engines also accept an id prefix.
         let has_id =
             network.id.as_deref().is_some_and(|id| name.len() >= 12 && id.starts_with(name));
         network.name.as_deref() == Some(name) || has_id
     };
-    if networks.iter().any(is_wanted) {
+    if networks.iter().any(matches_name) {
         return Ok(());
     }
     let mut names: Vec<String> = networks.into_iter().filter_map(|network| network.name).collect();
@@ -199,7 +199,7 @@ pub async fn check_network(engine: &Engine, container: &Container) -> Result<(),
     Err(format!("there is no network '{name}' on this host; there are: {}", names.join(", ")))
 }
 
-/// Why the engine did not start the container. Common errors of the container runtime are shortened.
+/// Returns the message for a failed container start. Shortens common errors of the container runtime.
 pub fn explain(error: &EngineError) -> String {
     let message = error.to_string();
     if let Some((_, program)) = message.split_once("exec: \"")
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn images_that_bring_an_init_get_no_other() {
+    fn images_with_their_own_init_get_no_second_one() {
         let image = |entrypoint: &[&str], cmd: &[&str]| ImageConfig {
             entrypoint: Some(entrypoint.iter().map(|s| (*s).to_owned()).collect()),
             cmd: Some(cmd.iter().map(|s| (*s).to_owned()).collect()),

@@ -1,11 +1,11 @@
 //! Protects the volumes of a container against changes between their check and their mount.
 //!
 //! An engine follows symbolic links when it starts a container, which is after the check. In between, a task could
-//! replace a folder that it may write to, also one in a sandbox, by a link to the cluster's keys. So the executor opens
-//! each path, checks what it has opened, and bind-mounts that in a folder that only root can write to. The engine
+//! replace a writable folder, even one in a sandbox, with a symlink to the cluster's keys. So the executor opens
+//! each path, checks the open handle, and bind-mounts it in a folder that only root can write to. The engine
 //! mounts it from there. Once the container runs, it has its own mounts, and the executor removes the folder.
 //!
-//! Only root needs this: the engine of another user can read only what that user's tasks can read anyway.
+//! Only root needs this: a rootless engine can read only what that user's tasks can read anyway.
 
 use crate::container::{
     Container, HostPathPolicy, Mount, Source, create_folder_in, open_source, set_mode_755,
@@ -51,11 +51,11 @@ pub async fn create(
     if !are_needed(container) {
         return Ok(None);
     }
-    let allowed = container.host_paths.clone();
+    let policy = container.host_paths.clone();
     let volumes: Vec<Mount> = container.replaceable_mounts().cloned().collect();
-    // `CheckedMounts::make` creates missing folders before it checks what it opens. So reject forbidden paths first.
+    // `CheckedMounts::new` creates missing folders before it checks them, so reject forbidden paths first.
     let errors = volumes.iter().filter_map(|volume| match &volume.source {
-        Source::Host(path) => allowed.check(path, volume.read_only).err(),
+        Source::Host(path) => policy.check(path, volume.read_only).err(),
         _ => None,
     });
     let errors: Vec<String> = errors.collect();
@@ -64,7 +64,7 @@ pub async fn create(
     }
     let folder = folder(&container.name);
     let sandbox = sandbox.to_owned();
-    let work = move || on_host(move || CheckedMounts::make(folder, &volumes, &sandbox, &allowed));
+    let work = move || in_host_namespace(move || CheckedMounts::new(folder, &volumes, &sandbox, &policy));
     let mounts = tokio::task::spawn_blocking(work).await;
     mounts.map_err(|error| error.to_string())?.map_err(mount_error)?.map(Some)
 }
@@ -76,9 +76,9 @@ fn mount_error(error: io::Error) -> String {
     )
 }
 
-/// Runs `work` in the mount namespace of the host, where the engine runs: systemd starts executors in their own. If
-/// root may not open the host's namespace, as in a container, the engine is assumed to run in the executor's.
-fn on_host<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+/// Runs `work` in the host's mount namespace, where the engine runs: systemd gives each executor its own namespace.
+/// If root may not open the host's namespace, as in a container, the engine is assumed to share the executor's.
+fn in_host_namespace<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     let enter = move || -> io::Result<T> {
         if let Ok(host) = File::open("/proc/1/ns/mnt") {
             // setns(2) refuses a thread that shares its root and working directory with others.
@@ -93,11 +93,11 @@ fn on_host<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::
 
 impl CheckedMounts {
     /// Mounts the sources of `volumes` in `folder`.
-    fn make(
+    fn new(
         folder: PathBuf,
         volumes: &[Mount],
         sandbox: &Path,
-        allowed: &HostPathPolicy,
+        policy: &HostPathPolicy,
     ) -> Result<Self, String> {
         // An executor that was killed may have left the folder.
         unmount(&folder);
@@ -106,12 +106,12 @@ impl CheckedMounts {
         mounts.prepare().map_err(mount_error)?;
         let real_sandbox = sandbox.canonicalize().map_err(mount_error)?;
         for volume in volumes {
-            errors.extend(mounts.add(volume.clone(), &real_sandbox, allowed).err());
+            errors.extend(mounts.add(volume.clone(), &real_sandbox, policy).err());
         }
         if errors.is_empty() { Ok(mounts) } else { Err(errors.join("; ")) }
     }
 
-    /// Makes an empty folder whose mounts do not propagate to other namespaces, where they would outlive this one's.
+    /// Creates an empty folder whose mounts do not propagate to other namespaces, where they would outlive the unmount.
     fn prepare(&self) -> io::Result<()> {
         let folder = &self.folder;
         // An engine with user namespaces mounts as an unprivileged user, who must be able to traverse the folder. Its
@@ -128,15 +128,15 @@ impl CheckedMounts {
         &mut self,
         mut volume: Mount,
         real_sandbox: &Path,
-        allowed: &HostPathPolicy,
+        policy: &HostPathPolicy,
     ) -> Result<(), String> {
         match &mut volume.source {
-            Source::Host(path) => make_missing(path)
+            Source::Host(path) => create_missing_folders(path)
                 .map_err(|error| format!("{}: cannot be created: {error}", path.display()))?,
             Source::Sandbox(path) => *path = create_folder_in(real_sandbox, path)?,
             Source::File(_) | Source::Volume(_) => {}
         }
-        let opened = open_source(&volume, real_sandbox, allowed)?;
+        let opened = open_source(&volume, real_sandbox, policy)?;
         let target = self.folder.join(format!("{:032x}", rand::random::<u128>()));
         let created = match opened.metadata() {
             Ok(metadata) if metadata.is_dir() => fs::create_dir(&target),
@@ -153,14 +153,14 @@ impl CheckedMounts {
 impl Drop for CheckedMounts {
     fn drop(&mut self) {
         let folder = self.folder.clone();
-        if let Err(error) = on_host(move || unmount(&folder)) {
+        if let Err(error) = in_host_namespace(move || unmount(&folder)) {
             tracing::warn!(%error, "{}: mounts for a container stay there", self.folder.display());
         }
     }
 }
 
 /// Creates `path` and its parents as folders where they are missing, as Docker does.
-fn make_missing(path: &Path) -> io::Result<()> {
+fn create_missing_folders(path: &Path) -> io::Result<()> {
     let missing: Vec<&Path> = path.ancestors().take_while(|folder| !folder.exists()).collect();
     for folder in missing.into_iter().rev() {
         fs::create_dir(folder)?;
@@ -181,7 +181,7 @@ fn make_private(target: &Path) -> io::Result<()> {
     Ok(mount(None::<&str>, target, None::<&str>, flags, None::<&str>)?)
 }
 
-/// Unmounts all that is mounted at `folder`, and removes it if it is empty: mounted files are never deleted.
+/// Unmounts everything at `folder`, and removes it if it is empty: mounted files are never deleted.
 fn unmount(folder: &Path) {
     // An executor that was killed may have left a mount that is not private yet, see `bind`.
     while make_private(folder).is_ok() && umount2(folder, MntFlags::MNT_DETACH).is_ok() {}
@@ -206,12 +206,12 @@ mod tests {
             fs::create_dir_all(folder).unwrap();
             fs::write(folder.join("file"), folder.file_name().unwrap().as_encoded_bytes()).unwrap();
         }
-        let allowed = HostPathPolicy::Except(vec![keys.clone()]);
+        let policy = HostPathPolicy::Except(vec![keys.clone()]);
         let name = format!("mesoform-test-{}", std::process::id());
         let mount_checked = |source: &Source| {
             let volume = Mount { source: source.clone(), target: "/x".into(), read_only: false };
-            let (folder, sandbox, allowed) = (folder(&name), sandbox.clone(), allowed.clone());
-            on_host(move || CheckedMounts::make(folder, &[volume], &sandbox, &allowed)).unwrap()
+            let (folder, sandbox, policy) = (folder(&name), sandbox.clone(), policy.clone());
+            in_host_namespace(move || CheckedMounts::new(folder, &[volume], &sandbox, &policy)).unwrap()
         };
         let new = dir.path().join("new/folder");
         assert_eq!(mount_checked(&Source::Host(new.clone())).unwrap().paths.len(), 1);
@@ -230,7 +230,7 @@ mod tests {
             fs::rename(&data, &old).unwrap();
             symlink(&keys, &data).unwrap();
             let file = mounts.paths[0].join("file");
-            let content = on_host(move || fs::read_to_string(file)).unwrap().unwrap();
+            let content = in_host_namespace(move || fs::read_to_string(file)).unwrap().unwrap();
             assert_eq!(content, "data");
             let folder = mounts.folder.clone();
             drop(mounts);

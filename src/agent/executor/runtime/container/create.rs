@@ -1,9 +1,9 @@
 //! Creates the container of a task.
 //!
-//! This takes about as long as the start of an executor, so the agent creates the container meanwhile. The two
+//! This takes about as long as the start of an executor, so the agent creates the container in parallel. The two
 //! processes share only the container's name: the executor takes the container over, waits until the engine has created
-//! it, or creates it itself. So each can end at any time, and a container that is left is found by its name or its
-//! labels.
+//! it, or creates it itself. So either process can exit at any time, and a leftover container is found by its name or
+//! its labels.
 
 use super::{body, checked_mounts, image};
 use crate::container::Container;
@@ -15,8 +15,8 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Pause before the executor asks again whether the engine has created a container. It doubles up to `RETRY_PAUSE`.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
+/// Initial backoff while the executor waits for the engine to create the container. It doubles up to `RETRY_PAUSE`.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
 
 /// Creates the container of a task whose executor is starting. Leaves it to the executor if the image must be pulled,
 /// or if only the executor can mount its volumes.
@@ -27,14 +27,14 @@ pub async fn create_container_early(container: &Container, sandbox: &Path) -> Re
     if container.force_pull || checked_mounts::are_needed(container) {
         return Ok(());
     }
-    let text = |error: EngineError| error.to_string();
-    let engine = Engine::connect(&container.engine).await.map_err(text)?;
-    let Some(image) = image::find(&engine, &container.image).await.map_err(text)? else {
+    let to_message = |error: EngineError| error.to_string();
+    let engine = Engine::connect(&container.engine).await.map_err(to_message)?;
+    let Some(image) = image::find(&engine, &container.image).await.map_err(to_message)? else {
         return Ok(());
     };
     body::check_network(&engine, container).await?;
     let request = body::of(container, &image, sandbox, None)?;
-    create(&engine, &container.name, request).await.map_err(text)
+    create(&engine, &container.name, request).await.map_err(to_message)
 }
 
 /// Takes over the container that the agent has created, or creates it.
@@ -46,8 +46,8 @@ pub async fn take_or_create(
     name: &str,
     request: &ContainerCreateBody,
 ) -> Result<(), EngineError> {
-    let until = Instant::now() + SLOW_REQUEST_TIMEOUT;
-    let mut pause = FIRST_PAUSE;
+    let deadline = Instant::now() + SLOW_REQUEST_TIMEOUT;
+    let mut backoff = INITIAL_BACKOFF;
     loop {
         match engine.inspect(name).await {
             Ok(inspected) if was_never_started(&inspected) => return Ok(()),
@@ -60,9 +60,9 @@ pub async fn take_or_create(
         }
         match create(engine, name, request.clone()).await {
             // The engine is still creating the container for the agent, and does not show it yet.
-            Err(EngineError::Conflict { .. }) if Instant::now() < until => {
-                tokio::time::sleep(pause).await;
-                pause = RETRY_PAUSE.min(pause * 2);
+            Err(EngineError::Conflict { .. }) if Instant::now() < deadline => {
+                tokio::time::sleep(backoff).await;
+                backoff = RETRY_PAUSE.min(backoff * 2);
             }
             created => return created,
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// Pause between two requests for the pid of a command that is starting.
-const START_PAUSE: Duration = Duration::from_millis(100);
+const PID_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a command in the container, with the container's environment, user and working directory.
 pub async fn run(engine: Engine, name: String, execute: Execute) {
@@ -74,9 +74,9 @@ async fn inspect(engine: &Engine, id: &str) -> Result<ExecInspectResponse, Engin
     engine.send_request(REQUEST_TIMEOUT, inspect).await
 }
 
-/// Kills the command's processes, if the executor may. Engines have no request for that.
+/// Kills the command's processes, if the executor has permission. The engine API has no endpoint for this.
 async fn kill_command(engine: &Engine, id: &str) {
-    let until = Instant::now() + REQUEST_TIMEOUT;
+    let deadline = Instant::now() + REQUEST_TIMEOUT;
     while let Ok(command) = inspect(engine, id).await {
         let is_running = command.running == Some(true);
         let pid = command.pid.and_then(|pid| i32::try_from(pid).ok()).filter(|pid| *pid > 1);
@@ -85,8 +85,8 @@ async fn kill_command(engine: &Engine, id: &str) {
                 return kill_processes(pid, &container);
             }
             // Engines answer the request to start a command before it has a pid.
-            _ if (is_running || command.exit_code.is_none()) && Instant::now() < until => {
-                sleep(START_PAUSE).await;
+            _ if (is_running || command.exit_code.is_none()) && Instant::now() < deadline => {
+                sleep(PID_POLL_INTERVAL).await;
             }
             _ => return,
         }
@@ -94,8 +94,8 @@ async fn kill_command(engine: &Engine, id: &str) {
 }
 
 fn kill_processes(pid: i32, container: &str) {
-    // An engine in a virtual machine reports that machine's pid: check that it is the container's
-    // on this host.
+    // An engine in a virtual machine reports that machine's pid: check that the pid belongs to the
+    // container on this host.
     let groups = std::fs::read_to_string(format!("/proc/{pid}/cgroup")).unwrap_or_default();
     if groups.contains(container) {
         let pid = Pid::from_raw(pid);

@@ -14,9 +14,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// Pause before the first retry of a request; it doubles up to `RETRY_PAUSE`. It is short because the engine's log is
-/// limited, and may lose output that the executor reads too late.
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
+/// Initial backoff for retries of a request; it doubles up to `RETRY_PAUSE`. It is short because the engine's log is
+/// limited in size, and may lose output that the executor reads too late.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
 /// How long the executor waits for the rest of the output after the container has ended.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A stopping engine closes its connections one at a time. How long the executor waits for the output stream to close.
@@ -49,16 +49,16 @@ pub async fn wait_for_exit(
 ) -> ContainerExit {
     let mut exit_code = wait(engine, name, &output).await;
     let mut during_outage = false;
-    let mut pause = FIRST_PAUSE;
+    let mut backoff = INITIAL_BACKOFF;
     while exit_code.is_none() {
         // The engine restarts or hangs. The container may still run, so ask until the engine answers.
-        tokio::time::sleep(pause).await;
-        pause = RETRY_PAUSE.min(pause * 2);
+        tokio::time::sleep(backoff).await;
+        backoff = RETRY_PAUSE.min(backoff * 2);
         match engine.inspect(name).await.map(|inspected| inspected.state.unwrap_or_default()) {
             Ok(state) if state.running != Some(false) => {
                 output = resume(engine, name, output).await;
                 exit_code = wait(engine, name, &output).await;
-                pause = FIRST_PAUSE;
+                backoff = INITIAL_BACKOFF;
             }
             Ok(state) => {
                 output = resume(engine, name, output).await;
@@ -85,7 +85,7 @@ pub async fn wait_for_exit(
 /// Waits for the exit status. None: the connection ended, or the engine, which may be stopping, returned an error.
 async fn wait(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> Option<i32> {
     // An engine that does not answer may be a Podman that restarts, so ask again later.
-    if engine.is_podman().await.ok()? && !has_ended(engine, name, output).await {
+    if engine.is_podman().await.ok()? && !poll_podman_exit(engine, name, output).await {
         return None;
     }
     let options = WaitContainerOptionsBuilder::default().condition("not-running").build();
@@ -102,13 +102,13 @@ async fn wait(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> Option
     }
 }
 
-/// Waits for the end of a container of Podman. False: its output ended but it still runs, or Podman does not answer.
+/// Waits for a Podman container to exit. Returns false if its output ended but it still runs, or if Podman is down.
 ///
-/// The executor asks for the container's state every 5 s, and more often after the end of its output. It does not call
-/// Podman's `/wait`: Podman 4 then polls the container without a pause, which takes a whole CPU.
-async fn has_ended(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> bool {
+/// The executor polls the container's state every 5 s, and more often after the end of its output. It does not call
+/// Podman's `/wait`: Podman 4 then busy-polls the container, which takes a whole CPU.
+async fn poll_podman_exit(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> bool {
     const PAUSE: Duration = Duration::from_millis(100);
-    /// Pauses between two requests while the output is open. The end of the output is not enough as a sign: a process
+    /// Pauses between two requests while the output is open. EOF on the output is not a reliable signal: a process
     /// that outlives the container may keep the output open.
     const PAUSES_WITH_OUTPUT: usize = 50;
     /// Requests after the end of the output: Podman notices the end of the container a moment later.
@@ -136,7 +136,7 @@ fn to_exit_code(status: i64) -> i32 {
 
 /// Connects to the container's output again if the connection has ended.
 async fn resume(engine: &Engine, name: &str, mut output: JoinHandle<Sinks>) -> JoinHandle<Sinks> {
-    // When an engine stops, its connections end one after the other, and that of the output may be the last one.
+    // A stopping engine closes its connections one at a time, and may close the output stream last.
     let Ok(ended) = tokio::time::timeout(OUTPUT_END_DELAY, &mut output).await else {
         return output;
     };
@@ -155,7 +155,7 @@ async fn ran_out_of_memory(engine: &Engine, name: &str, code: i32) -> bool {
             tokio::time::sleep(OOM_REPORT_DELAY).await;
             inspect().await.unwrap_or(false)
         }
-        answer => answer.unwrap_or(false),
+        result => result.unwrap_or(false),
     }
 }
 
@@ -164,20 +164,20 @@ async fn ran_out_of_memory(engine: &Engine, name: &str, code: i32) -> bool {
 pub async fn watch_memory(engine: Engine, name: String, limit: Option<u64>, events: EventSender) {
     let filters = HashMap::from([("container", vec![name.as_str()]), ("event", vec!["oom"])]);
     let mut options = EventsOptionsBuilder::default().filters(&filters);
-    let begin = Timestamp::now().as_second().to_string();
+    let start_time = Timestamp::now().as_second().to_string();
     loop {
         let mut stream = std::pin::pin!(engine.docker().events(Some(options.clone().build())));
         if let Some(Ok(_)) = stream.next().await {
-            let why = Failure {
+            let failure = Failure {
                 reason: FailureReason::OutOfMemory,
                 message: out_of_memory_message(limit),
             };
-            events.send(Event::Fail { why, grace: Duration::ZERO }).await;
+            events.send(Event::Fail { failure, grace: Duration::ZERO }).await;
             return;
         }
         tokio::time::sleep(SUBSCRIBE_PAUSE).await;
-        // From now on, also get the events from the time without a connection.
-        options = options.since(&begin);
+        // When resubscribing, also request the events that were missed while disconnected.
+        options = options.since(&start_time);
     }
 }
 
@@ -196,20 +196,20 @@ mod tests {
     #[tokio::test]
     async fn an_event_from_between_two_subscriptions_ends_the_container() {
         // Closes each connection at once. Only a request for past events gets the event.
-        let answer = |RawQuery(query): RawQuery| async move {
+        let handler = |RawQuery(query): RawQuery| async move {
             let wants_past_events = query.unwrap_or_default().contains("since=");
             if wants_past_events { "{\"Type\": \"container\", \"Action\": \"oom\"}\n" } else { "" }
         };
         let dir = tempfile::tempdir().unwrap();
-        let engine = serve(dir.path(), Router::new().route("/events", get(answer))).await;
+        let engine = serve(dir.path(), Router::new().route("/events", get(handler))).await;
         let (sender, mut events) = events::channel().unwrap();
         let watch = watch_memory(engine, "c".into(), None, sender);
         tokio::time::timeout(Duration::from_secs(90), watch).await.unwrap();
-        let Some(Event::Fail { why, .. }) = events.next() else { panic!("no failure") };
-        assert_eq!(why.reason, FailureReason::OutOfMemory);
+        let Some(Event::Fail { failure, .. }) = events.next() else { panic!("no failure") };
+        assert_eq!(failure.reason, FailureReason::OutOfMemory);
     }
 
-    /// Podman would poll the container without a pause if the executor called `/wait`.
+    /// Podman would busy-poll the container if the executor called `/wait`.
     #[tokio::test]
     async fn an_engine_that_does_not_tell_its_version_at_first_is_recognized_as_podman() {
         static VERSION_REQUESTS: AtomicUsize = AtomicUsize::new(0);

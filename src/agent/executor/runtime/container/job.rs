@@ -44,7 +44,7 @@ pub struct Job {
 /// A running container.
 struct Running {
     engine: Engine,
-    /// Passes the output on until its connection ends.
+    /// Forwards the output until its connection ends.
     output: tokio::task::JoinHandle<Sinks>,
     /// The signal that asks the container to end, such as `SIGTERM`.
     stop_signal: String,
@@ -54,7 +54,7 @@ impl Job {
     /// Runs the container until it is removed. `stdout` and `stderr`: pipes for its output.
     pub async fn run(mut self, stdout: OwnedFd, stderr: OwnedFd) {
         let ended = match self.start(stdout, stderr).await {
-            Ok(running) => self.follow(running).await,
+            Ok(running) => self.supervise(running).await,
             Err(StartError { message, reason }) => {
                 Ended { outcome: Outcome::NotStarted, message, reason }
             }
@@ -85,25 +85,25 @@ impl Job {
         }
     }
 
-    /// Runs `work` until the task is killed.
+    /// Runs `work`, and cancels it if the task is killed.
     async fn unless_killed<T>(
         &self,
         work: impl Future<Output = Result<T, StartError>>,
     ) -> Result<T, StartError> {
         let mut desired = self.desired.clone();
         tokio::select! {
-            done = work => done,
+            result = work => result,
             _ = desired.wait_for(|desired| *desired >= DesiredState::Stop) => Err(killed_before_start()),
         }
     }
 
     /// Connects to the engine, which may be restarting.
     async fn connect(&self) -> Result<Engine, StartError> {
-        let until = Instant::now() + ENGINE_RESTART_TIMEOUT;
+        let deadline = Instant::now() + ENGINE_RESTART_TIMEOUT;
         loop {
             match Engine::connect(&self.container.engine).await {
                 Ok(engine) => return Ok(engine),
-                Err(error) if Instant::now() >= until => return Err(error.into()),
+                Err(error) if Instant::now() >= deadline => return Err(error.into()),
                 Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
             }
         }
@@ -177,7 +177,7 @@ impl Job {
     }
 
     /// Waits for the end of the container. Meanwhile, sends signals to it, and runs commands in it.
-    async fn follow(&mut self, running: Running) -> Ended {
+    async fn supervise(&mut self, running: Running) -> Ended {
         let Running { engine, output, stop_signal } = running;
         let name = self.container.name.clone();
         let mut work = JoinSet::new();

@@ -2,7 +2,7 @@
 //!
 //! The engine runs the container's processes; the executor starts, watches and removes the container. The agent may
 //! have created it before (`create`). If the executor dies, the agent finds the container by its labels and removes it.
-//! While the engine restarts, the executor asks again until it answers: a task only ends when the engine reports that
+//! While the engine restarts, the executor retries until it responds: a task only ends when the engine reports that
 //! its container has ended or is gone.
 //!
 //! The executor reads the output over a connection to the container. The engine also keeps a log of limited size, from
@@ -34,10 +34,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{mpsc, watch};
 
-/// Maximum number of commands that wait to be run in the container.
+/// Maximum number of queued exec commands.
 const MAX_COMMANDS: usize = 16;
 
-/// The desired state of a container. A later state replaces an earlier one, never the other way round.
+/// The desired state of a container. It only advances, in the order of these variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum DesiredState {
     Run,
@@ -53,7 +53,7 @@ pub struct EngineRuntime {
     events: EventSender,
     desired: watch::Sender<DesiredState>,
     commands: Option<mpsc::Sender<Execute>>,
-    /// Whether nothing of the container is left.
+    /// Whether the container was removed or never created.
     is_clean: Arc<AtomicBool>,
 }
 

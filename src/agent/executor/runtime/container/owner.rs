@@ -17,7 +17,7 @@ use std::path::Path;
 const MAX_SIZE: usize = 1024 * 1024;
 
 /// Makes the container's user the owner of the sandbox and of the secrets in the task's folder `dir`,
-/// or gives it access in another way.
+/// or falls back to widening their permissions.
 pub async fn change_owner(
     engine: &Engine,
     container: &str,
@@ -31,7 +31,7 @@ pub async fn change_owner(
     if matches!(user, "" | "0" | "root" | "0:0" | "root:root") {
         return;
     }
-    // Only root can change owners. Without root, the engine maps the container's users to others.
+    // Only root can change owners. A rootless engine maps the container's uids to other host uids.
     let owner = match nix::unistd::geteuid().is_root() {
         true => resolve(engine, container, user).await,
         false => None,
@@ -87,10 +87,10 @@ async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u
     if let (Ok(uid), Some(gid)) = (user.parse(), gid) {
         return Some((uid, gid));
     }
-    // Images may lack this file if their user is a number.
+    // Images may lack this file if their user is a numeric uid.
     let passwd = read_file(engine, container, "/etc/passwd").await.unwrap_or_default();
-    let (uid, own_gid) = user_ids(&passwd, user)?;
-    Some((uid, gid.unwrap_or(own_gid)))
+    let (uid, primary_gid) = user_ids(&passwd, user)?;
+    Some((uid, gid.unwrap_or(primary_gid)))
 }
 
 /// The user and group id of a user, which is a name or an id. As in Docker, an id that is not in `/etc/passwd` has the
@@ -177,7 +177,7 @@ mod tests {
     #[test]
     fn unpacked_files_and_secrets_get_the_containers_user() {
         let dir = task_dir();
-        // Only root can give files to others.
+        // Only root can chown files to other users.
         let owner = match nix::unistd::geteuid() {
             uid if uid.is_root() => (65534, 65533),
             uid => (uid.as_raw(), nix::unistd::getegid().as_raw()),
@@ -198,7 +198,7 @@ mod tests {
     fn without_a_change_of_owner_the_files_are_accessible_only_through_mounts() {
         let dir = task_dir();
         grant_access(dir.path(), None);
-        for (name, wanted) in [
+        for (name, expected) in [
             ("", 0o700),
             ("secrets/0", 0o444),
             ("sandbox", 0o777),
@@ -208,7 +208,7 @@ mod tests {
             ("sandbox/stdout", 0o644),
             ("launch.json", 0o600),
         ] {
-            assert_eq!(mode(&dir, name), wanted, "{name}");
+            assert_eq!(mode(&dir, name), expected, "{name}");
         }
     }
 }

@@ -3,7 +3,7 @@
 //! The output comes over a connection to the container. If the task writes faster than the executor reads, its writes
 //! block. What the task wrote between two connections is read from the engine's log.
 
-use super::unread_log::{BufferedLog, LogSearch, OutputEnd};
+use super::unread_log::{BufferedLog, LogSearch, OutputTail};
 use crate::engine::{Engine, EngineError, REQUEST_TIMEOUT};
 use bollard::container::LogOutput;
 use bollard::errors::Error;
@@ -34,8 +34,8 @@ pub struct Sinks {
 
 struct Sink {
     pipe: Sender,
-    /// The end of the output that was written to `pipe`.
-    output_end: OutputEnd,
+    /// The tail of the output that was written to `pipe`.
+    output_tail: OutputTail,
     /// Entries of the engine's log that the new connection may deliver, too.
     buffered: Option<BufferedLog>,
 }
@@ -50,13 +50,13 @@ struct Entry {
 impl Sinks {
     pub fn new(stdout: OwnedFd, stderr: OwnedFd) -> Result<Self, String> {
         let sink = |fd| match Sender::from_owned_fd(fd) {
-            Ok(pipe) => Ok(Sink { pipe, output_end: OutputEnd::default(), buffered: None }),
+            Ok(pipe) => Ok(Sink { pipe, output_tail: OutputTail::default(), buffered: None }),
             Err(error) => Err(format!("cannot read the task's output: {error}")),
         };
         Ok(Self { stdout: sink(stdout)?, stderr: sink(stderr)? })
     }
 
-    /// Passes the output on until its stream ends. Log entries that [`Self::catch_up`] has buffered come first, without
+    /// Forwards the output until its stream ends. Log entries that [`Self::catch_up`] has buffered come first, without
     /// those that the stream repeats.
     pub async fn forward(mut self, mut output: OutputStream) -> Self {
         let buffer_until = Instant::now() + CATCH_UP_TIMEOUT;
@@ -84,9 +84,9 @@ impl Sinks {
         self
     }
 
-    /// Connects again after the connection has ended, and first passes on what the engine logged in between.
+    /// Reconnects after the connection has ended, and first forwards what the engine logged in between.
     pub async fn resume(mut self, engine: Engine, name: String) -> Self {
-        let begin = Timestamp::now();
+        let reconnected_at = Timestamp::now();
         // Connect before reading the log. Nothing reads this connection yet, so a task that writes much blocks, and the
         // log does not delete entries that are still to be read.
         let output: OutputStream = match attach(&engine, &name).await {
@@ -95,24 +95,24 @@ impl Sinks {
             Err(error) if error.is_response() => Box::pin(futures::stream::empty()),
             Err(_) => return self,
         };
-        if let Err(error) = self.catch_up(&engine, &name, begin).await {
+        if let Err(error) = self.catch_up(&engine, &name, reconnected_at).await {
             tracing::warn!(%error, "output may be missing: the container's log cannot be read");
         }
         self.forward(output).await
     }
 
-    /// Passes on the log entries that were not received as output. Entries since `begin` are buffered, since the new
+    /// Forwards log entries that were not received as output. Entries from `reconnected_at` on are buffered: the new
     /// connection may deliver them, too.
     async fn catch_up(
         &mut self,
         engine: &Engine,
         name: &str,
-        begin: Timestamp,
+        reconnected_at: Timestamp,
     ) -> Result<(), EngineError> {
         let since = self.last_output_time();
-        // Read the log twice: first to find the end of the received output, and then to pass on the entries after it.
+        // Read the log twice: first to find the end of the received output, and then to forward the entries after it.
         let [mut stdout, mut stderr] =
-            [&self.stdout, &self.stderr].map(|sink| sink.output_end.search());
+            [&self.stdout, &self.stderr].map(|sink| sink.output_tail.search());
         let mut log = read_log(engine, name, since);
         while let Some(entry) = log.next().await {
             let Entry { is_stderr, time, text } = entry.map_err(|error| engine.error(&error))?;
@@ -133,7 +133,7 @@ impl Sinks {
             let sink = self.sink(is_stderr);
             // Podman's timestamps are whole seconds.
             let is_same_second = time.subsec_nanosecond() == 0;
-            if time >= begin || (is_same_second && time.as_second() == begin.as_second()) {
+            if time >= reconnected_at || (is_same_second && time.as_second() == reconnected_at.as_second()) {
                 sink.buffered.get_or_insert_default().add(&text);
             } else {
                 sink.write(&text, time).await;
@@ -144,7 +144,7 @@ impl Sinks {
 
     /// The time of the last output on stdout or stderr, whichever is earlier.
     fn last_output_time(&self) -> Option<Timestamp> {
-        let times = [&self.stdout, &self.stderr].map(|sink| sink.output_end.time());
+        let times = [&self.stdout, &self.stderr].map(|sink| sink.output_tail.time());
         times.into_iter().flatten().min()
     }
 
@@ -169,7 +169,7 @@ impl Sink {
     /// Ignores errors: the pipe only breaks when the executor ends.
     async fn write(&mut self, bytes: &[u8], time: Timestamp) {
         if !bytes.is_empty() && self.pipe.write_all(bytes).await.is_ok() {
-            self.output_end.add(bytes, time);
+            self.output_tail.add(bytes, time);
         }
     }
 }

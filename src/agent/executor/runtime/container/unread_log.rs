@@ -12,7 +12,7 @@ const MAX_TAIL: usize = 16 * 1024;
 
 /// The end of the output that was received on one stream, stdout or stderr.
 #[derive(Debug, Default)]
-pub struct OutputEnd {
+pub struct OutputTail {
     tail: VecDeque<u8>,
     /// When the last bytes were received.
     time: Option<Timestamp>,
@@ -25,7 +25,7 @@ pub struct LogSearch {
     tail: Vec<u8>,
     /// When the last bytes of the output were received.
     time: Timestamp,
-    /// The end of the log as far as it was read.
+    /// The tail of the log that was read so far.
     log: VecDeque<u8>,
     /// The last entry that was read.
     last_entry: Option<EntryId>,
@@ -37,11 +37,11 @@ pub struct LogSearch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct EntryId {
     time: Timestamp,
-    /// Its number among the entries with the same time, from 1.
+    /// Its 1-based position among the entries with the same timestamp.
     number: usize,
 }
 
-/// An entry at which the log ends like the received output.
+/// An entry at which the tail of the log matches the tail of the received output.
 #[derive(Debug, Clone, Copy)]
 struct Match {
     kind: MatchKind,
@@ -50,7 +50,7 @@ struct Match {
     entry: EntryId,
 }
 
-/// How the log matches the end of the output. The better kind is less than the other one.
+/// How the log matches the end of the output. Better matches sort first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum MatchKind {
     Complete,
@@ -75,7 +75,7 @@ pub struct BufferedLog {
     entries: Vec<usize>,
 }
 
-impl OutputEnd {
+impl OutputTail {
     /// Adds output that was received at `time`.
     pub fn add(&mut self, bytes: &[u8], time: Timestamp) {
         push(&mut self.tail, bytes);
@@ -87,7 +87,7 @@ impl OutputEnd {
         self.time
     }
 
-    /// Starts a search for this end in the log. `None`: there was no output yet.
+    /// Starts a search for this tail in the log. `None`: there was no output yet.
     pub fn search(&self) -> Option<LogSearch> {
         let tail = self.tail.iter().copied().collect();
         let time = self.time?;
@@ -117,7 +117,7 @@ impl LogSearch {
         ReceivedEntries { last: Some(last), count: 0 }
     }
 
-    /// How the log as far as it was read matches the output; `None`: it does not end like the output.
+    /// Compares the log that was read so far with the output. Returns `None` if their tails differ.
     fn compare(&self) -> Option<MatchKind> {
         let newline = self.tail.iter().rposition(|byte| *byte == b'\n');
         let lines = self.tail.get(..newline.map_or(0, |newline| newline + 1)).unwrap_or_default();
@@ -133,7 +133,7 @@ impl LogSearch {
         lost_line.then_some(MatchKind::WithoutUnfinishedLine)
     }
 
-    /// Whether the log as far as it was read ends with `text`, followed by `suffix`. If older entries were deleted,
+    /// Whether the log that was read so far ends with `text`, followed by `suffix`. If older entries were deleted,
     /// only the rest is compared.
     fn ends_with(&self, text: &[u8], suffix: &[u8]) -> bool {
         let length = text.len() + suffix.len();
@@ -208,9 +208,9 @@ mod tests {
 
     /// The new part of `log` after output that ended with `received` at the time `at`, in milliseconds.
     fn rest(received: &str, at: i64, log: &[Line]) -> String {
-        let mut output_end = OutputEnd::default();
-        output_end.add(received.as_bytes(), time(at));
-        let mut search = output_end.search().unwrap();
+        let mut output_tail = OutputTail::default();
+        output_tail.add(received.as_bytes(), time(at));
+        let mut search = output_tail.search().unwrap();
         log.iter().for_each(|(ms, line)| search.add(time(*ms), line.as_bytes()));
         let mut received_entries = search.finish();
         let new = log.iter().filter(|(ms, _)| received_entries.next_is_new(time(*ms)));

@@ -9,7 +9,7 @@ use axum::response::{IntoResponse as _, Response};
 use http::{Method, StatusCode};
 use serde_json::{Value, json};
 
-pub(super) async fn answer(State(shared): State<Shared>, mut request: Request) -> Response {
+pub(super) async fn handle_request(State(shared): State<Shared>, mut request: Request) -> Response {
     let _ = shared.hangs.subscribe().wait_for(|hangs| !hangs).await;
     if let Some(response) = shared.engine.lock().unwrap().fixed_response {
         return response.into_response();
@@ -40,7 +40,7 @@ pub(super) async fn answer(State(shared): State<Shared>, mut request: Request) -
         (&Method::DELETE, ["containers", name]) => {
             let removed = shared.engine.lock().unwrap().containers.remove(*name);
             shared.changes.send_modify(|n| *n += 1);
-            if removed.is_some() { StatusCode::NO_CONTENT.into_response() } else { missing() }
+            if removed.is_some() { StatusCode::NO_CONTENT.into_response() } else { not_found() }
         }
         (_, ["containers", name, "attach"]) => {
             let upgrade = hyper::upgrade::on(&mut request);
@@ -62,21 +62,21 @@ pub(super) async fn answer(State(shared): State<Shared>, mut request: Request) -
         (_, ["containers", name, "kill"]) => kill(&shared, name, &query),
         (_, ["containers", name, "json"]) => match find(&shared, name) {
             Some(container) => inspect(&container),
-            None => missing(),
+            None => not_found(),
         },
-        (_, ["containers", name, "wait"]) => match ended(&shared, name).await {
+        (_, ["containers", name, "wait"]) => match wait_for_exit(&shared, name).await {
             Some(container) => Json(json!({"StatusCode": container.code})).into_response(),
-            None => missing(),
+            None => not_found(),
         },
         other => (StatusCode::NOT_IMPLEMENTED, format!("{other:?}")).into_response(),
     }
 }
 
-fn missing() -> Response {
+fn not_found() -> Response {
     (StatusCode::NOT_FOUND, Json(json!({"message": "No such thing"}))).into_response()
 }
 
-async fn ended(shared: &Shared, name: &str) -> Option<Container> {
+async fn wait_for_exit(shared: &Shared, name: &str) -> Option<Container> {
     let mut changes = shared.changes.subscribe();
     loop {
         let container = find(shared, name)?;
@@ -89,7 +89,7 @@ async fn ended(shared: &Shared, name: &str) -> Option<Container> {
 
 fn image(shared: &Shared, name: &str) -> Response {
     let found = shared.engine.lock().unwrap().find_image(name);
-    let Some((id, names)) = found else { return missing() };
+    let Some((id, names)) = found else { return not_found() };
     let config = json!({"ExposedPorts": {"8080/tcp": {}}});
     Json(json!({"Id": id, "RepoTags": names, "Config": config})).into_response()
 }
@@ -98,7 +98,7 @@ fn image(shared: &Shared, name: &str) -> Response {
 /// its id.
 fn remove_image(shared: &Shared, name_or_id: &str) -> Response {
     let mut engine = shared.engine.lock().unwrap();
-    let Some((id, mut names)) = engine.find_image(name_or_id) else { return missing() };
+    let Some((id, mut names)) = engine.find_image(name_or_id) else { return not_found() };
     let is_name = names.remove(name_or_id);
     if !is_name && names.len() > 1 {
         let message = "the image has several names";
@@ -165,7 +165,7 @@ fn add_step(shared: &Shared, name: &str, step: &'static str) {
 fn start(shared: &Shared, name: &str) -> Response {
     let mut engine = shared.engine.lock().unwrap();
     let (init_missing, output) = (engine.init_missing, engine.output.clone());
-    let Some(container) = engine.containers.get_mut(name) else { return missing() };
+    let Some(container) = engine.containers.get_mut(name) else { return not_found() };
     if init_missing && container.request["HostConfig"]["Init"] == true {
         let message = "exec: \"docker-init\": executable file not found in $PATH";
         return (StatusCode::INTERNAL_SERVER_ERROR, Json(json!({"message": message})))
@@ -183,11 +183,11 @@ fn start(shared: &Shared, name: &str) -> Response {
 fn kill(shared: &Shared, name: &str, query: &str) -> Response {
     let mut engine = shared.engine.lock().unwrap();
     let ignores_signals = engine.ignores_signals;
-    let Some(container) = engine.containers.get_mut(name) else { return missing() };
+    let Some(container) = engine.containers.get_mut(name) else { return not_found() };
     let signal = query.strip_prefix("signal=").unwrap().to_owned();
     if signal == "SIGKILL" || !ignores_signals {
         container.running = false;
-        // The exit code is 128 + the number of the signal. All signals but SIGKILL count as SIGQUIT.
+        // The exit code is 128 + the signal number. All signals but SIGKILL count as SIGQUIT.
         container.code = if signal == "SIGKILL" { 137 } else { 131 };
     }
     container.signals.push(signal);

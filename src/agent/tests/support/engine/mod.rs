@@ -28,7 +28,7 @@ pub struct Container {
     log: Vec<Entry>,
 }
 
-/// Docker's numbers of the output streams.
+/// Docker's stream ids.
 pub const STDOUT: u8 = 1;
 pub const STDERR: u8 = 2;
 
@@ -59,7 +59,7 @@ struct Engine {
 }
 
 impl Engine {
-    /// Gives a name to an image. An older image with this name loses it.
+    /// Tags an image. The tag moves from any older image that has it.
     fn tag_image(&mut self, id: &str, name: &str) {
         for names in self.images.values_mut() {
             names.remove(name);
@@ -82,7 +82,7 @@ struct Shared {
     changes: watch::Sender<u64>,
     /// While this is true, requests get no response.
     hangs: watch::Sender<bool>,
-    /// While this is true, no container is completed.
+    /// While this is true, requests to create a container block.
     is_creation_blocked: watch::Sender<bool>,
 }
 
@@ -117,7 +117,7 @@ impl FakeEngine {
     pub fn listen(&mut self) {
         self.stop = CancellationToken::new();
         let listener = UnixListener::bind(&self.socket).unwrap();
-        let router = Router::new().fallback(api::answer).with_state(self.shared.clone());
+        let router = Router::new().fallback(api::handle_request).with_state(self.shared.clone());
         let stop = self.stop.clone();
         tokio::spawn(async move {
             loop {

@@ -6,25 +6,25 @@ use axum::response::{IntoResponse as _, Response};
 use hyper_util::rt::TokioIo;
 use tokio::io::AsyncWriteExt as _;
 
-/// Docker's request `attach`: the output after the first `known` entries, without timestamps.
+/// Docker's `/attach` endpoint: the output after the first `log_offset` entries, without timestamps.
 pub(super) async fn write_output(
     shared: Shared,
     name: String,
-    known: usize,
+    log_offset: usize,
     upgrade: hyper::upgrade::OnUpgrade,
 ) {
     let mut stream = TokioIo::new(upgrade.await.unwrap());
     let (sender, mut entries) = tokio::sync::mpsc::channel(1);
-    tokio::spawn(follow(shared, name, known, true, sender));
+    tokio::spawn(follow(shared, name, log_offset, true, sender));
     while let Some((kind, _, text)) = entries.recv().await {
         let _ = stream.write_all(&frame(kind, &text)).await;
     }
 }
 
-/// Docker's request `logs`: the whole output, with timestamps.
-pub(super) fn logs(shared: Shared, name: String, is_followed: bool) -> Response {
+/// Docker's `/logs` endpoint: the whole output, with timestamps.
+pub(super) fn logs(shared: Shared, name: String, should_follow: bool) -> Response {
     let (sender, entries) = tokio::sync::mpsc::channel(1);
-    tokio::spawn(follow(shared, name, 0, is_followed, sender));
+    tokio::spawn(follow(shared, name, 0, should_follow, sender));
     let frames = tokio_stream::wrappers::ReceiverStream::new(entries);
     let frames = futures::StreamExt::map(frames, |(kind, time, text)| {
         Ok::<_, std::io::Error>(frame(kind, &format!("{time} {text}")))
@@ -32,24 +32,24 @@ pub(super) fn logs(shared: Shared, name: String, is_followed: bool) -> Response 
     Body::from_stream(frames).into_response()
 }
 
-/// Sends the container's output after the first `known` entries. `is_followed`: also what it writes later, until it
-/// ends.
+/// Sends the container's output after the first `log_offset` entries. With `should_follow`, keeps streaming
+/// until the container exits.
 async fn follow(
     shared: Shared,
     name: String,
-    mut known: usize,
-    is_followed: bool,
+    mut log_offset: usize,
+    should_follow: bool,
     entries: tokio::sync::mpsc::Sender<Entry>,
 ) {
     let mut changes = shared.changes.subscribe();
     while let Some(container) = find(&shared, &name) {
-        for entry in container.log.iter().skip(known) {
+        for entry in container.log.iter().skip(log_offset) {
             if entries.send(entry.clone()).await.is_err() {
                 return;
             }
         }
-        known = container.log.len();
-        if !is_followed || (container.started && !container.running) {
+        log_offset = container.log.len();
+        if !should_follow || (container.started && !container.running) {
             return;
         }
         changes.changed().await.unwrap();
