@@ -1,5 +1,5 @@
-//! Hosts and groups that a playbook adds during its run (`add_host`, `group_by`). They have the variables that they would
-//! have in the inventory.
+//! Hosts and groups that a playbook adds during its run (`add_host`, `group_by`). They get the same variables as if
+//! the inventory had declared them.
 
 #[cfg(test)]
 mod tests;
@@ -23,12 +23,12 @@ use std::sync::{Arc, OnceLock};
 pub struct Addition {
     /// Whether the inventory has changed. False if it already had the host, the groups and the values.
     pub is_new: bool,
-    /// Possible mistakes in files with variables that were read for it.
+    /// Warnings about the variable files that were read for this addition.
     pub notices: Vec<Notice>,
 }
 
 impl Inventory {
-    /// Adds a host to groups, and sets variables as if they were on the host's line. The host and the groups may exist.
+    /// Adds a host to groups, and sets variables as if they were on the host's line. Creates whatever is missing.
     ///
     /// # Errors
     /// All errors in the variable files of the host and the groups. The inventory stays as it is.
@@ -63,8 +63,8 @@ impl Inventory {
         Ok(Addition { is_new, notices })
     }
 
-    /// Adds a host to a group, and this group to others. The groups may exist. The host is in the inventory, or is
-    /// `localhost`.
+    /// Adds `host` to `group`, and `group` to `parents`. Creates missing groups. The host must be in the inventory, or
+    /// be `localhost`.
     ///
     /// # Errors
     /// All errors in the variable files of the groups, or a group would contain itself. The inventory stays as it is.
@@ -89,7 +89,7 @@ impl Inventory {
                 changed.extend(self.host_ids_of(group_id));
             }
         }
-        // As in Ansible, a host of a group below this one is not added.
+        // As in Ansible, a host that is already in a descendant group is not added.
         if !self.hosts[host].in_group(group) {
             is_new |= self.add_member(group_id, host);
             changed.insert(host);
@@ -120,10 +120,10 @@ impl Inventory {
                 files.add_host(host, behaviour, vault, &mut diagnostics);
             }
         }
-        diagnostics.conclude()
+        diagnostics.into_result()
     }
 
-    /// Refuses parents that are below the group.
+    /// Rejects parents that would create a cycle.
     fn check_parents(&self, group: &str, parents: &[String]) -> Result<(), InventoryErrors> {
         let id = |name: &str| self.groups.get_index_of(name);
         let is_below = |parent: &&String| match (id(group), id(parent)) {
@@ -136,19 +136,19 @@ impl Inventory {
         Err(InventoryError { origin: Origin::option("group_by"), kind }.into())
     }
 
-    /// Whether a group is `top` or below it.
+    /// Whether `group` is `top` or one of its descendants.
     fn is_within(&self, top: GroupId, group: GroupId) -> bool {
-        let (mut visited, mut open) = (HashSet::from([top]), vec![top]);
-        while let Some(id) = open.pop() {
+        let (mut visited, mut pending) = (HashSet::from([top]), vec![top]);
+        while let Some(id) = pending.pop() {
             if id == group {
                 return true;
             }
-            open.extend(self.groups[id].children.iter().filter(|child| visited.insert(**child)));
+            pending.extend(self.groups[id].children.iter().filter(|child| visited.insert(**child)));
         }
         false
     }
 
-    /// The index of a host. A new one is implicit, and in no group yet.
+    /// Returns the index of a host. A missing host is created as an implicit host without groups.
     fn host_id(&mut self, name: &str) -> HostId {
         if let Some(id) = self.hosts.get_index_of(name) {
             return id;
@@ -165,7 +165,7 @@ impl Inventory {
         self.hosts.insert_full(name.to_owned(), host).0
     }
 
-    /// The index of a group. A new one has no parent yet.
+    /// Returns the index of a group. A missing group is created without a parent.
     fn group_id(&mut self, name: &str) -> GroupId {
         if let Some(id) = self.groups.get_index_of(name) {
             return id;
@@ -238,7 +238,7 @@ impl Inventory {
         self.order = OnceLock::new();
     }
 
-    /// Merges the variables of a host again. `line`: those that inventories and playbooks set for it.
+    /// Merges the variables of a host again. `line` holds the host variables from inventories and playbooks.
     fn merge_vars(&mut self, id: HostId, line: Vars) {
         let host = &self.hosts[id];
         let shared = match self.merged.get(&host.own_groups) {
@@ -253,7 +253,7 @@ impl Inventory {
             }
         };
         let vars = merge::host_vars(&host.name, line.clone(), shared.vars, &self.sources);
-        // Later additions are compared with the line, but `vars.own` may have values of the host's files instead.
+        // Later additions are compared with `line`. In `vars.own`, `host_vars` files may have overridden its values.
         let mut vars = vars.with_line(line);
         decrypt_vars(&mut vars.own, &self.vault);
         let host = &mut self.hosts[id];

@@ -18,13 +18,13 @@ pub(crate) fn is_address(text: &str) -> bool {
 }
 
 /// Splits a host and its port. Like Ansible, accepts most names that are not valid addresses, but
-/// refuses obvious typing errors.
+/// rejects obvious typos.
 pub(crate) fn host_and_port(
     text: &str,
     ranges: Ranges,
 ) -> Result<(&str, Option<u16>), InventoryErrorKind> {
-    let is_in_name = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
-    if !text.is_empty() && text.bytes().all(is_in_name) {
+    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
+    if !text.is_empty() && text.bytes().all(is_name_byte) {
         return Ok((text, None));
     }
     let (host, port) = split_port(text);
@@ -40,8 +40,8 @@ pub(crate) fn host_and_port(
     Ok((host, port))
 }
 
-/// Splits the name of a host that a playbook adds, such as `host:22`. As in Ansible, a text that is no valid name with a
-/// port is a name as a whole.
+/// Splits the name of a host that a playbook adds, such as `host:22`. As in Ansible, anything but a valid `name:port`
+/// is taken whole as the name.
 pub fn name_and_port(text: &str) -> (&str, Option<u16>) {
     let (host, port) = split_port(text);
     match port.map(str::parse::<u16>) {
@@ -165,23 +165,23 @@ fn is_hexadecimal_range(text: &str) -> bool {
         || matches!(parts[..], [b, e, s] if hex(b) && hex(e) && s.bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// Refuses names that Ansible accepts but that are typing errors.
+/// Rejects names that Ansible accepts but that are obviously typos.
 fn check_name(name: &str, ranges: Ranges) -> Result<(), InventoryErrorKind> {
-    let mistake = |cure| Err(InventoryErrorKind::HostName { name: name.to_owned(), cure });
+    let error_kind = |hint| Err(InventoryErrorKind::HostName { name: name.to_owned(), hint });
     if name.is_empty() {
-        return mistake("a line must begin with the name of a host");
+        return error_kind("a line must begin with the name of a host");
     }
     if name.contains('=') {
-        return mistake("a line must begin with the name of a host, followed by key=value");
+        return error_kind("a line must begin with the name of a host, followed by key=value");
     }
     let Some(plain) = without_brackets(name) else {
-        return mistake("close every [ with a ]");
+        return error_kind("close every [ with a ]");
     };
     if ranges == Ranges::Refused && name.contains('[') {
-        return mistake("ranges work in inventory files only; separate several hosts with commas");
+        return error_kind("ranges work in inventory files only; separate several hosts with commas");
     }
     if plain.contains(':') && !is_ipv6(name) {
-        return mistake(
+        return error_kind(
             "only a port can follow a colon; write IPv6 addresses with a port as [address]:port, \
              and ranges with a port as web[0:2]:22, not web[:2]:22",
         );

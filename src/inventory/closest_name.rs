@@ -1,4 +1,4 @@
-/// Of all unknown names in one input, only so many get a suggestion, since the search takes long.
+/// Maximum number of unknown names per input that get a suggestion, since the search is slow.
 pub const MAX_SUGGESTIONS: usize = 10;
 
 /// Returns the most similar candidate, if it is similar enough to suggest for a misspelt name. Swapped letters count as
@@ -13,7 +13,7 @@ pub fn closest_name<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -
         .map(|(_, candidate)| candidate.to_owned())
 }
 
-/// Characters of a name that are compared.
+/// Names are truncated to this many characters before they are compared.
 const MAX_LENGTH: usize = 64;
 
 fn normalized(name: &str) -> String {

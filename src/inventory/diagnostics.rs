@@ -9,16 +9,16 @@ pub(crate) struct Diagnostics {
 }
 
 impl Diagnostics {
-    pub fn error(&mut self, origin: Origin, mistake: InventoryErrorKind) {
-        self.errors.push(InventoryError { origin, kind: mistake });
+    pub fn error(&mut self, origin: Origin, error_kind: InventoryErrorKind) {
+        self.errors.push(InventoryError { origin, kind: error_kind });
     }
 
     pub fn notice(&mut self, origin: Origin, notice: NoticeKind) {
         self.notices.push(Notice { origin, kind: notice });
     }
 
-    /// Returns the notices, or if there are errors, only these, sorted by position.
-    pub fn conclude(self) -> Result<Vec<Notice>, InventoryErrors> {
+    /// Returns the errors sorted by position, or the notices if there are no errors.
+    pub fn into_result(self) -> Result<Vec<Notice>, InventoryErrors> {
         match self.into_parts() {
             (notices, None) => Ok(notices),
             (_, Some(errors)) => Err(errors),

@@ -37,7 +37,7 @@ pub(crate) struct HostDraft {
 pub(crate) struct GroupDraft {
     pub origin: Option<Origin>,
     pub vars: Vars,
-    /// Groups directly below this one, with the position that names them here; `None` if Ansible's rules add them.
+    /// Direct child groups, each with the position where it is listed as a child; `None` for implicit children.
     pub children: IndexMap<GroupId, Option<Origin>>,
     pub hosts: Vec<HostId>,
     pub priority: Option<i64>,
@@ -119,13 +119,13 @@ impl Draft {
             // A later inventory can override an earlier one.
             let is_in_same_file = first.origin.source == var.origin.source;
             if is_in_same_file && text(first) != text(var) {
-                let mistake = InventoryErrorKind::TwoAddresses {
+                let error_kind = InventoryErrorKind::TwoAddresses {
                     host: host.clone(),
                     first: text(first),
                     first_origin: first.origin.clone(),
                     second: text(var),
                 };
-                diagnostics.error(var.origin.clone(), mistake);
+                diagnostics.error(var.origin.clone(), error_kind);
             }
         }
         self.hash_behaviour.set(&mut draft.vars, name, var);

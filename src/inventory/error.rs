@@ -3,8 +3,8 @@ use std::fmt;
 use std::path::PathBuf;
 use thiserror::Error;
 
-/// Maximum number of errors that are shown; if several files have errors, each has a share of it. A file with more is
-/// usually no inventory.
+/// Maximum number of errors that are shown, split evenly among the files with errors. A file with more errors is
+/// usually not an inventory.
 const MAX_SHOWN_ERRORS: usize = 100;
 
 /// All errors in an inventory; never empty.
@@ -57,7 +57,7 @@ pub struct InventoryError {
     pub kind: InventoryErrorKind,
 }
 
-/// What is wrong with an inventory, a variable or a pattern. Most messages end with the cure: what the user can do.
+/// What is wrong with an inventory, a variable or a pattern. Most messages end with a hint on how to fix it.
 #[derive(Debug, Error)]
 pub enum InventoryErrorKind {
     #[error(
@@ -120,8 +120,8 @@ pub enum InventoryErrorKind {
     NoVariable { line: String },
     #[error("the name before the = is missing")]
     NoName,
-    #[error("'{name}' is not a valid host name; {cure}")]
-    HostName { name: String, cure: &'static str },
+    #[error("'{name}' is not a valid host name; {hint}")]
+    HostName { name: String, hint: &'static str },
     #[error("the port {port} is not in the range 1 to 65535")]
     Port { port: String },
     #[error("the range in '{pattern}' is not valid: {cause}")]
@@ -200,7 +200,7 @@ pub enum InventoryErrorKind {
 
 impl InventoryErrorKind {
     /// Whether the list of hosts is complete despite this error.
-    pub(crate) fn leaves_hosts_known(&self) -> bool {
+    pub(crate) fn leaves_host_list_complete(&self) -> bool {
         matches!(
             self,
             Self::UnknownChild { .. }

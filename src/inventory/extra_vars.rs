@@ -35,7 +35,7 @@ impl ExtraVars {
         let mut diagnostics = Diagnostics::default();
         let read = |option: &S| read(option.as_ref().trim(), vault, &mut diagnostics);
         let options: Vec<Vars> = options.iter().map(read).collect();
-        diagnostics.conclude()?;
+        diagnostics.into_result()?;
         let vars = HashBehaviour::Replace.combined(&options);
         Ok(Self { vars, options })
     }
@@ -83,7 +83,7 @@ fn assignment(word: &str, diagnostics: &mut Diagnostics) -> Option<(Arc<str>, Ar
     Some((name.into(), Arc::new(Var::new(value, Origin::option(&format!("-e {name}"))))))
 }
 
-/// Splits at blanks outside of quotes, `{{ }}` and `{% %}`.
+/// Splits at whitespace outside of quotes, `{{ }}` and `{% %}`.
 fn words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
     let mut word = String::new();

@@ -33,7 +33,7 @@ pub(crate) struct InventoryReader<'a> {
     pub settings: &'a AnsibleSettings,
     pub extra: &'a ExtraVars,
     pub run_expressions: Option<RunExpressions>,
-    /// Folders of the files so far. Variables beside later ones have priority.
+    /// Folders of the files read so far. Variable files in later folders have priority.
     pub folders: Vec<PathBuf>,
 }
 
@@ -52,8 +52,8 @@ impl InventoryReader<'_> {
         let origin = Origin::file(&file);
         let text = match self.text_or_run_script(path, &origin) {
             Ok(text) => text?,
-            Err(mistake) => {
-                self.diagnostics.error(origin, mistake);
+            Err(error_kind) => {
+                self.diagnostics.error(origin, error_kind);
                 return None;
             }
         };
@@ -64,7 +64,7 @@ impl InventoryReader<'_> {
                 self.read_toml(&text, &origin);
                 None
             }
-            // As Ansible, first tries to read files without an extension as YAML. The options of plugins can be in a
+            // Like Ansible, first tries to read files without an extension as YAML. The options of plugins can be in a
             // `.config` file.
             None | Some("yml" | "yaml" | "json" | "config") => {
                 self.read_yaml(&text, &origin, extension.is_some())
@@ -82,7 +82,7 @@ impl InventoryReader<'_> {
         }
     }
 
-    /// The patterns of Ansible's configuration for files that are no inventories.
+    /// Compiles the `ignore_patterns` of Ansible's configuration.
     fn ignored_patterns(&mut self) -> Vec<Regex> {
         let mut patterns = Vec::new();
         for pattern in &self.settings.ignored_patterns {
@@ -90,8 +90,8 @@ impl InventoryReader<'_> {
                 Ok(regex) => patterns.push(regex),
                 Err(error) => {
                     let (pattern, cause) = (pattern.clone(), error.to_string());
-                    let mistake = InventoryErrorKind::Pattern { pattern, cause };
-                    self.diagnostics.error(Origin::option("ignore_patterns"), mistake);
+                    let error_kind = InventoryErrorKind::Pattern { pattern, cause };
+                    self.diagnostics.error(Origin::option("ignore_patterns"), error_kind);
                 }
             }
         }
@@ -166,7 +166,7 @@ impl InventoryReader<'_> {
         Some(text.lines().count())
     }
 
-    /// Reads YAML or JSON. Like Ansible, reads other texts as INI, whatever the file's name.
+    /// Reads YAML or JSON. Like Ansible, falls back to INI regardless of the file name.
     fn read_yaml(&mut self, text: &str, origin: &Origin, has_extension: bool) -> Option<usize> {
         if !has_extension && !may_be_dictionary(text) {
             return self.read_ini(text, origin);
@@ -175,7 +175,7 @@ impl InventoryReader<'_> {
             script::add_saved(groups, origin, self.draft, self.diagnostics);
             return None;
         }
-        let (position, mistake) = match yaml::document(text) {
+        let (position, error_kind) = match yaml::document(text) {
             // INI files cannot begin with `---`.
             Ok(None) if has_extension || text.lines().any(|line| line.starts_with("---")) => {
                 return None;
@@ -197,7 +197,7 @@ impl InventoryReader<'_> {
             }
         };
         if has_extension && !is_ini(text, origin) {
-            self.diagnostics.error(position, mistake);
+            self.diagnostics.error(position, error_kind);
             return None;
         }
         self.read_ini(text, origin)
@@ -214,8 +214,8 @@ impl InventoryReader<'_> {
             if constructed::is_plugin_name(&plugin) {
                 return self.add_constructed(groups, origin);
             }
-            let mistake = InventoryErrorKind::Plugin { plugin };
-            return self.diagnostics.error(origin.at_position(at), mistake);
+            let error_kind = InventoryErrorKind::Plugin { plugin };
+            return self.diagnostics.error(origin.at_position(at), error_kind);
         }
         if groups.iter().any(|group| group.key == "_meta") {
             let groups = groups.into_iter().map(|group| (group.key, group.node.into_value()));
@@ -247,8 +247,8 @@ impl InventoryReader<'_> {
     }
 }
 
-/// Whether the text can be a dictionary in YAML, which takes long to find out for a large INI file. A dictionary begins
-/// with a key, a brace, or a mark such as `---`.
+/// A cheap check whether the text may be a YAML dictionary, since parsing a large INI file as YAML is slow. A
+/// dictionary begins with a key, a brace, or a marker such as `---`.
 fn may_be_dictionary(text: &str) -> bool {
     let mut lines = text.lines().map(str::trim_start);
     let first = lines.find(|line| !line.is_empty() && !line.starts_with('#')).unwrap_or_default();
@@ -256,8 +256,8 @@ fn may_be_dictionary(text: &str) -> bool {
         || (first.contains(':') && !first.starts_with('['))
 }
 
-/// The JSON that `ansible-inventory --list` and scripts print. It can be large, and the YAML parser takes many
-/// times as long for it.
+/// Parses the JSON that `ansible-inventory --list` and scripts print. It can be large, and the YAML parser is many
+/// times slower than the JSON parser.
 fn saved_list(text: &str) -> Option<Map<String, Value>> {
     let is_candidate = text.trim_start().starts_with('{') && text.contains("\"_meta\"");
     let groups: Map<String, Value> =
@@ -277,7 +277,7 @@ fn is_inventory(name: &str, settings: &AnsibleSettings) -> bool {
 fn is_ini(text: &str, origin: &Origin) -> bool {
     let (mut draft, mut diagnostics) = (Draft::new(), Diagnostics::default());
     ini::parse(text, origin, &mut draft, &mut diagnostics);
-    diagnostics.conclude().is_ok()
+    diagnostics.into_result().is_ok()
 }
 
 enum FileKind {
@@ -289,23 +289,23 @@ enum FileKind {
 }
 
 fn file_kind(path: &Path) -> Result<FileKind, InventoryErrorKind> {
-    let mistake = |error: std::io::Error| match error.kind() {
+    let error_kind = |error: std::io::Error| match error.kind() {
         ErrorKind::NotFound => InventoryErrorKind::Missing,
         _ => InventoryErrorKind::Read(error),
     };
-    let found = std::fs::metadata(path).map_err(mistake)?;
+    let found = std::fs::metadata(path).map_err(error_kind)?;
     // A pipe such as `<(command)` can be read only once, so its first bytes are not checked.
     if !found.is_file() {
         return Ok(FileKind::Text);
     }
     let mode = found.permissions().mode();
-    let mut begin = Vec::new();
+    let mut magic = Vec::new();
     File::open(path)
         .map_err(InventoryErrorKind::Read)?
         .take(4)
-        .read_to_end(&mut begin)
+        .read_to_end(&mut magic)
         .map_err(InventoryErrorKind::Read)?;
-    let is_script = begin.starts_with(b"#!") || begin.starts_with(b"\x7fELF");
+    let is_script = magic.starts_with(b"#!") || magic.starts_with(b"\x7fELF");
     Ok(if is_script {
         FileKind::Script { is_executable: mode & 0o111 != 0 }
     } else {

@@ -42,8 +42,8 @@ impl GroupTree<'_> {
                 _ => {
                     let nearest = closest_name(&section.key, SECTIONS.into_iter());
                     let (group, key) = (name.clone(), section.key);
-                    let mistake = InventoryErrorKind::GroupKey { group, key, nearest };
-                    self.diagnostics.error(self.origin.at_position(section.at), mistake);
+                    let error_kind = InventoryErrorKind::GroupKey { group, key, nearest };
+                    self.diagnostics.error(self.origin.at_position(section.at), error_kind);
                 }
             }
         }
@@ -128,17 +128,17 @@ impl GroupTree<'_> {
         None
     }
 
-    /// Refuses names that are no texts, as Ansible: the group `no` would be `false`.
+    /// Like Ansible, rejects names that are not strings: YAML parses the group name `no` as `false`.
     fn check_name(&mut self, entry: &Entry) {
         if let Some(name) = &entry.non_text_source {
-            let mistake = InventoryErrorKind::RetypedName { name: name.to_string() };
-            self.diagnostics.error(self.origin.at_position(entry.at), mistake);
+            let error_kind = InventoryErrorKind::RetypedName { name: name.to_string() };
+            self.diagnostics.error(self.origin.at_position(entry.at), error_kind);
         }
     }
 
     fn report_wrong_type(&mut self, name: &str, found: &Node) {
-        let mistake =
+        let error_kind =
             InventoryErrorKind::WrongType { name: name.to_owned(), found: kind_of(found) };
-        self.diagnostics.error(self.origin.at_position(found.at), mistake);
+        self.diagnostics.error(self.origin.at_position(found.at), error_kind);
     }
 }

@@ -26,23 +26,23 @@ impl HashBehaviour {
             _ => {
                 let (name, found) = (HASH_BEHAVIOUR.to_owned(), shown(&var.value));
                 let wanted = "replace or merge";
-                let mistake = InventoryErrorKind::BadVariable { name, wanted, found };
-                diagnostics.error(var.origin.clone(), mistake);
+                let error_kind = InventoryErrorKind::BadVariable { name, wanted, found };
+                diagnostics.error(var.origin.clone(), error_kind);
                 Self::Replace
             }
         }
     }
 
-    /// Sets a variable that has priority over one of the same name.
+    /// Sets a variable, replacing or merging with an existing one of the same name.
     pub fn set(self, vars: &mut Vars, name: &Arc<str>, var: &Arc<Var>) {
         let lower = if self == Self::Merge { vars.get(name) } else { None };
         let var = lower.map_or_else(|| Arc::clone(var), |lower| merged(lower, var));
         vars.insert(Arc::clone(name), var);
     }
 
-    /// Sets variables that have priority.
+    /// Overrides `vars` with the variables in `over`.
     pub fn override_vars(self, vars: &mut Vars, over: &Vars) {
-        // A copy of the whole map needs no hashes.
+        // Cloning the whole map avoids rehashing the keys.
         if vars.is_empty() {
             return vars.clone_from(over);
         }
@@ -62,7 +62,7 @@ impl HashBehaviour {
     }
 }
 
-/// The variable `upper`. If both are dictionaries, it also has the entries of `lower`.
+/// Merges `upper` into `lower` if both are dictionaries. Otherwise returns `upper`.
 pub(crate) fn merged(lower: &Arc<Var>, upper: &Arc<Var>) -> Arc<Var> {
     if !is_dictionary(&lower.value) || !is_dictionary(&upper.value) {
         return Arc::clone(upper);
@@ -70,7 +70,7 @@ pub(crate) fn merged(lower: &Arc<Var>, upper: &Arc<Var>) -> Arc<Var> {
     Arc::new(Var::new(merged_value(&lower.value, &upper.value), upper.origin.clone()))
 }
 
-/// The value `upper`. If both are dictionaries, it also has the entries of `lower`, at every depth.
+/// Merges `upper` into `lower` recursively if both are dictionaries. Otherwise returns `upper`.
 pub fn merged_value(lower: &Value, upper: &Value) -> Value {
     let (Value::Object(below), Value::Object(above)) = (lower, upper) else { return upper.clone() };
     if !is_dictionary(lower) || !is_dictionary(upper) {
@@ -79,7 +79,7 @@ pub fn merged_value(lower: &Value, upper: &Value) -> Value {
     let mut all = below.clone();
     for (key, value) in above {
         let value = match all.get(key) {
-            Some(known) => merged_value(known, value),
+            Some(existing) => merged_value(existing, value),
             None => value.clone(),
         };
         all.insert(key.clone(), value);
@@ -87,7 +87,7 @@ pub fn merged_value(lower: &Value, upper: &Value) -> Value {
     Value::Object(all)
 }
 
-/// Texts with the tags `!vault` and `!unsafe` are stored as dictionaries with one key, but they are texts.
+/// Strings tagged `!vault` or `!unsafe` are stored as single-key dictionaries, but do not count as dictionaries.
 fn is_dictionary(value: &Value) -> bool {
     value.as_object().is_some_and(|map| !map.contains_key(VAULT) && !map.contains_key(UNSAFE))
 }
@@ -124,12 +124,12 @@ mod tests {
         };
         assert_eq!(value(&replaced, "h1", "d"), json!({"c": "h1"}));
         assert_eq!(value(&replaced, "h2", "d"), json!({"file": "web"}));
-        let of_groups =
+        let group_value =
             json!({"a": "one", "b": "web", "deep": {"x": 1, "y": 2}, "file": "web", "e": "two"});
-        assert_eq!(value(&merged, "h2", "d"), of_groups);
-        let mut of_host = of_groups;
-        of_host["c"] = json!("h1");
-        assert_eq!(value(&merged, "h1", "d"), of_host);
+        assert_eq!(value(&merged, "h2", "d"), group_value);
+        let mut host_value = group_value;
+        host_value["c"] = json!("h1");
+        assert_eq!(value(&merged, "h1", "d"), host_value);
         assert_eq!(value(&merged, "h1", "kind"), "text");
     }
 
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn encrypted_texts_are_no_dictionaries() {
+    fn encrypted_strings_are_not_merged_as_dictionaries() {
         let vault = json!({"__ansible_vault": "x"});
         assert_eq!(merged_value(&json!({"a": 1}), &vault), vault);
         assert_eq!(merged_value(&vault, &json!({"a": 1})), json!({"a": 1}));

@@ -47,7 +47,7 @@ impl Host {
         &self.origin
     }
 
-    /// The file that has the name first. `None` for a host of a list (`-i 'h1,h2,'`).
+    /// The file that first declares the host. `None` for a host from a host list (`-i 'h1,h2,'`).
     pub fn inventory_file(&self) -> Option<&Path> {
         match &self.origin.source {
             OriginSource::File(path) => Some(path),
@@ -55,8 +55,8 @@ impl Host {
         }
     }
 
-    /// Whether this is `localhost`, which is in no inventory, but which a playbook has added to a group. As in Ansible, it
-    /// is not in `all`.
+    /// Whether this is the implicit `localhost`: it is in no inventory, but a playbook has added it to a group. As in
+    /// Ansible, it is not in `all`.
     pub fn is_implicit(&self) -> bool {
         self.is_implicit
     }
@@ -92,7 +92,7 @@ impl Host {
         &self.vars.own
     }
 
-    /// The variables of its groups and of `-e`. Hosts with the same groups have the same ones.
+    /// The variables of its groups and of `-e`. Hosts with the same groups share this map.
     pub fn shared_vars(&self) -> &Arc<Vars> {
         &self.vars.shared
     }

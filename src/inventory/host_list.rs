@@ -2,7 +2,7 @@ use crate::diagnostics::Diagnostics;
 use crate::draft::{Draft, UNGROUPED};
 use crate::{Origin, address};
 
-/// Reads `host,host2:22,`. New hosts are ungrouped, and known ones stay as they are. Ranges are errors.
+/// Reads `host,host2:22,`. New hosts are ungrouped, and existing hosts are unchanged. Ranges are errors.
 pub(crate) fn parse(list: &str, draft: &mut Draft, diagnostics: &mut Diagnostics) {
     let origin = Origin::option("-i");
     for entry in list.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
@@ -12,7 +12,7 @@ pub(crate) fn parse(list: &str, draft: &mut Draft, diagnostics: &mut Diagnostics
                     draft.add_host(name.to_owned(), port, UNGROUPED, &origin, diagnostics);
                 }
             }
-            Err(mistake) => diagnostics.error(origin.clone(), mistake),
+            Err(error_kind) => diagnostics.error(origin.clone(), error_kind),
         }
     }
 }

@@ -3,7 +3,7 @@ use crate::diagnostics::Diagnostics;
 use crate::notice::NoticeKind;
 use crate::{InventoryErrorKind, Origin, range};
 
-/// Returns the hosts that a name with ranges means, and their port: `web[1:3]:22`.
+/// Expands a name with ranges, such as `web[1:3]:22`, into host names and their port.
 pub(crate) fn expand(
     pattern: &str,
     origin: &Origin,
@@ -21,8 +21,8 @@ pub(crate) fn expand(
             }
             Some((hosts, port))
         }
-        Err(mistake) => {
-            diagnostics.error(origin.clone(), mistake);
+        Err(error_kind) => {
+            diagnostics.error(origin.clone(), error_kind);
             None
         }
     }

@@ -10,7 +10,7 @@ pub(crate) struct HostVars {
     pub shared: Arc<Vars>,
     /// Names of shared variables that this host does not have.
     hidden: Vec<Arc<str>>,
-    /// The variables of the host's line, if `own` cannot be merged again without them.
+    /// The unmerged variables from the host's inventory line. Kept only if they are needed to recompute `own`.
     line: Option<Box<Vars>>,
 }
 
@@ -25,7 +25,7 @@ impl HostVars {
         Self { line: Some(Box::new(line)), ..self }
     }
 
-    /// The variables from which `own` can be merged again, with those of the host's files and groups.
+    /// The variables to merge with those of the host's files and groups when `own` is recomputed.
     pub fn line(&self) -> &Vars {
         self.line.as_deref().unwrap_or(&self.own)
     }
@@ -46,7 +46,7 @@ impl HostVars {
         self.hidden.push(Arc::clone(name));
     }
 
-    /// Whether the host lacks a shared variable.
+    /// Whether a shared variable was removed from this host.
     pub fn is_hidden(&self, name: &str) -> bool {
         self.hidden.iter().any(|hidden| **hidden == *name)
     }

@@ -26,7 +26,7 @@ pub struct Inventory {
     /// Connection variables for hosts that do not set them.
     pub(crate) defaults: Vars,
     pub(crate) sources: VarSources,
-    /// The merged variables of groups whose hosts a playbook has changed, by the indexes of the groups.
+    /// Cache of merged group variables for hosts that a playbook has changed, keyed by the host's direct groups.
     pub(crate) merged: HashMap<Arc<[GroupId]>, FromGroups>,
     pub(crate) vault: VaultPasswords,
 }
@@ -40,13 +40,13 @@ pub(crate) struct GroupData {
     pub origin: Option<Origin>,
     /// Variables that the inventory sets, without those of `group_vars`.
     pub vars: Vars,
-    /// Groups directly below this one.
+    /// Direct child groups.
     pub children: Vec<GroupId>,
     /// Direct members.
     pub hosts: Vec<HostId>,
     /// Length of the longest path from `all`. Variables of deeper groups win.
     pub depth: usize,
-    /// `ansible_group_priority`: of groups with the same depth, the variables of the one with the highest number win.
+    /// `ansible_group_priority`: among groups of the same depth, the variables of the highest-priority group win.
     pub priority: i64,
 }
 
@@ -60,12 +60,12 @@ impl Inventory {
         self.is_ini
     }
 
-    /// Possible mistakes that are not errors.
+    /// Warnings about possible mistakes.
     pub fn notices(&self) -> &[Notice] {
         &self.notices
     }
 
-    /// Whether a dictionary also has the entries of those that it overrides (`hash_behaviour = merge`).
+    /// Whether dictionaries of the same name are merged instead of replaced (`hash_behaviour = merge`).
     pub fn merges_dictionaries(&self) -> bool {
         self.sources.hash_behaviour == HashBehaviour::Merge
     }
@@ -92,8 +92,8 @@ impl Inventory {
 
     pub(crate) fn unknown_host(&self, host: &str) -> InventoryError {
         let nearest = closest_name(host, self.hosts.keys().map(String::as_str));
-        let mistake = InventoryErrorKind::UnknownHost { host: host.to_owned(), nearest };
-        InventoryError { origin: Origin::option("--host"), kind: mistake }
+        let error_kind = InventoryErrorKind::UnknownHost { host: host.to_owned(), nearest };
+        InventoryError { origin: Origin::option("--host"), kind: error_kind }
     }
 
     pub(crate) fn host_at(&self, id: HostId) -> Option<&Host> {
@@ -102,12 +102,12 @@ impl Inventory {
 
     /// Whether the group `top` has direct or indirect members.
     pub(crate) fn has_hosts(&self, top: GroupId) -> bool {
-        let (mut visited, mut open) = (HashSet::from([top]), vec![top]);
-        while let Some((_, group)) = open.pop().and_then(|id| self.groups.get_index(id)) {
+        let (mut visited, mut pending) = (HashSet::from([top]), vec![top]);
+        while let Some((_, group)) = pending.pop().and_then(|id| self.groups.get_index(id)) {
             if !group.hosts.is_empty() {
                 return true;
             }
-            open.extend(group.children.iter().filter(|child| visited.insert(**child)));
+            pending.extend(group.children.iter().filter(|child| visited.insert(**child)));
         }
         false
     }
@@ -115,21 +115,21 @@ impl Inventory {
     /// All direct and indirect members of the group `top`, breadth first, without duplicates.
     pub(crate) fn host_ids_of(&self, top: GroupId) -> Vec<HostId> {
         let group_at = |id: GroupId| self.groups.get_index(id).map(|(_, group)| group);
-        // Most groups have no others below them, and their members are distinct.
+        // Fast path: most groups have no children, and direct members have no duplicates.
         if let Some(group) = group_at(top).filter(|group| group.children.is_empty()) {
             return group.hosts.clone();
         }
         let mut hosts = Vec::new();
         let mut visited_hosts = vec![false; self.hosts.len()];
         let mut visited_groups = HashSet::from([top]);
-        let mut open = VecDeque::from([top]);
-        while let Some(group) = open.pop_front().and_then(group_at) {
+        let mut pending = VecDeque::from([top]);
+        while let Some(group) = pending.pop_front().and_then(group_at) {
             for id in &group.hosts {
                 if !std::mem::replace(&mut visited_hosts[*id], true) {
                     hosts.push(*id);
                 }
             }
-            open.extend(group.children.iter().filter(|child| visited_groups.insert(**child)));
+            pending.extend(group.children.iter().filter(|child| visited_groups.insert(**child)));
         }
         if top == ALL {
             hosts.retain(|id| !self.hosts[*id].is_implicit);

@@ -1,6 +1,6 @@
-//! The words of `key=value` texts, as Ansible reads them (`parse_kv` in `ansible.parsing.splitter`).
+//! Helpers to parse `key=value` strings as Ansible does (`parse_kv` in `ansible.parsing.splitter`).
 
-/// The position of the first `=` that is neither the first character nor behind a backslash.
+/// The position of the first `=` that is neither the first character nor escaped by a backslash.
 pub fn equals_sign(word: &str) -> Option<usize> {
     let first = word.chars().next()?.len_utf8();
     let found = word.match_indices('=').map(|(at, _)| at);

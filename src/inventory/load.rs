@@ -27,7 +27,7 @@ pub type LoadResult = Result<Inventory, (InventoryErrors, Option<Box<Inventory>>
 pub struct LoadOptions {
     /// The values of `-i`. Later ones have priority.
     pub sources: Vec<String>,
-    /// The sources are those of Ansible's configuration. If one is missing, a notice says so.
+    /// Whether `sources` come from Ansible's configuration. A missing source is then a notice instead of an error.
     pub has_configured_sources: bool,
     pub extra: ExtraVars,
     /// The folder of the playbook. Its `group_vars` and `host_vars` have priority over those beside
@@ -82,7 +82,7 @@ impl LoadOptions {
             }
         }
         if !additional_lines.is_empty() {
-            // The positions of errors are those that the lines would have in the file.
+            // Pad with newlines, so that errors show the line numbers that these lines would have in the file.
             let text = "\n".repeat(line_count.unwrap_or(0)) + additional_lines;
             ini::parse(&text, &origin(&main_source), &mut draft, &mut diagnostics);
         }
@@ -109,10 +109,10 @@ impl LoadOptions {
         mut diagnostics: Diagnostics,
     ) -> LoadResult {
         let groups = reconcile::reconcile(&mut draft, &mut diagnostics);
-        let leaves_hosts_known =
-            |errors: &InventoryErrors| errors.0.iter().all(|error| error.kind.leaves_hosts_known());
+        let leaves_host_list_complete =
+            |errors: &InventoryErrors| errors.0.iter().all(|error| error.kind.leaves_host_list_complete());
         let (mut notices, errors) = match diagnostics.into_parts() {
-            (_, Some(errors)) if !leaves_hosts_known(&errors) => return Err((errors, None)),
+            (_, Some(errors)) if !leaves_host_list_complete(&errors) => return Err((errors, None)),
             parts => parts,
         };
         let hash_behaviour = draft.hash_behaviour;
@@ -143,8 +143,7 @@ impl LoadOptions {
     }
 }
 
-/// The first file or folder, from which relative paths start. If there is none, all lists of hosts
-/// together.
+/// Returns the first file or folder, which is the base for relative paths. If there is none, joins all host lists.
 fn main_source(sources: &[Source]) -> Source {
     let lists = || {
         let lists = sources.iter().filter_map(|source| match source {

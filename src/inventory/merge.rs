@@ -10,7 +10,7 @@ use indexmap::IndexMap;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// What the variables of hosts are merged from, besides the inventories.
+/// The sources of host variables other than the inventories.
 #[derive(Clone, Debug)]
 pub(crate) struct VarSources {
     pub hash_behaviour: HashBehaviour,
@@ -53,27 +53,27 @@ pub(crate) fn hosts(
 /// The variables of `all` and `-e`, which apply to every host.
 pub(crate) fn common(groups: &Groups, sources: &VarSources) -> Vars {
     let all = groups.get_index(ALL).into_iter();
-    let of_all = all.flat_map(|(name, all)| {
-        let of_files = sources.files.iter().filter_map(move |files| files.of_group(name));
-        std::iter::once(&all.vars).chain(of_files)
+    let all_vars = all.flat_map(|(name, all)| {
+        let from_files = sources.files.iter().filter_map(move |files| files.of_group(name));
+        std::iter::once(&all.vars).chain(from_files)
     });
-    sources.hash_behaviour.combined(of_all.chain([sources.extra.vars()]))
+    sources.hash_behaviour.combined(all_vars.chain([sources.extra.vars()]))
 }
 
-/// Merges the variables of a host. `line`: those that inventories set for the host itself. `shared`: those of its
-/// groups.
+/// Merges the variables of a host. `line` holds the variables that inventories set for the host itself, and `shared`
+/// the variables of its groups.
 pub(crate) fn host_vars(
     name: &str,
     line: Vars,
     shared: Arc<Vars>,
     sources: &VarSources,
 ) -> HostVars {
-    let of_files = sources.files.iter().filter_map(|files| files.of_host(name));
+    let from_files = sources.files.iter().filter_map(|files| files.of_host(name));
     let extra = sources.extra.vars();
     match sources.hash_behaviour {
-        HashBehaviour::Replace => HostVars::new(own_vars(line, of_files, extra), shared),
+        HashBehaviour::Replace => HostVars::new(own_vars(line, from_files, extra), shared),
         HashBehaviour::Merge => {
-            let own = merged_own_vars(&line, of_files, extra, &shared);
+            let own = merged_own_vars(&line, from_files, extra, &shared);
             HostVars::new(own, shared).with_line(line)
         }
     }
@@ -110,7 +110,7 @@ fn merged_own_vars<'a>(
     own
 }
 
-/// What all hosts in the same groups have in common.
+/// The data that all hosts in the same groups share.
 #[derive(Clone, Debug)]
 pub(crate) struct FromGroups {
     /// Indexes of the groups that contain the hosts directly.
@@ -120,17 +120,17 @@ pub(crate) struct FromGroups {
     pub vars: Arc<Vars>,
 }
 
-/// The groups `own_groups` and their ancestors. The last one has the highest priority.
-fn ranked<'g>(
+/// Returns `own_groups` and their ancestors, sorted from the lowest to the highest priority.
+fn by_priority<'g>(
     own_groups: &[GroupId],
     groups: &'g Groups,
     parents: &[Vec<GroupId>],
 ) -> Vec<&'g GroupData> {
     let found =
         with_ancestors(own_groups, parents).into_iter().filter_map(|id| groups.get_index(id));
-    let mut ranked: Vec<&GroupData> = found.map(|(_, group)| group).collect();
-    ranked.sort_by(|a, b| (a.depth, a.priority, &a.name).cmp(&(b.depth, b.priority, &b.name)));
-    ranked
+    let mut by_priority: Vec<&GroupData> = found.map(|(_, group)| group).collect();
+    by_priority.sort_by(|a, b| (a.depth, a.priority, &a.name).cmp(&(b.depth, b.priority, &b.name)));
+    by_priority
 }
 
 /// Merges the variables of these groups and their ancestors, and of `-e`. `parents`: see [`parents`].
@@ -142,17 +142,17 @@ pub(crate) fn from_groups(
 ) -> FromGroups {
     let VarSources { hash_behaviour, files, extra } = sources;
     let (all, others): (Vec<&GroupData>, Vec<&GroupData>) =
-        ranked(own_groups, groups, parents).into_iter().partition(|group| group.name == "all");
-    let of_inventories =
+        by_priority(own_groups, groups, parents).into_iter().partition(|group| group.name == "all");
+    let from_inventories =
         |groups: &[&GroupData]| hash_behaviour.combined(groups.iter().map(|it| &it.vars));
-    let of_files = |groups: &[&GroupData]| {
+    let from_files = |groups: &[&GroupData]| {
         let in_folder = |files: &VarFiles| {
             hash_behaviour.combined(groups.iter().filter_map(|group| files.of_group(&group.name)))
         };
         hash_behaviour.combined(&files.iter().map(in_folder).collect::<Vec<Vars>>())
     };
     // As in Ansible, the files of `all` in every folder come before those of the other groups.
-    let levels = [of_inventories(&all), of_inventories(&others), of_files(&all), of_files(&others)];
+    let levels = [from_inventories(&all), from_inventories(&others), from_files(&all), from_files(&others)];
     let vars = hash_behaviour.combined(levels.iter().chain([extra.vars()]));
     let mut names: Vec<String> = others.iter().map(|group| group.name.clone()).collect();
     names.sort();
@@ -173,10 +173,10 @@ pub(crate) fn parents(groups: &Groups) -> Vec<Vec<GroupId>> {
 /// The groups and their ancestors.
 fn with_ancestors(groups: &[GroupId], parents: &[Vec<GroupId>]) -> BTreeSet<GroupId> {
     let mut found = BTreeSet::new();
-    let mut open: Vec<GroupId> = groups.to_vec();
-    while let Some(id) = open.pop() {
+    let mut pending: Vec<GroupId> = groups.to_vec();
+    while let Some(id) = pending.pop() {
         if found.insert(id) {
-            open.extend(&parents[id]);
+            pending.extend(&parents[id]);
         }
     }
     found

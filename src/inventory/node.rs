@@ -27,7 +27,7 @@ pub(crate) fn is_falsy(node: &Node) -> bool {
     }
 }
 
-/// A variable. `file` is the file that has it.
+/// Converts an entry of `file` to a variable.
 pub(crate) fn variable(entry: Entry, file: &Origin) -> (Arc<str>, Var) {
     let origin = file.at_position(entry.at);
     let source_text = entry.node.source_text.clone();

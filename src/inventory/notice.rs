@@ -10,7 +10,7 @@ pub struct Notice {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NoticeKind {
-    /// An inventory that Ansible's configuration names.
+    /// An inventory that Ansible's configuration names does not exist.
     MissingInventory,
     EmptyRange {
         pattern: String,
@@ -27,11 +27,11 @@ pub enum NoticeKind {
     CutByComment {
         name: String,
     },
-    /// In `:vars` sections, comments after a text belong to it.
+    /// In `:vars` sections, a comment after a string becomes part of the value.
     CommentInValue {
         name: String,
     },
-    /// YAML has changed the value.
+    /// YAML's implicit typing has changed the value, for example `010` to 8.
     RetypedValue {
         name: String,
         source_text: String,
@@ -46,19 +46,19 @@ pub enum NoticeKind {
     LockedFile {
         cause: String,
     },
-    /// An option of a `constructed` inventory.
+    /// A `constructed` inventory has an unknown option.
     UnknownPluginOption {
         name: String,
         nearest: Option<String>,
     },
-    /// An expression of a `constructed` inventory.
+    /// An expression of a `constructed` inventory failed for a host.
     FailedExpression {
         host: String,
         cause: String,
     },
-    /// A setting of Ansible, not of the inventory.
+    /// Ansible's configuration disables host key checking.
     HostKeysNotChecked,
-    /// `enable_plugins` of Ansible, without these plugins.
+    /// Ansible's `enable_plugins` omits these default plugins.
     OmittedPlugins {
         names: String,
     },

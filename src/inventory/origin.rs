@@ -37,7 +37,7 @@ impl Origin {
         Self { source: self.source.clone(), line: Some(narrow(line)), column: column.map(narrow) }
     }
 
-    /// A position in the same source. Line 0 means all of it.
+    /// A position in the same source. Line 0 means the whole source.
     pub(crate) fn at_position(&self, at: Position) -> Self {
         match at.line {
             0 => self.clone(),

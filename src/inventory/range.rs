@@ -1,6 +1,6 @@
 use crate::error::RangeError;
 
-/// A longer range in one line is a typing error.
+/// Maximum number of hosts per line. A larger range is almost certainly a typo.
 const MAX_HOSTS: usize = 100_000;
 
 /// Expands `web[1:3]-[a:b]`. The last range changes fastest.
@@ -79,7 +79,7 @@ mod tests {
     use super::{RangeError, expand};
 
     fn names(pattern: &str) -> String {
-        expand(pattern).map_or_else(|mistake| format!("{mistake:?}"), |names| names.join(" "))
+        expand(pattern).map_or_else(|error_kind| format!("{error_kind:?}"), |names| names.join(" "))
     }
 
     #[test]

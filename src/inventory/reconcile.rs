@@ -100,7 +100,7 @@ fn report_equal_names(draft: &Draft, diagnostics: &mut Diagnostics) {
 #[derive(Clone, Copy, PartialEq)]
 enum VisitState {
     NotVisited,
-    /// The search is at this group, or at one below it.
+    /// The search is at this group or at one of its descendants.
     OnPath,
     Done,
 }
@@ -155,11 +155,11 @@ fn report_cycle(
     let mut cycle: Vec<GroupId> = path[start..].iter().map(|(id, _)| *id).collect();
     cycle.push(back);
     let edge = |pair: &[GroupId]| draft.groups[pair[0]].children.get(&pair[1]).cloned().flatten();
-    // Reports the last line of the cycle. The relations to `all` have no line.
+    // Reports the last line of the cycle. Implicit edges from `all` have no line.
     let origin = cycle.windows(2).filter_map(edge).max();
     let name = |id: &GroupId| draft.groups.get_index(*id).map(|(name, _)| name.clone());
-    let mistake = InventoryErrorKind::Cycle { path: cycle.iter().filter_map(name).collect() };
-    diagnostics.error(origin.unwrap_or_else(|| Origin::option("-i")), mistake);
+    let error_kind = InventoryErrorKind::Cycle { path: cycle.iter().filter_map(name).collect() };
+    diagnostics.error(origin.unwrap_or_else(|| Origin::option("-i")), error_kind);
 }
 
 /// Length of the longest path from `all` to each group.

@@ -62,7 +62,7 @@ pub(crate) fn sorted_names(folder: &Path) -> io::Result<Vec<OsString>> {
 }
 
 /// Reads a text file. Converts UTF-16 with a byte order mark to UTF-8, removes the mark, and
-/// replaces single CR characters, the line ends of old programs, by line feeds.
+/// replaces bare CR line endings with line feeds.
 ///
 /// # Errors
 /// The file cannot be read, or is binary. Reading stops at the first NUL byte, so that a disk image
@@ -77,21 +77,21 @@ pub(crate) fn read_text(path: &Path) -> Result<Vec<u8>, InventoryErrorKind> {
 const MAX_RESERVED: usize = 16 << 20;
 
 /// Maximum number of bytes that are read at once.
-const MAX_PIECE: usize = 64 << 10;
+const MAX_CHUNK: usize = 64 << 10;
 
 fn text_of(mut file: impl Read, size: usize) -> Result<Vec<u8>, InventoryErrorKind> {
     let mut bytes = Vec::with_capacity(size);
     // Thousands of hosts may have a small file each, so the buffer is not larger than the file. The size of a pipe is 0.
-    let mut piece = vec![0; if size == 0 { MAX_PIECE } else { size.min(MAX_PIECE) }];
+    let mut chunk = vec![0; if size == 0 { MAX_CHUNK } else { size.min(MAX_CHUNK) }];
     loop {
-        let read = match file.read(&mut piece) {
+        let read = match file.read(&mut chunk) {
             Ok(0) => break,
             Ok(read) => read,
             Err(error) if error.kind() == ErrorKind::Interrupted => continue,
             Err(error) => return Err(InventoryErrorKind::Read(error)),
         };
-        bytes.extend_from_slice(&piece[..read]);
-        if utf16(&bytes).is_none() && piece[..read].contains(&0) {
+        bytes.extend_from_slice(&chunk[..read]);
+        if utf16(&bytes).is_none() && chunk[..read].contains(&0) {
             return Err(InventoryErrorKind::Binary);
         }
     }
@@ -105,7 +105,7 @@ fn text_of(mut file: impl Read, size: usize) -> Result<Vec<u8>, InventoryErrorKi
     }
 }
 
-/// Removes the byte order mark, and replaces single CR characters.
+/// Removes the byte order mark, and replaces bare CR characters with line feeds.
 fn normalized(mut bytes: Vec<u8>) -> Vec<u8> {
     if bytes.starts_with(b"\xef\xbb\xbf") {
         bytes.drain(..3);
@@ -137,7 +137,7 @@ mod tests {
     fn read(bytes: &[u8]) -> Result<String, String> {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), bytes).unwrap();
-        let text = read_text(file.path()).map_err(|mistake| mistake.to_string());
+        let text = read_text(file.path()).map_err(|error_kind| error_kind.to_string());
         text.map(|text| String::from_utf8(text).unwrap())
     }
 
@@ -163,11 +163,11 @@ mod tests {
     fn reading_ends_at_the_first_nul_byte() {
         struct Image(usize);
         impl Read for Image {
-            fn read(&mut self, piece: &mut [u8]) -> std::io::Result<usize> {
+            fn read(&mut self, chunk: &mut [u8]) -> std::io::Result<usize> {
                 self.0 += 1;
-                piece.fill(if self.0 < 3 { b'h' } else { 0 });
+                chunk.fill(if self.0 < 3 { b'h' } else { 0 });
                 assert!(self.0 < 4, "reading continues after a NUL byte");
-                Ok(piece.len())
+                Ok(chunk.len())
             }
         }
         assert!(matches!(text_of(Image(0), 0), Err(InventoryErrorKind::Binary)));

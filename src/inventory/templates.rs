@@ -20,7 +20,7 @@ pub trait TemplateEngine {
     ) -> Vec<Result<Value, String>>;
 }
 
-/// Maximum number of variables that refer to each other. A longer chain is a loop.
+/// Maximum length of a chain of variable references. A longer chain is treated as a cycle.
 const MAX_REFERENCES: usize = 20;
 
 /// The name of a variable, and its value or the cause of an error.
@@ -42,7 +42,7 @@ impl Inventory {
     /// The values of the variables that need rendering, by the index of their host.
     fn rendered(&self, engine: &dyn TemplateEngine) -> Vec<(HostId, Vec<Rendered>)> {
         let mut rendered = Vec::new();
-        // By the address of the variables that hosts share.
+        // Cache of the names to render, keyed by the address of the shared variables.
         let mut shared_names: HashMap<*const Vars, Vec<&Arc<str>>> = HashMap::new();
         for (id, host) in self.hosts.values().enumerate() {
             let (own, shared) = (host.own_vars(), host.shared_vars());
@@ -72,8 +72,8 @@ pub(crate) fn decrypt<'h>(
     common: &mut Vars,
     vault: &VaultPasswords,
 ) {
-    // Hosts share variables, which are decrypted once. The maps from an address to the old and the new value keep the
-    // old one, so that no other value gets its address.
+    // Hosts share variables, which are decrypted once. The caches are keyed by address. They also hold the encrypted
+    // value, so that its address cannot be reused.
     let mut decrypted_vars: HashMap<*const Var, [Arc<Var>; 2]> = HashMap::new();
     let mut decrypt = |var: &mut Arc<Var>| {
         if !has_encrypted_text(&var.value) {
@@ -115,7 +115,7 @@ fn set_rendered(host: &mut Host, name: Arc<str>, value: Result<Value, String>) {
     match value {
         Ok(value) => {
             let mut new = Var::rendered(value, var.origin.clone());
-            // A variable that only refers to another one takes over its source text: with `pin: 0x10`, the password
+            // A variable that only refers to another one inherits its source text: with `pin: 0x10`, the password
             // `{{ pin }}` is `0x10`, not `16`.
             if let Some(source) = aliased(host, &var).filter(|source| is_scalar(&source.value)) {
                 new = source.at(var.origin.clone());
@@ -154,17 +154,17 @@ fn is_scalar(value: &Value) -> bool {
 /// Names of the variables that mesoform itself reads and whose values need rendering.
 fn names_to_render(vars: &Vars) -> Vec<&Arc<str>> {
     let needed =
-        |(name, var): &(&Arc<str>, &Arc<Var>)| is_read(name) && needs_rendering(&var.value);
+        |(name, var): &(&Arc<str>, &Arc<Var>)| is_read_by_mesoform(name) && needs_rendering(&var.value);
     vars.iter().filter(needed).map(|(name, _)| name).collect()
 }
 
 /// Whether mesoform itself reads the variable, and not only playbooks.
-fn is_read(name: &str) -> bool {
+fn is_read_by_mesoform(name: &str) -> bool {
     name.starts_with("mesoform_") || name == "zoo_id" || is_connection_variable(name)
 }
 
-/// Whether the value contains a template, or a text that YAML tags as `!unsafe` or `!vault`. The engine returns an unsafe
-/// text as a plain one, and an error for an encrypted one.
+/// Whether the value contains a template, or a string tagged `!unsafe` or `!vault`. The engine unwraps unsafe strings,
+/// and returns an error for strings that are still encrypted.
 fn needs_rendering(value: &Value) -> bool {
     match value {
         Value::String(text) => is_template(text),
@@ -184,7 +184,7 @@ fn has_encrypted_text(value: &Value) -> bool {
     }
 }
 
-/// The value with its encrypted texts in clear, as far as `decrypt` returns them.
+/// Returns the value with its encrypted strings decrypted. A string stays encrypted if `decrypt` returns `None`.
 fn decrypted(value: &Value, decrypt: &dyn Fn(&str) -> Option<String>) -> Value {
     match value {
         Value::Object(map) => {

@@ -1,19 +1,19 @@
-//! Paths in settings, which can begin with `~` and contain variables of the environment.
+//! Paths in settings, which can begin with `~` and contain environment variables.
 
 use std::path::{Path, PathBuf};
 
-/// The path that a setting names. Relative paths start from `folder`.
+/// Expands `~` and environment variables in a path, and resolves it relative to `folder`.
 pub(crate) fn resolved(path: &str, folder: &Path) -> PathBuf {
     let path = with_variables(path);
     let path = match (path.strip_prefix("~/"), std::env::var_os("HOME")) {
         (Some(rest), Some(home)) => Path::new(&home).join(rest),
         _ => folder.join(path),
     };
-    // Without `./` between other parts.
+    // Removes interior `.` components.
     path.components().collect()
 }
 
-/// Replaces `$NAME` and `${NAME}` by variables of the environment. Unknown ones stay as they are.
+/// Expands the environment variables `$NAME` and `${NAME}`. Unset variables are left unexpanded.
 pub fn with_variables(text: &str) -> String {
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let mut parts = text.split('$');
@@ -37,7 +37,7 @@ mod tests {
     use std::path::{Path, PathBuf};
 
     #[test]
-    fn variables_and_the_home_folder_are_known() {
+    fn variables_and_tilde_are_expanded() {
         let home = PathBuf::from(std::env::var("HOME").unwrap());
         let key = home.join(".ssh/id");
         for path in ["$HOME/.ssh/id", "${HOME}/.ssh/./id", "~/.ssh/id"] {

@@ -13,9 +13,9 @@ pub type Vars = IndexMap<Arc<str>, Arc<Var>>;
 pub struct Var {
     pub value: Value,
     pub origin: Origin,
-    /// The characters in the file, if they became a number, a boolean or a list.
+    /// The text as written in the file, if it was parsed as a number, a boolean or a list.
     source_text: Option<Box<str>>,
-    /// Braces in the text do not begin a template.
+    /// The value is final: braces in it do not begin a template.
     is_rendered: bool,
 }
 
@@ -29,18 +29,18 @@ impl Var {
         Self { is_rendered: true, ..Self::new(value, origin) }
     }
 
-    /// A value without quotes: `text` has its characters in the file.
+    /// An unquoted value. `text` is the value as written in the file.
     pub(crate) fn unquoted(value: Value, text: &str, origin: Origin) -> Self {
         let source_text = match &value {
             Value::Number(_) | Value::Bool(_) => Some(text.into()),
-            // `1,2` is a tuple in Python, but no brackets show it.
+            // `1,2` is a tuple in Python, although it has no brackets.
             Value::Array(_) if !text.starts_with(['[', '(', '{']) => Some(text.into()),
             _ => None,
         };
         Self { source_text, ..Self::new(value, origin) }
     }
 
-    /// The same value for another variable.
+    /// Returns a copy with another origin.
     pub(crate) fn at(&self, origin: Origin) -> Self {
         Self { origin, ..self.clone() }
     }
@@ -49,7 +49,7 @@ impl Var {
         !self.is_rendered && self.value.as_str().is_some_and(is_template)
     }
 
-    /// The characters in the file, for settings that are texts: a password `12e4` is no number.
+    /// The value as written in the file, for string settings: the password `12e4` is not a number.
     pub fn as_source_text(&self) -> Option<String> {
         match &self.source_text {
             Some(text) => Some(text.to_string()),
@@ -72,7 +72,7 @@ impl Var {
             Value::Bool(truth) => Some(*truth),
             Value::Number(n) if n.as_f64() == Some(1.0) => Some(true),
             Value::Number(n) if n.as_f64() == Some(0.0) => Some(false),
-            Value::String(word) => truth_of(word),
+            Value::String(word) => parse_bool(word),
             _ => None,
         }
     }
@@ -87,7 +87,7 @@ impl Var {
     }
 }
 
-pub(crate) fn truth_of(word: &str) -> Option<bool> {
+pub(crate) fn parse_bool(word: &str) -> Option<bool> {
     match word.to_ascii_lowercase().as_str() {
         "y" | "yes" | "on" | "1" | "true" | "t" | "1.0" => Some(true),
         "n" | "no" | "off" | "0" | "false" | "f" | "0.0" => Some(false),
@@ -95,8 +95,7 @@ pub(crate) fn truth_of(word: &str) -> Option<bool> {
     }
 }
 
-/// The key of the dictionary that stands for a text in which braces begin no template, as in the output of
-/// `ansible-inventory`.
+/// A dictionary with only this key wraps a string that must not be rendered, as in the output of `ansible-inventory`.
 pub const UNSAFE: &str = "__ansible_unsafe";
 
 /// Whether a text contains something to render.

@@ -367,10 +367,10 @@ pub struct ReportArgs {
     pub etc: PathBuf,
 }
 
-/// Whether a command line with errors contains `--output json`, or `-o json` for a command where that is the same.
+/// Whether an invalid command line contains `--output json`, or `-o json` if `-o` is short for `--output`.
 pub fn requests_json(args: impl Iterator<Item = OsString>) -> bool {
     let args: Vec<OsString> = args.collect();
-    let has_short_form = !names_file_with_o(&args);
+    let has_short_form = !short_o_is_a_path(&args);
     let is_option = |arg: &OsString| arg == "--output" || has_short_form && arg == "-o";
     let is_json = |arg: &OsString| {
         arg == "--output=json" || has_short_form && (arg == "-ojson" || arg == "-o=json")
@@ -379,14 +379,14 @@ pub fn requests_json(args: impl Iterator<Item = OsString>) -> bool {
 }
 
 /// Whether `-o` names a file or folder for the command in `args`, as for `backup`.
-fn names_file_with_o(args: &[OsString]) -> bool {
+fn short_o_is_a_path(args: &[OsString]) -> bool {
     let cli = Cli::command();
     let command = args.get(1).and_then(|name| cli.find_subcommand(name));
     let mut options = command.into_iter().flat_map(|command| command.get_arguments());
     options.any(|option| option.get_short() == Some('o') && option.get_long() != Some("output"))
 }
 
-/// Parses the command line. If the program is called through a link named `mesoform-quorum`, the
+/// Parses the command line. If the program is called through a symlink named `mesoform-quorum`, the
 /// command is `quorum`.
 pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let mut args: Vec<OsString> = args.collect();

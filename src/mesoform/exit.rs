@@ -106,14 +106,14 @@ mod tests {
 
     #[test]
     fn errors_determine_exit_code() {
-        let end = |error: anyhow::Error| Exit::of(&error).code();
-        assert_eq!(end(anyhow::anyhow!("anything else")), 1);
-        assert_eq!(end(RunError::Refused(String::new()).into()), 1);
-        assert_eq!(end(RunError::Failed(String::new()).into()), 2);
-        assert_eq!(end(RunError::Unreachable(String::new()).into()), 4);
-        assert_eq!(end(CommandError::Usage(String::new()).into()), 5);
-        assert_eq!(end(CommandError::Interrupted(String::new()).into()), 130);
+        let exit_code = |error: anyhow::Error| Exit::of(&error).code();
+        assert_eq!(exit_code(anyhow::anyhow!("anything else")), 1);
+        assert_eq!(exit_code(RunError::Refused(String::new()).into()), 1);
+        assert_eq!(exit_code(RunError::Failed(String::new()).into()), 2);
+        assert_eq!(exit_code(RunError::Unreachable(String::new()).into()), 4);
+        assert_eq!(exit_code(CommandError::Usage(String::new()).into()), 5);
+        assert_eq!(exit_code(CommandError::Interrupted(String::new()).into()), 130);
         let wrapped = anyhow::Error::from(RunError::Failed(String::new())).context("with context");
-        assert_eq!(end(wrapped), 2);
+        assert_eq!(exit_code(wrapped), 2);
     }
 }

@@ -29,7 +29,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Builds for tests unwind; their services must end after a panic as those of releases do (`panic = "abort"`).
+/// Test builds unwind on panic. Their services must abort like those of release builds (`panic = "abort"`).
 #[cfg(panic = "unwind")]
 fn abort_on_panic() {
     let report = std::panic::take_hook();

@@ -20,7 +20,7 @@ pub const FORMAT: u32 = 2;
 pub const PREFIX: &str = "/mesoform/scheduler/";
 /// The framework's id.
 pub const FRAMEWORK: &str = "/mesoform/scheduler/framework";
-/// The present versions of all apps.
+/// The current versions of all apps.
 pub const APPS: &str = "/mesoform/scheduler/apps/";
 /// The stored versions of all apps.
 pub const VERSIONS: &str = "/mesoform/scheduler/versions/";
@@ -29,7 +29,7 @@ pub const INSTANCES: &str = "/mesoform/scheduler/instances/";
 /// Current deployments.
 pub const DEPLOYMENTS: &str = "/mesoform/scheduler/deployments/";
 
-/// Groups that a request has named. Earlier versions of mesoform ignore these records.
+/// Groups that a request created explicitly. Earlier versions of mesoform ignore these records.
 pub const GROUPS: &str = "/mesoform/scheduler/groups/";
 /// The root group before and after changes of groups.
 pub const GROUP_VERSIONS: &str = "/mesoform/scheduler/group-versions/";

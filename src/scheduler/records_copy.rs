@@ -7,8 +7,8 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Pause after a failed attempt to read the records.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// Delay after a failed attempt to read the records.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 /// A copy of the records in the quorum, for a scheduler that does not lead. Clones share the copy.
 #[derive(Debug, Clone, Default)]
@@ -31,7 +31,7 @@ impl RecordsCopy {
                 Ok(listed) => listed,
                 Err(error) => {
                     tracing::debug!(%error, "the records cannot be copied; trying again");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }
             };

@@ -12,7 +12,7 @@ struct Site {
 }
 
 impl Site {
-    /// `files`: those beside the inventory. The playbook is in the folder `play`.
+    /// `files` are written next to the inventory. The playbook is in the folder `play`.
     fn new(hosts: &str, files: &[(&str, &str)]) -> Self {
         Self::with_settings(hosts, files, AnsibleSettings::default())
     }
@@ -169,7 +169,7 @@ fn only_missing_parts_are_new() {
 }
 
 #[test]
-fn mistakes_leave_the_inventory_as_it_is() {
+fn errors_leave_the_inventory_unchanged() {
     let files = [("group_vars/bad.yml", "a: [\n")];
     let mut site = Site::new("[web]\na\n[site:children]\nweb\n", &files);
     let error = site.add_to_group("a", "bad", "new").unwrap_err();

@@ -8,8 +8,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Finds the file that Ansible would use. `folder` is the current folder; as Ansible, ignores its file if
-/// everybody can write to the folder, and files that it cannot read.
+/// Finds the file that Ansible would use. `folder` is the current folder; like Ansible, skips it if it is
+/// world-writable. Also skips unreadable files.
 pub(super) fn find(environment: &dyn Fn(&str) -> Option<String>, folder: &Path) -> Option<PathBuf> {
     let named = environment("ANSIBLE_CONFIG").map(|path| resolved(&path, Path::new("")));
     let named = named.map(|path| if path.is_dir() { path.join("ansible.cfg") } else { path });
@@ -24,7 +24,7 @@ pub(super) fn find(environment: &dyn Fn(&str) -> Option<String>, folder: &Path) 
 pub(super) struct Config {
     pub path: Arc<Path>,
     pub folder: PathBuf,
-    /// Values and their lines, by section and key.
+    /// Values and their line numbers, by section and key.
     values: HashMap<(String, String), (String, usize)>,
 }
 

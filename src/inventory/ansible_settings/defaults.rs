@@ -1,4 +1,4 @@
-//! Defaults of connection variables, and settings of inventories whose position is needed.
+//! Defaults of connection variables, and inventory settings whose origin must be kept for messages.
 
 use super::lookup::{Found, Lookup};
 use crate::hash_behaviour::HASH_BEHAVIOUR;
@@ -7,7 +7,7 @@ use crate::{OriginSource, Value, Var, Vars};
 use std::sync::Arc;
 
 /// The name of a connection variable (or of a setting for inventories), the environment variables that set its default,
-/// and the sections and keys of `ansible.cfg` that do so. The first one that is set counts.
+/// and the sections and keys of `ansible.cfg` that do so. The first one that is set wins.
 type Setting = (&'static str, &'static [&'static str], &'static [(&'static str, &'static str)]);
 
 const SETTINGS: &[Setting] = &[
@@ -63,10 +63,10 @@ const SETTINGS: &[Setting] = &[
     (ENABLE_PLUGINS, &["ANSIBLE_INVENTORY_ENABLED"], &[("inventory", ENABLE_PLUGINS)]),
 ];
 
-/// Methods to become root that have settings of their own.
+/// Become methods that have their own settings.
 const BECOME_METHODS: [&str; 3] = ["sudo", "su", "doas"];
 
-/// Settings that each method has, too: the variable for all methods, the end of the one for a single method
+/// Settings that also exist per become method: the generic variable, the suffix of the method-specific variable
 /// (`ansible_sudo_…`, and `ANSIBLE_SUDO_…` in the environment), and the key in its section (`sudo_become_plugin`).
 const METHOD_SETTINGS: [(&str, &str, &str); 3] = [
     ("ansible_become_exe", "exe", "executable"),
@@ -74,14 +74,14 @@ const METHOD_SETTINGS: [(&str, &str, &str); 3] = [
     (BECOME_PASSWORD, "pass", "password"),
 ];
 
-/// The setting with the plugins that read inventories.
+/// The setting that lists the enabled inventory plugins.
 pub(super) const ENABLE_PLUGINS: &str = "enable_plugins";
 const KEY_FILE: &str = "ansible_private_key_file";
 pub(super) const HOST_KEY_CHECKING: &str = "ansible_host_key_checking";
 const BECOME: &str = "ansible_become";
 pub(super) const BECOME_PASSWORD: &str = "ansible_become_password";
 
-/// Returns the settings that are set, by their names in [`SETTINGS`], and those for single methods to become root.
+/// Returns the settings that are set, by their names in [`SETTINGS`], and the method-specific become settings.
 pub(super) fn read(lookup: &Lookup<'_>) -> Vars {
     let mut defaults = Vars::new();
     for (name, variables, keys) in SETTINGS {
@@ -90,7 +90,7 @@ pub(super) fn read(lookup: &Lookup<'_>) -> Vars {
         };
         if *name == KEY_FILE {
             let key = resolved(&text, folder);
-            // As `ssh`, continues with other keys.
+            // Like `ssh`, ignore a missing key file and fall back to other keys.
             if !key.exists() {
                 continue;
             }
@@ -105,17 +105,17 @@ pub(super) fn read(lookup: &Lookup<'_>) -> Vars {
     defaults
 }
 
-/// Adds the settings of single methods to become root.
+/// Adds the method-specific become settings.
 fn read_methods(lookup: &Lookup<'_>, defaults: &mut Vars) {
-    for (common, end, key) in METHOD_SETTINGS {
+    for (common, suffix, key) in METHOD_SETTINGS {
         let from_environment = defaults.get(common).is_some_and(|var| !is_in_file(var));
         for method in BECOME_METHODS {
-            let name = method_variable(method, end);
+            let name = method_variable(method, suffix);
             let section = format!("{method}_become_plugin");
             let found = lookup.find(&[name.to_uppercase().as_str()], &[(section.as_str(), key)]);
             let Some(Found { text, origin, .. }) = found else { continue };
             let var = Var::new(Value::String(text), origin);
-            // As in Ansible, any variable of the environment has priority over the file.
+            // As in Ansible, any environment variable has priority over the file.
             if !(from_environment && is_in_file(&var)) {
                 defaults.insert(name.into(), Arc::new(var));
             }
@@ -123,28 +123,28 @@ fn read_methods(lookup: &Lookup<'_>, defaults: &mut Vars) {
     }
 }
 
-/// The variables for single methods that have priority over `variable`.
+/// The method-specific become variables that override `variable`.
 pub(super) fn variables_of_methods(variable: &str) -> Vec<String> {
     let settings = METHOD_SETTINGS.iter().filter(|(common, ..)| *common == variable);
     let names =
-        settings.flat_map(|(_, end, _)| BECOME_METHODS.map(|method| method_variable(method, end)));
+        settings.flat_map(|(_, suffix, _)| BECOME_METHODS.map(|method| method_variable(method, suffix)));
     names.collect()
 }
 
-/// A variable for a single method to become root, such as `ansible_sudo_flags`.
-fn method_variable(method: &str, end: &str) -> String {
-    format!("ansible_{method}_{end}")
+/// The name of a method-specific become variable, such as `ansible_sudo_flags`.
+fn method_variable(method: &str, suffix: &str) -> String {
+    format!("ansible_{method}_{suffix}")
 }
 
 fn is_in_file(var: &Var) -> bool {
     matches!(var.origin.source, OriginSource::File(_))
 }
 
-/// Whether a setting has the value that Ansible uses without it. Such settings are ignored, so that
+/// Whether a setting equals Ansible's default. Such settings are ignored, so that
 /// `ssh` decides about host keys, and mesoform becomes root only if necessary.
 fn repeats_default(variable: &str, var: &Var) -> bool {
     match variable {
-        // As a variable of the environment, it counts: mesoform then refuses unknown host keys.
+        // An environment variable is not ignored: it makes mesoform reject unknown host keys.
         HOST_KEY_CHECKING => var.as_bool() == Some(true) && is_in_file(var),
         BECOME => var.as_bool() == Some(false),
         _ => false,

@@ -2,20 +2,20 @@
 
 use super::config_file::Config;
 use crate::Origin;
-use crate::var::truth_of;
+use crate::var::parse_bool;
 use std::path::{Path, PathBuf};
 
-/// The variables of the environment, which have priority, and the `ansible.cfg`.
+/// The environment variables, which have priority, and the `ansible.cfg`.
 pub(super) struct Lookup<'a> {
     pub environment: &'a dyn Fn(&str) -> Option<String>,
     pub config: Config,
 }
 
-/// A setting and its position.
+/// A setting and its origin.
 pub(super) struct Found<'a> {
     pub text: String,
     pub origin: Origin,
-    /// The folder from which a path starts.
+    /// The base folder for relative paths.
     pub folder: &'a Path,
 }
 
@@ -41,10 +41,10 @@ impl Lookup<'_> {
 
     pub fn is_on(&self, variable: &str, section: &str, key: &str) -> bool {
         let text = self.text(variable, &[(section, key)]);
-        text.is_some_and(|text| truth_of(&text) == Some(true))
+        text.is_some_and(|text| parse_bool(&text) == Some(true))
     }
 
-    /// The paths in a variable of the environment, or else in a key of the section `[defaults]`.
+    /// The paths in an environment variable, or else in a key of the section `[defaults]`.
     pub fn paths(
         &self,
         variable: &str,

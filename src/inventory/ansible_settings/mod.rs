@@ -22,9 +22,9 @@ pub struct AnsibleSettings {
     pub inventory: Vec<String>,
     /// Vault passwords: `PATH`, `LABEL@PATH` or `LABEL@prompt`.
     pub vault_ids: Vec<PathBuf>,
-    /// Extensions of files that are no inventories; `None` for the usual ones.
+    /// Extensions of files to skip in an inventory folder; `None` for the defaults.
     pub(crate) ignored_suffixes: Option<Vec<String>>,
-    /// Regular expressions for the names of files that are no inventories.
+    /// Regular expressions for the names of files to skip in an inventory folder.
     pub(crate) ignored_patterns: Vec<String>,
     /// Folders of roles, collections and modules.
     pub roles_path: Vec<PathBuf>,
@@ -42,9 +42,9 @@ pub struct AnsibleSettings {
     pub dialect: Option<String>,
     /// Whether conditions can have values of any type (`allow_broken_conditionals`).
     pub allows_any_condition: bool,
-    /// Where the password for logins comes from, unless the inventory has it.
+    /// Where the login password comes from, unless the inventory has it.
     pub login_password: PasswordSource,
-    /// Where the password to become root comes from.
+    /// Where the become password comes from.
     pub become_password: PasswordSource,
     /// `hash_behaviour`, `enable_plugins`, and the values of connection variables that the inventory does not set.
     pub(crate) defaults: Vars,
@@ -53,7 +53,7 @@ pub struct AnsibleSettings {
 /// A password that is not in the inventory.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PasswordSource {
-    /// The operator is asked (`ask_pass`, `become_ask_pass`).
+    /// Whether to prompt for the password (`ask_pass`, `become_ask_pass`).
     pub asks: bool,
     /// A file with the password, or a program that prints it.
     pub file: Option<PathBuf>,
@@ -147,7 +147,7 @@ impl AnsibleSettings {
 
     /// Replaces the default of a connection variable by the value of an option.
     pub fn set(&mut self, variable: &str, value: &str, option: &str) {
-        // An option also has priority over settings of a single method.
+        // An option also has priority over method-specific become settings.
         for name in defaults::variables_of_methods(variable) {
             self.defaults.shift_remove(name.as_str());
         }

@@ -8,23 +8,23 @@ use crate::{Host, Notice, NoticeKind};
 const SSH_ARGUMENTS: [&str; 3] =
     ["ansible_ssh_args", "ansible_ssh_common_args", "ansible_ssh_extra_args"];
 
-/// The inventory plugins of Ansible without `enable_plugins`. mesoform always reads their formats.
-const USUAL_PLUGINS: [&str; 6] = ["host_list", "script", "auto", "yaml", "ini", "toml"];
+/// The inventory plugins that Ansible enables by default. mesoform always reads their formats.
+const DEFAULT_PLUGINS: [&str; 6] = ["host_list", "script", "auto", "yaml", "ini", "toml"];
 
 impl AnsibleSettings {
-    /// Reports a list of inventory plugins that omits some of the usual ones.
+    /// Reports a list of inventory plugins that omits some of the defaults.
     pub(crate) fn omitted_plugins(&self) -> Option<Notice> {
         let var = self.default_of(ENABLE_PLUGINS)?;
         let text = var.as_text()?;
         let enabled: Vec<&str> =
             text.split(',').map(|name| without_collection(name.trim())).collect();
-        let omitted = USUAL_PLUGINS.into_iter().filter(|plugin| !enabled.contains(plugin));
+        let omitted = DEFAULT_PLUGINS.into_iter().filter(|plugin| !enabled.contains(plugin));
         let omitted: Vec<&str> = omitted.collect();
         let kind = NoticeKind::OmittedPlugins { names: omitted.join(", ") };
         (!omitted.is_empty()).then(|| Notice { origin: var.origin.clone(), kind })
     }
 
-    /// Reports the setting that switches off the check of host keys for any of `hosts`.
+    /// Reports the setting that disables host key checking for any of `hosts`.
     pub(crate) fn unchecked_host_keys<'h>(
         &self,
         mut hosts: impl Iterator<Item = &'h Host>,
@@ -49,7 +49,7 @@ impl AnsibleSettings {
     }
 }
 
-/// Whether these arguments of `ssh` switch off the check of host keys.
+/// Whether these `ssh` arguments disable host key checking.
 fn disables_host_key_check(arguments: &str) -> bool {
     let arguments = arguments.to_lowercase();
     let Some((_, value)) = arguments.split_once("stricthostkeychecking") else { return false };

@@ -42,7 +42,7 @@ fn environment_wins_over_the_file() {
 }
 
 #[test]
-fn the_first_readable_file_counts() {
+fn the_first_readable_file_wins() {
     let folder = tempfile::tempdir().unwrap();
     let [here, own] = ["ansible.cfg", ".ansible.cfg"].map(|name| folder.path().join(name));
     std::fs::write(&own, "").unwrap();
@@ -56,7 +56,7 @@ fn the_first_readable_file_counts() {
 }
 
 #[test]
-fn folders_start_from_the_file_that_names_them() {
+fn relative_paths_are_resolved_against_the_config_file() {
     let config = "[defaults]\nroles_path = roles:/srv/roles\nlibrary = modules\n";
     let (settings, folder) = read(config, &[("ANSIBLE_LIBRARY", "own")]);
     assert_eq!(settings.roles_path, [folder.join("roles"), "/srv/roles".into()]);
@@ -76,7 +76,7 @@ fn settings_of_playbooks_are_read() {
 }
 
 #[test]
-fn old_names_of_the_inventory_are_known() {
+fn legacy_inventory_setting_names_are_supported() {
     let (settings, folder) = read("[defaults]\nhostfile = ./hosts\n", &[]);
     assert_eq!(settings.inventory, [folder.join("hosts").display().to_string()]);
     let config = "[defaults]\nhostfile = old\ninventory = new\n";
@@ -94,7 +94,7 @@ fn indented_lines_continue_a_value() {
     assert_eq!(text(&settings, "ansible_timeout").as_deref(), Some("7"));
 }
 
-/// The settings to become root on a host with these variables.
+/// The become settings of a host with these variables.
 fn elevation(settings: &AnsibleSettings, vars: &str) -> Become {
     let (sources, settings) = (vec!["h1,".to_owned()], settings.clone());
     let options = LoadOptions { sources, settings, ..LoadOptions::default() };
@@ -122,7 +122,7 @@ fn become_settings_of_files_and_methods_are_read() {
     assert_eq!(flags("su").as_deref(), Some("-l"));
     assert_eq!(flags("ansible.builtin.sudo").as_deref(), Some("-H -n"));
     assert_eq!(flags("community.general.doas").as_deref(), Some("-E"));
-    // The method of the host counts, not the one of the configuration.
+    // The host's become method overrides the configured one.
     let su = elevation(&settings, "ansible_become_method=su");
     assert_eq!((su.flags.as_deref(), su.password), (Some("-l"), None));
 }
@@ -183,15 +183,15 @@ fn omitted_inventory_plugins_are_reported() {
     let notice = notices("host_list, ansible.builtin.yaml, ini, constructed", &[]);
     assert!(notice.contains("ansible.cfg:2: this setting has no effect"), "{notice}");
     assert!(notice.ends_with("(script, auto, toml)"), "{notice}");
-    let usual = "host_list, script, auto, yaml, ini, toml";
-    assert_eq!(notices(&format!("{usual}, amazon.aws.aws_ec2"), &[]), "");
-    let notice = notices(usual, &[("ANSIBLE_INVENTORY_ENABLED", "ini")]);
+    let default_plugins = "host_list, script, auto, yaml, ini, toml";
+    assert_eq!(notices(&format!("{default_plugins}, amazon.aws.aws_ec2"), &[]), "");
+    let notice = notices(default_plugins, &[("ANSIBLE_INVENTORY_ENABLED", "ini")]);
     assert!(notice.starts_with("ANSIBLE_INVENTORY_ENABLED: this setting"), "{notice}");
 }
 
-/// Scripts often have their settings beside them.
+/// Inventory scripts often keep a configuration file in the same folder.
 #[test]
-fn ignored_files_are_no_inventories() {
+fn ignored_files_are_not_loaded() {
     let folder = tempfile::tempdir().unwrap();
     for (name, text) in [("hosts", "h1\n"), ("ec2.ini", "[ec2]\nregions = all\n"), ("old", "[")] {
         std::fs::write(folder.path().join(name), text).unwrap();

@@ -1,4 +1,4 @@
-//! How to become root or another user. Some variables have a name of their own for each method.
+//! Privilege escalation (`become`) settings. Some variables also have a method-specific name.
 
 use super::reader::Reader;
 use mesoform_secret::Secret;
@@ -24,7 +24,7 @@ impl Become {
         let names = BecomeVariables::of(method.as_deref().unwrap_or("sudo"));
         let (password, password_from) = reader.password_with_source(&names.password).unzip();
         Self {
-            enabled: reader.truth(&["ansible_sudo", "ansible_become"]),
+            enabled: reader.boolean(&["ansible_sudo", "ansible_become"]),
             user: reader.text(&names.user),
             password,
             password_from,
@@ -35,7 +35,7 @@ impl Become {
     }
 }
 
-/// The names of the variables for a method. If several are set, the last one counts, as in Ansible.
+/// The names of the variables for a method. If several are set, the last one wins, as in Ansible.
 #[derive(Clone, Copy, Debug)]
 pub struct BecomeVariables {
     pub user: [&'static str; 2],
@@ -66,7 +66,7 @@ impl BecomeVariables {
     }
 }
 
-/// `sudo` for `ansible.builtin.sudo`.
+/// Strips the collection prefix: `ansible.builtin.sudo` becomes `sudo`.
 pub fn without_collection(method: &str) -> &str {
     method.rsplit('.').next().unwrap_or(method)
 }

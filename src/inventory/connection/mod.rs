@@ -32,7 +32,7 @@ pub struct ConnectionVars {
     pub ssh_args: Option<String>,
     pub ssh_common_args: Option<String>,
     pub ssh_extra_args: Option<String>,
-    /// A library for the keys of a smart card. The password is its PIN then.
+    /// The PKCS#11 library for a smart card. If set, `password` is the card's PIN.
     pub pkcs11_provider: Option<String>,
     /// `ansible_become` and related variables (`become` is a keyword of Rust).
     pub elevation: Become,
@@ -118,7 +118,7 @@ fn read(host: &Host, defaults: &Vars) -> Result<ConnectionVars, InventoryErrors>
             "ansible_ssh_password",
         ]),
         host_key_checking: reader
-            .truth(&["ansible_host_key_checking", "ansible_ssh_host_key_checking"]),
+            .boolean(&["ansible_host_key_checking", "ansible_ssh_host_key_checking"]),
         timeout: reader.seconds(&["ansible_timeout", "ansible_ssh_timeout"]),
         retries: reader.count(&["ansible_ssh_retries"]),
         connection: reader.connection(&["ansible_connection"]),
@@ -128,6 +128,6 @@ fn read(host: &Host, defaults: &Vars) -> Result<ConnectionVars, InventoryErrors>
         pkcs11_provider: reader.text(&["ansible_ssh_pkcs11_provider"]),
         elevation: Become::read(&mut reader),
     };
-    reader.conclude()?;
+    reader.into_result()?;
     Ok(vars)
 }

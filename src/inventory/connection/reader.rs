@@ -33,8 +33,8 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns all type errors.
-    pub fn conclude(self) -> Result<(), InventoryErrors> {
-        self.diagnostics.conclude().map(|_| ())
+    pub fn into_result(self) -> Result<(), InventoryErrors> {
+        self.diagnostics.into_result().map(|_| ())
     }
 
     pub fn text(&mut self, names: &[&'static str]) -> Option<String> {
@@ -52,7 +52,7 @@ impl<'a> Reader<'a> {
         Some((password, format!("{name} ({})", var.origin)))
     }
 
-    pub fn truth(&mut self, names: &[&'static str]) -> Option<bool> {
+    pub fn boolean(&mut self, names: &[&'static str]) -> Option<bool> {
         self.read(names, "true or false", Var::as_bool)
     }
 
@@ -96,11 +96,11 @@ impl<'a> Reader<'a> {
     ) -> Option<T> {
         let Found { name, var } = self.find(names)?;
         let value = convert(var);
-        // An empty value is no mistake: the setting then has no value, not even its default.
+        // An empty string is not an error: it unsets the setting and suppresses its default.
         if value.is_none() && var.value != Value::String(String::new()) {
-            let found = described(name, &var.value);
-            let mistake = InventoryErrorKind::BadVariable { name: name.to_owned(), wanted, found };
-            self.report(var.origin.clone(), mistake);
+            let found = describe_value(name, &var.value);
+            let error_kind = InventoryErrorKind::BadVariable { name: name.to_owned(), wanted, found };
+            self.report(var.origin.clone(), error_kind);
         }
         value
     }
@@ -120,8 +120,8 @@ impl<'a> Reader<'a> {
                 }
                 _ => continue,
             };
-            let mistake = InventoryErrorKind::Template { name: name.to_owned(), cause };
-            self.report(origin.clone(), mistake);
+            let error_kind = InventoryErrorKind::Template { name: name.to_owned(), cause };
+            self.report(origin.clone(), error_kind);
             return None;
         }
         let defaults = self.defaults;
@@ -131,12 +131,12 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn report(&mut self, origin: Origin, mistake: InventoryErrorKind) {
-        self.diagnostics.error(origin, mistake);
+    fn report(&mut self, origin: Origin, error_kind: InventoryErrorKind) {
+        self.diagnostics.error(origin, error_kind);
     }
 }
 
 /// Describes a value in an error. For possible passwords, only the type is shown.
-fn described(name: &str, value: &Value) -> String {
+fn describe_value(name: &str, value: &Value) -> String {
     if name.contains("pass") { kind(value).to_owned() } else { shown(value) }
 }

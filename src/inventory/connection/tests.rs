@@ -75,7 +75,7 @@ fn an_unknown_host_gets_a_suggestion() {
 
 /// Python would read these as numbers, a boolean and a tuple.
 #[test]
-fn texts_are_the_characters_in_the_file() {
+fn string_settings_keep_their_source_text() {
     for typed in ["240817.", "12e4", "1_000", "0x1f", "True", "1.10", "1,2", "+5", "007"] {
         for text in [
             format!("h ansible_ssh_pass={typed} ansible_user={typed}\n"),

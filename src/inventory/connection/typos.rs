@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 const PREFIX: &str = "ansible_";
 
-/// Variables of Ansible that are similar to connection variables, but not misspelt ones.
+/// Valid Ansible variables that resemble connection variables and must not be reported as typos.
 const OTHER_VARIABLES: &[&str] = &[
     "ansible_check_mode",
     "ansible_config_file",

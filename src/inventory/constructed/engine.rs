@@ -13,11 +13,11 @@ pub trait ExpressionEngine {
 
 #[derive(Clone, Copy, Debug)]
 pub enum Expression<'a> {
-    /// For example `tags.region`. Texts in its value that look like templates are marked as unsafe.
+    /// For example `tags.region`. Strings in its value that look like templates are marked as unsafe.
     Value(&'a str),
     /// For example `cores > 4`. Its value is true or false.
     Condition(&'a str),
-    /// A text with templates.
+    /// A template string.
     Text(&'a str),
 }
 

@@ -5,7 +5,7 @@ pub(super) struct KeyedGroup {
     pub key: String,
     pub prefix: String,
     pub separator: String,
-    /// A group that contains the others. Can be a template.
+    /// The parent of the generated groups. Can be a template.
     pub parent: Option<String>,
     /// Replaces empty values.
     pub default_value: Option<String>,
@@ -16,7 +16,7 @@ pub(super) struct KeyedGroup {
 }
 
 impl KeyedGroup {
-    /// The names of the groups for a value of the key. There are none for an empty one without `default_value`.
+    /// Returns the group names for a value of `key`. An empty value yields no names unless `default_value` is set.
     ///
     /// # Errors
     /// The value cannot be a name.
@@ -57,7 +57,7 @@ fn is_empty(value: &Value) -> bool {
     value.is_null() || value == ""
 }
 
-/// The value as Python prints it in a text.
+/// Formats a scalar like Python's `str()`, and other values as JSON.
 fn text_of(value: &Value) -> String {
     match value {
         Value::Null => "None".to_owned(),
@@ -68,7 +68,7 @@ fn text_of(value: &Value) -> String {
     }
 }
 
-/// As Ansible, replaces characters that names of variables cannot have.
+/// Like Ansible, replaces characters that are invalid in variable names.
 pub(super) fn safe_name(name: &str) -> String {
     let is_allowed = |(index, c): (usize, char)| {
         c == '_' || (c.is_alphanumeric() && !(index == 0 && c.is_ascii_digit()))
@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn names_of_groups_are_names_of_variables() {
+    fn group_names_are_valid_variable_names() {
         for (name, expected) in [("10.0", "_0_0"), ("a b-c", "a_b_c"), ("\u{e4}1", "\u{e4}1")] {
             assert_eq!(safe_name(name), expected);
         }

@@ -41,7 +41,7 @@ pub(crate) struct Constructed<'a> {
     pub diagnostics: &'a mut Diagnostics,
 }
 
-/// What the expressions give for one host.
+/// The variables and groups that the expressions produce for one host.
 #[derive(Default)]
 struct Derived {
     vars: Vec<(Arc<str>, Arc<Var>)>,
@@ -86,7 +86,7 @@ impl Constructed<'_> {
     fn hosts(&self, options: &Options) -> Option<IndexMap<String, Host>> {
         let groups = groups_so_far(self.draft)?;
         let folders = if options.uses_vars_plugins { self.folders } else { &[] };
-        // These files are read again for the whole inventory, and only then are their mistakes reported.
+        // These files are read again for the whole inventory, and only then are their errors reported.
         let mut unreported = Diagnostics::default();
         let read =
             |folder: &PathBuf| VarFiles::read(folder, self.draft, self.vault, &mut unreported);
@@ -103,7 +103,7 @@ impl Constructed<'_> {
         Some(hosts)
     }
 
-    /// The folder of the file, from which relative paths start.
+    /// The folder of the file, which is the base for relative paths.
     fn folder(&self) -> &Path {
         match &self.file.source {
             OriginSource::File(path) => path.parent().unwrap_or(path),
@@ -170,7 +170,7 @@ impl Evaluation<'_> {
         let expressions: Vec<_> = compose.iter().map(|it| Expression::Value(&it.code)).collect();
         let values = self.engine.evaluate(host, &expressions);
         for (NamedExpression { name, origin, .. }, value) in compose.iter().zip(values) {
-            if let Some(value) = self.checked(host, origin, value) {
+            if let Some(value) = self.value_or_record_failure(host, origin, value) {
                 let (name, var) =
                     (Arc::from(name.as_str()), Arc::new(Var::new(value, origin.clone())));
                 self.hash_behaviour.set(&mut host.vars.own, &name, &var);
@@ -186,7 +186,7 @@ impl Evaluation<'_> {
         let mut values = self.engine.evaluate(host, &expressions).into_iter();
         for NamedExpression { name, origin, .. } in groups {
             let Some(condition) = values.next() else { break };
-            if self.checked(host, origin, condition) == Some(Value::Bool(true)) {
+            if self.value_or_record_failure(host, origin, condition) == Some(Value::Bool(true)) {
                 let (name, origin) = (safe_name(name), origin.clone());
                 derived.groups.push(DerivedGroup { name, parent: None, priority: None, origin });
             }
@@ -194,7 +194,7 @@ impl Evaluation<'_> {
         for group in keyed_groups {
             let (Some(key), Some(parent)) = (values.next(), values.next()) else { break };
             let found = self.keyed_groups(group, key, parent);
-            derived.groups.extend(self.checked(host, &group.origin, found).into_iter().flatten());
+            derived.groups.extend(self.value_or_record_failure(host, &group.origin, found).into_iter().flatten());
         }
         derived
     }
@@ -210,7 +210,7 @@ impl Evaluation<'_> {
         let names = group.names(&key, self.options.has_leading_separator);
         let names = names.map_err(ExpressionError::Failed)?;
         if names.is_empty() {
-            // As in Ansible, an empty list means no groups, and an empty text is an error only with `strict`.
+            // As in Ansible, an empty list means no groups, and an empty string is an error only with `strict`.
             return match key {
                 Value::Array(_) | Value::Object(_) => Ok(Vec::new()),
                 _ => Err(ExpressionError::Undefined("the key is empty".to_owned())),
@@ -227,9 +227,9 @@ impl Evaluation<'_> {
         Ok(names.into_iter().map(derived).collect())
     }
 
-    /// Returns the value, or records the failure if it is the first one of this expression. A failure of the expression
-    /// itself replaces an earlier one because of a missing variable.
-    fn checked<T>(
+    /// Returns the value, or records the failure if it is the first one of this expression. A `Failed` error replaces
+    /// an earlier `Undefined` error.
+    fn value_or_record_failure<T>(
         &mut self,
         host: &Host,
         origin: &Origin,
@@ -239,12 +239,12 @@ impl Evaluation<'_> {
             Ok(value) => return Some(value),
             Err(error) => error,
         };
-        let is_known = match self.failures.get(origin) {
+        let keeps_earlier_failure = match self.failures.get(origin) {
             Some(Failure { error: ExpressionError::Failed(_), .. }) => true,
             Some(_) => matches!(error, ExpressionError::Undefined(_)),
             None => false,
         };
-        if !is_known {
+        if !keeps_earlier_failure {
             let host = host.name().to_owned();
             self.failures.insert(origin.clone(), Failure { host, error });
         }

@@ -4,7 +4,7 @@ use super::keyed_group::KeyedGroup;
 use crate::diagnostics::Diagnostics;
 use crate::node::{Data, Entry, Node, kind_of};
 use crate::notice::NoticeKind;
-use crate::var::truth_of;
+use crate::var::parse_bool;
 use crate::{InventoryErrorKind, Origin, Value, closest_name};
 
 const PLUGIN_OPTIONS: [&str; 8] = [
@@ -89,14 +89,14 @@ impl Reader<'_> {
         match &entry.node.data {
             Data::Plain(Value::Null) => {}
             Data::Plain(Value::Bool(truth)) => *flag = *truth,
-            Data::Plain(Value::String(word)) if truth_of(word).is_some() => {
-                *flag = truth_of(word) == Some(true);
+            Data::Plain(Value::String(word)) if parse_bool(word).is_some() => {
+                *flag = parse_bool(word) == Some(true);
             }
             _ => self.report_type(&entry.key, &entry.node, "true or false"),
         }
     }
 
-    /// A text, also if YAML reads it as a number or a boolean.
+    /// Reads a string. Also accepts values that YAML parses as a number or a boolean.
     fn text(&mut self, entry: &Entry) -> Option<String> {
         match &entry.node.data {
             Data::Plain(Value::Null) => None,
@@ -175,7 +175,7 @@ impl Reader<'_> {
         }
         if group.key.is_empty() {
             let has_key = entries.iter().any(|entry| entry.key == "key");
-            // `code` has reported a key without an expression.
+            // `code` has already reported an empty `key`.
             if !has_key {
                 self.diagnostics.error(group.origin, InventoryErrorKind::NoKey);
             }

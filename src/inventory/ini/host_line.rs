@@ -15,7 +15,7 @@ pub(super) fn parse(
 ) {
     let words = match shell::split(line.text) {
         Ok(words) => words,
-        Err(mistake) => return diagnostics.error(origin.clone(), mistake),
+        Err(error_kind) => return diagnostics.error(origin.clone(), error_kind),
     };
     let Some((first, rest)) = words.split_first() else { return };
     let at = |word: &shell::Word<'_>| {
@@ -51,7 +51,7 @@ fn variable(
     origin: Origin,
     diagnostics: &mut Diagnostics,
 ) -> Option<(Arc<str>, Arc<Var>)> {
-    let mistake = match word.text.split_once('=') {
+    let error_kind = match word.text.split_once('=') {
         Some(("", _)) => InventoryErrorKind::NoName,
         Some((name, value)) => {
             if word.is_cut_by_comment {
@@ -63,6 +63,6 @@ fn variable(
         }
         None => InventoryErrorKind::NoAssignment { word: word.text.to_string() },
     };
-    diagnostics.error(origin, mistake);
+    diagnostics.error(origin, error_kind);
     None
 }

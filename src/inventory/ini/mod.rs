@@ -1,7 +1,7 @@
 //! Parses INI inventories.
 //!
 //! Lines are trimmed. Lines that start with `#` or `;` are comments. Lines before the first section
-//! belong to `[ungrouped]`. After a wrong section header, the section is skipped, so that one
+//! belong to `[ungrouped]`. After an invalid section header, the section is skipped, so that one
 //! mistake causes one error.
 
 mod header;
@@ -66,7 +66,7 @@ enum Section {
     Hosts(GroupId),
     Children(GroupId),
     Vars(GroupId),
-    /// The header of the section is wrong.
+    /// The section has an invalid header.
     Skipped,
 }
 
@@ -81,8 +81,8 @@ impl Parser<'_> {
     fn parse_line(&mut self, line: &Line, origin: &Origin) {
         match header::parse(line.text) {
             Some(Ok(header)) => self.start_section(&header, origin),
-            Some(Err(mistake)) => {
-                self.diagnostics.error(origin.clone(), mistake);
+            Some(Err(error_kind)) => {
+                self.diagnostics.error(origin.clone(), error_kind);
                 self.section = Section::Skipped;
             }
             None => match self.section {
@@ -114,8 +114,8 @@ impl Parser<'_> {
 
     fn add_child(&mut self, parent: GroupId, line: &Line, origin: &Origin) {
         let Some(name) = header::child_name(line.text) else {
-            let mistake = InventoryErrorKind::ChildName { line: line.text.to_owned() };
-            return self.diagnostics.error(origin.clone(), mistake);
+            let error_kind = InventoryErrorKind::ChildName { line: line.text.to_owned() };
+            return self.diagnostics.error(origin.clone(), error_kind);
         };
         match self.draft.groups.get_index_of(name) {
             Some(child) => self.draft.add_child(parent, child, Some(origin.clone())),
@@ -133,7 +133,7 @@ impl Parser<'_> {
                 }
                 self.draft.set_group_var(group, name, var, self.diagnostics);
             }
-            Err(mistake) => self.diagnostics.error(origin.clone(), mistake),
+            Err(error_kind) => self.diagnostics.error(origin.clone(), error_kind),
         }
     }
 }

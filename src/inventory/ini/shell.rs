@@ -3,12 +3,12 @@
 use crate::InventoryErrorKind;
 use std::borrow::Cow;
 
-/// A word without its quotes, and its column, from 1.
+/// A word without its quotes, and its 1-based column.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Word<'a> {
     pub text: Cow<'a, str>,
     pub column: usize,
-    /// The word ends at a `#` without a blank before it, which starts a comment.
+    /// The word ends at a `#` without whitespace before it, which starts a comment.
     pub is_cut_by_comment: bool,
 }
 
@@ -64,7 +64,7 @@ fn is_special(byte: u8) -> bool {
     matches!(byte, b' ' | b'\t' | b'\r' | b'\n' | b'#' | b'\'' | b'"' | b'\\')
 }
 
-/// Appends the text up to the closing quote. Returns the length with this quote.
+/// Appends the text up to the closing quote. Returns the bytes consumed, including the quote.
 fn single_quoted(rest: &str, text: &mut String) -> Result<usize, InventoryErrorKind> {
     let end = rest.find('\'').ok_or(InventoryErrorKind::OpenQuote)?;
     text.push_str(&rest[..end]);
@@ -90,7 +90,7 @@ fn double_quoted(rest: &str, text: &mut String) -> Result<usize, InventoryErrorK
     }
 }
 
-/// Appends the character behind a backslash, and returns its length.
+/// Appends the character after a backslash, and returns its length.
 fn escaped(rest: &str, text: &mut String) -> Result<usize, InventoryErrorKind> {
     let escaped = rest.chars().next().ok_or(InventoryErrorKind::OpenEscape)?;
     text.push(escaped);

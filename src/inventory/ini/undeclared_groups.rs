@@ -29,7 +29,7 @@ impl UndeclaredGroups {
         }
     }
 
-    /// Removes a group that is declared, and adds it to the parents that refer to it.
+    /// Marks a group as declared, and adds it to the parents that refer to it.
     pub fn declare(&mut self, name: &str, id: GroupId, draft: &mut Draft) {
         if let Some(Expected::Child(parents)) = self.0.swap_remove(name) {
             for (parent, origin) in parents {
@@ -38,13 +38,13 @@ impl UndeclaredGroups {
         }
     }
 
-    /// Reports the groups that are left at the end of the file.
+    /// Reports the groups that are still undeclared at the end of the file.
     pub fn report(self, draft: &Draft, diagnostics: &mut Diagnostics) {
         for (number, (name, expected)) in self.0.iter().enumerate() {
             let known = draft.groups.keys().map(String::as_str);
             let declared = known.filter(|known| !self.0.contains_key(*known));
-            let is_searched = number < MAX_SUGGESTIONS;
-            let nearest = if is_searched { closest_name(name, declared) } else { None };
+            let gets_suggestion = number < MAX_SUGGESTIONS;
+            let nearest = if gets_suggestion { closest_name(name, declared) } else { None };
             match expected {
                 Expected::Declaration(origin) => {
                     let group = name.clone();
@@ -54,12 +54,12 @@ impl UndeclaredGroups {
                 Expected::Child(parents) => {
                     for (parent, origin) in parents {
                         let parent = draft.groups.get_index(*parent).map(|(name, _)| name.clone());
-                        let mistake = InventoryErrorKind::UnknownChild {
+                        let error_kind = InventoryErrorKind::UnknownChild {
                             parent: parent.unwrap_or_default(),
                             child: name.clone(),
                             nearest: nearest.clone(),
                         };
-                        diagnostics.error(origin.clone(), mistake);
+                        diagnostics.error(origin.clone(), error_kind);
                     }
                 }
             }

@@ -5,7 +5,7 @@ pub(super) fn parse(rest: &mut &str, is_negative: bool) -> Option<Value> {
     let end = token_end(rest);
     let (token, after) = rest.split_at(end);
     let value = match radix(token) {
-        Some((digits, radix)) => whole(digits, radix, is_negative)?,
+        Some((digits, radix)) => integer(digits, radix, is_negative)?,
         None => decimal(token, is_negative)?,
     };
     *rest = after;
@@ -29,7 +29,7 @@ fn token_end(text: &str) -> usize {
     end
 }
 
-/// The digits behind a prefix such as `0x`, and their radix.
+/// The digits after a prefix such as `0x`, and their radix.
 fn radix(token: &str) -> Option<(&str, u32)> {
     let radix = match token.get(..2)? {
         "0x" | "0X" => 16,
@@ -47,12 +47,12 @@ fn decimal(token: &str, is_negative: bool) -> Option<Value> {
         if has_leading_zero && digits.bytes().any(|b| b != b'0') {
             return None;
         }
-        return whole(token, 10, is_negative);
+        return integer(token, 10, is_negative);
     }
     float(token, is_negative)
 }
 
-/// Returns `None` if underscores are not allowed where they are.
+/// Returns `None` if an underscore is misplaced.
 fn without_underscores(token: &str) -> Option<String> {
     has_valid_underscores(token).then(|| token.replace('_', ""))
 }
@@ -63,7 +63,7 @@ fn has_valid_underscores(token: &str) -> bool {
     !(token.is_empty() || token.starts_with('_') || token.ends_with('_') || token.contains("__"))
 }
 
-fn whole(digits: &str, radix: u32, is_negative: bool) -> Option<Value> {
+fn integer(digits: &str, radix: u32, is_negative: bool) -> Option<Value> {
     let digits = match radix {
         10 => digits,
         _ => digits.strip_prefix('_').unwrap_or(digits),

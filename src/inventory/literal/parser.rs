@@ -13,7 +13,7 @@ pub(super) fn parse(text: &str) -> Option<Value> {
         true => parser.items(Some(first), None)?,
         false => first,
     };
-    parser.skip_blanks();
+    parser.skip_whitespace();
     parser.rest.is_empty().then_some(value)
 }
 
@@ -25,8 +25,8 @@ struct Parser<'a> {
 }
 
 impl Parser<'_> {
-    /// Skips blanks and a comment, which extends to the end.
-    fn skip_blanks(&mut self) {
+    /// Skips whitespace and a comment, which extends to the end.
+    fn skip_whitespace(&mut self) {
         self.rest = self.rest.trim_start_matches([' ', '\t', '\x0c']);
         if self.rest.starts_with('#') {
             self.rest = "";
@@ -35,7 +35,7 @@ impl Parser<'_> {
 
     /// Consumes `c` if it is the next character.
     fn consume(&mut self, c: char) -> bool {
-        self.skip_blanks();
+        self.skip_whitespace();
         match self.rest.strip_prefix(c) {
             Some(rest) => {
                 self.rest = rest;
@@ -46,7 +46,7 @@ impl Parser<'_> {
     }
 
     fn item(&mut self) -> Option<Value> {
-        self.skip_blanks();
+        self.skip_whitespace();
         let first = self.rest.chars().next()?;
         if matches!(first, '[' | '{') {
             self.unhashable_count += 1;
@@ -57,7 +57,7 @@ impl Parser<'_> {
             '{' => self.nested(Self::braces),
             '+' | '-' => {
                 self.rest = &self.rest[1..];
-                self.skip_blanks();
+                self.skip_whitespace();
                 number::parse(&mut self.rest, first == '-')
             }
             '.' | '0'..='9' => number::parse(&mut self.rest, false),
@@ -65,8 +65,8 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses a member of a set, or a key of a dictionary. Lists, dictionaries, sets, and tuples that contain one of
-    /// them can be neither.
+    /// Parses a member of a set, or a key of a dictionary. Fails for unhashable values: lists, dictionaries, sets,
+    /// and tuples that contain one.
     fn hashable_item(&mut self) -> Option<Value> {
         let count = self.unhashable_count;
         let item = self.item()?;
@@ -90,7 +90,7 @@ impl Parser<'_> {
     fn items(&mut self, first: Option<Value>, close: Option<char>) -> Option<Value> {
         let mut items: Vec<Value> = first.into_iter().collect();
         loop {
-            self.skip_blanks();
+            self.skip_whitespace();
             match close {
                 Some(close) if self.consume(close) => break,
                 None if self.rest.is_empty() => break,
@@ -128,7 +128,7 @@ impl Parser<'_> {
     }
 
     fn set(&mut self, first: Value) -> Option<Value> {
-        let mut known = HashSet::from([equality_key(&first)]);
+        let mut seen = HashSet::from([equality_key(&first)]);
         let mut members = vec![first];
         while !self.consume('}') {
             if !self.consume(',') {
@@ -138,7 +138,7 @@ impl Parser<'_> {
                 break;
             }
             let member = self.hashable_item()?;
-            if known.insert(equality_key(&member)) {
+            if seen.insert(equality_key(&member)) {
                 members.push(member);
             }
         }
@@ -193,9 +193,9 @@ fn equality_key(value: &Value) -> Value {
     match value {
         Value::Bool(truth) => u8::from(*truth).into(),
         Value::Number(number) => {
-            let whole = number.as_f64().filter(|float| number.is_f64() && float.fract() == 0.0);
-            let whole = whole.and_then(|float| Number::from_i128(float as i128));
-            Value::Number(whole.unwrap_or_else(|| number.clone()))
+            let integer = number.as_f64().filter(|float| number.is_f64() && float.fract() == 0.0);
+            let integer = integer.and_then(|float| Number::from_i128(float as i128));
+            Value::Number(integer.unwrap_or_else(|| number.clone()))
         }
         Value::Array(items) => items.iter().map(equality_key).collect(),
         other => other.clone(),

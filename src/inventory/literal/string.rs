@@ -19,7 +19,7 @@ pub(super) fn parse(rest: &mut &str) -> Option<Value> {
     all_are_bytes.map(|_| Value::String(text))
 }
 
-/// One string: its text, whether it has the prefix `b`, and the rest.
+/// Parses one string. Returns its text, whether it has the prefix `b`, and the remaining input.
 fn single(text: &str) -> Option<(String, bool, &str)> {
     // At most two letters are before the quote.
     let quote_at = text.bytes().take(3).position(|byte| matches!(byte, b'\'' | b'"'))?;
@@ -118,7 +118,7 @@ fn hexadecimal<'a>(
     Some(&rest[digits..])
 }
 
-/// Appends the byte or the character with this number.
+/// Appends `number` as a byte or as a Unicode code point.
 fn push_code(number: u32, is_bytes: bool, out: &mut Vec<u8>) -> Option<()> {
     match is_bytes {
         true => out.push((number & 0xff) as u8),

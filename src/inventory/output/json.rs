@@ -12,11 +12,11 @@ pub(super) struct JsonWriter {
     has_items: bool,
 }
 
-/// Bytes that are reserved for the text. Unused pages take no memory, and a text that grows is copied each time.
+/// Bytes to preallocate per host. Unused pages take no memory, whereas each reallocation copies the text.
 const RESERVED_PER_HOST: usize = 1 << 10;
 const MAX_RESERVED: usize = 64 << 20;
-/// The indentation of lines that are not deeper than ten levels.
-const BLANKS: &str = "                                        ";
+/// Indentation for up to ten nesting levels.
+const SPACES: &str = "                                        ";
 
 impl JsonWriter {
     pub fn for_hosts(count: usize) -> Self {
@@ -28,7 +28,7 @@ impl JsonWriter {
         self.text
     }
 
-    /// The text of an entry for [`Self::entry`] where this number of lists and dictionaries is open.
+    /// Serializes a dictionary entry at nesting level `depth`, for later use with [`Self::entry`].
     pub fn entry_text(name: &str, value: &Value, depth: usize) -> String {
         let mut json = Self { depth, ..Self::default() };
         json.string(name);
@@ -42,7 +42,7 @@ impl JsonWriter {
         self.depth
     }
 
-    /// Adds a text of [`Self::entry_text`].
+    /// Appends an entry that [`Self::entry_text`] has serialized.
     pub fn entry(&mut self, text: &str) {
         self.begin_item();
         self.text.push_str(text);
@@ -128,8 +128,8 @@ impl JsonWriter {
 
     fn begin_line(&mut self) {
         self.text.push('\n');
-        match BLANKS.get(..4 * self.depth) {
-            Some(blanks) => self.text.push_str(blanks),
+        match SPACES.get(..4 * self.depth) {
+            Some(spaces) => self.text.push_str(spaces),
             None => self.text.push_str(&"    ".repeat(self.depth)),
         }
     }

@@ -109,7 +109,7 @@ fn write_meta(json: &mut JsonWriter, inventory: &Inventory) {
     json.open('{');
     json.key("hostvars");
     json.open('{');
-    // By the address of the variables that hosts share.
+    // Cache of serialized entries, keyed by the address of the shared variables.
     let mut shared: HashMap<*const Vars, Vec<Entry<'_>>> = HashMap::new();
     for host in hosts {
         let shared = shared
@@ -141,7 +141,7 @@ fn shown_vars(vars: &Vars) -> Vec<(&str, &Var)> {
     vars
 }
 
-/// A variable and its text, which is the same for many hosts.
+/// A serialized variable that many hosts share.
 struct Entry<'a> {
     name: &'a str,
     text: String,

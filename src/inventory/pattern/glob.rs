@@ -33,7 +33,7 @@ impl<'a> NameMatcher<'a> {
         })
     }
 
-    /// The positions of the matching names. `exact` looks up a name without a search through all.
+    /// The positions of the matching names. `exact` looks up a name without a linear scan.
     pub fn positions<'n>(
         &self,
         names: impl Iterator<Item = &'n str>,
@@ -49,7 +49,7 @@ impl<'a> NameMatcher<'a> {
         match self {
             Self::Exact(exact) => *exact == name,
             Self::Glob(regex) => regex.is_match(name),
-            // A regular expression that needs too many steps matches nothing.
+            // A regular expression that exceeds the backtracking limit matches nothing.
             Self::Regex(regex) => regex.is_match(name).unwrap_or(false),
         }
     }
@@ -87,7 +87,7 @@ fn translate(glob: &str) -> String {
 }
 
 /// Translates a character set after its opening bracket: `a-c]`, `!x]`, `]]`. Returns the text after it, too, or `None`
-/// if the set has no end.
+/// if the set is not closed.
 fn translate_set(text: &str) -> Option<(String, &str)> {
     let (negated, body) = match text.strip_prefix('!') {
         Some(body) => (true, body),

@@ -33,9 +33,9 @@ impl Inventory {
     ///
     /// # Errors
     /// The pattern is not valid, or the result is empty. A part without a match is also an error
-    /// (Ansible only warns): a typing error in `!db1` must not select db1.
+    /// (Ansible only warns): a typo in `!db1` must not select db1.
     pub fn select(&self, pattern: &str) -> Result<Vec<String>, InventoryErrors> {
-        self.checked(pattern, self.match_pattern(pattern)?)
+        self.check_selection(pattern, self.match_pattern(pattern)?)
     }
 
     /// Same as [`Self::select`] for playbooks, where `localhost` can be selected although it is not in the
@@ -50,22 +50,22 @@ impl Inventory {
             selection.unmatched.into_iter().partition(is_local);
         selection.unmatched = unmatched;
         selection.hosts.extend(local);
-        self.checked(pattern, selection)
+        self.check_selection(pattern, selection)
     }
 
     /// Returns the hosts of `selection`, or errors for the parts of `pattern` that match none.
-    fn checked(&self, pattern: &str, selection: Selection) -> Result<Vec<String>, InventoryErrors> {
+    fn check_selection(&self, pattern: &str, selection: Selection) -> Result<Vec<String>, InventoryErrors> {
         let is_excluded_localhost =
             |part: &&String| part.strip_prefix('!').is_some_and(|name| LOCALHOST.contains(&name));
         let unmatched = selection.unmatched.iter().filter(|part| !is_excluded_localhost(part));
-        let mistake = |(number, part): (usize, &String)| no_match(self, part, number);
-        let mistakes: Vec<_> = unmatched.enumerate().map(mistake).collect();
-        if !mistakes.is_empty() {
-            return Err(InventoryErrors(mistakes));
+        let error = |(number, part): (usize, &String)| no_match(self, part, number);
+        let errors: Vec<_> = unmatched.enumerate().map(error).collect();
+        if !errors.is_empty() {
+            return Err(InventoryErrors(errors));
         }
         if selection.hosts.is_empty() {
-            let mistake = InventoryErrorKind::NothingSelected { pattern: pattern.to_owned() };
-            return Err(InventoryError { origin: Origin::option("--limit"), kind: mistake }.into());
+            let error_kind = InventoryErrorKind::NothingSelected { pattern: pattern.to_owned() };
+            return Err(InventoryError { origin: Origin::option("--limit"), kind: error_kind }.into());
         }
         Ok(selection.hosts)
     }
@@ -100,8 +100,8 @@ impl Inventory {
     }
 }
 
-/// Replaces each `@file` in a pattern by the lines of the file, so that the pattern can be evaluated several times also if
-/// the file is a pipe.
+/// Replaces each `@file` in a pattern by the lines of the file, so that the pattern can be evaluated several times
+/// even if the file is a pipe.
 ///
 /// # Errors
 /// A file cannot be read.
@@ -127,30 +127,30 @@ fn in_order(parts: &[String]) -> Vec<&str> {
 fn no_match(inventory: &Inventory, part: &str, number: usize) -> InventoryError {
     let name = part.trim_start_matches(['!', '&']);
     if let Some(hosts) = range_of_hosts(inventory, name) {
-        let mistake = InventoryErrorKind::RangeAsPattern { pattern: part.to_owned(), hosts };
-        return InventoryError { origin: Origin::option("--limit"), kind: mistake };
+        let error_kind = InventoryErrorKind::RangeAsPattern { pattern: part.to_owned(), hosts };
+        return InventoryError { origin: Origin::option("--limit"), kind: error_kind };
     }
     let groups = inventory.groups.keys().map(String::as_str);
     let names = groups.chain(inventory.hosts.keys().map(String::as_str));
-    let is_searched = number < MAX_SUGGESTIONS && !glob::is_glob(name);
-    let nearest = if is_searched { closest_name(name, names) } else { None };
-    let mistake = InventoryErrorKind::NoMatch {
+    let gets_suggestion = number < MAX_SUGGESTIONS && !glob::is_glob(name);
+    let nearest = if gets_suggestion { closest_name(name, names) } else { None };
+    let error_kind = InventoryErrorKind::NoMatch {
         pattern: part.to_owned(),
-        // A known name without a match is an empty group, not a typing error.
+        // A known name without a match is an empty group, not a typo.
         nearest: nearest.filter(|nearest| nearest != name),
     };
-    InventoryError { origin: Origin::option("--limit"), kind: mistake }
+    InventoryError { origin: Origin::option("--limit"), kind: error_kind }
 }
 
 /// If `text` is a range as in inventory files (`web[1:3]`) and all its hosts exist, returns them. In a pattern, `[1:3]`
 /// selects by position instead.
 fn range_of_hosts(inventory: &Inventory, text: &str) -> Option<Vec<String>> {
     let names = text.contains('[').then(|| range::expand(text).ok()).flatten()?;
-    let known = |name: &String| inventory.hosts.contains_key(name.as_str());
-    (!names.is_empty() && names.iter().all(known)).then_some(names)
+    let exists = |name: &String| inventory.hosts.contains_key(name.as_str());
+    (!names.is_empty() && names.iter().all(exists)).then_some(names)
 }
 
 fn pattern_error(pattern: &str, cause: String) -> InventoryError {
-    let mistake = InventoryErrorKind::Pattern { pattern: pattern.to_owned(), cause };
-    InventoryError { origin: Origin::option("--limit"), kind: mistake }
+    let error_kind = InventoryErrorKind::Pattern { pattern: pattern.to_owned(), cause };
+    InventoryError { origin: Origin::option("--limit"), kind: error_kind }
 }

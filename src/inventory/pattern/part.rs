@@ -3,8 +3,8 @@ use super::subscript;
 use crate::Inventory;
 use crate::draft::HostId;
 
-/// The hosts of one part, without its `!` or `&`. A host of several matching groups is there several
-/// times, which counts for subscripts, as in Ansible.
+/// The hosts of one part, without its `!` or `&`. As in Ansible, a host in several matching groups appears
+/// several times, which affects subscripts.
 pub(super) fn hosts(inventory: &Inventory, part: &str) -> Result<Vec<HostId>, String> {
     if let Some(id) = inventory.hosts.get_index_of(part) {
         return Ok(vec![id]);

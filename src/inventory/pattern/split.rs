@@ -23,13 +23,13 @@ fn split(pattern: &str) -> Vec<&str> {
     } else if pattern.starts_with('@') || is_address(pattern) {
         vec![pattern]
     } else {
-        at_colons(pattern)
+        split_at_colons(pattern)
     };
     parts.into_iter().map(str::trim).filter(|part| !part.is_empty()).collect()
 }
 
-/// Splits at colons and blanks outside of brackets. Also splits at an unbalanced bracket.
-fn at_colons(pattern: &str) -> Vec<&str> {
+/// Splits at colons and whitespace outside of brackets. Also splits at an unbalanced bracket.
+fn split_at_colons(pattern: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut begin = 0;
     let mut at = 0;
@@ -53,13 +53,13 @@ fn lines_of(path: &str) -> Result<Vec<String>, InventoryErrors> {
     let text = read_text(Path::new(path));
     let text =
         text.and_then(|bytes| String::from_utf8(bytes).map_err(|_| InventoryErrorKind::NotUtf8));
-    let text = text.map_err(|mistake| InventoryError {
+    let text = text.map_err(|error_kind| InventoryError {
         origin: Origin::file(&Path::new(path).into()),
-        kind: match mistake {
+        kind: match error_kind {
             InventoryErrorKind::Read(e) if e.kind() == std::io::ErrorKind::NotFound => {
                 InventoryErrorKind::NoLimitFile
             }
-            mistake => mistake,
+            error_kind => error_kind,
         },
     })?;
     Ok(text.lines().map(str::trim).filter(|line| !line.is_empty()).map(String::from).collect())

@@ -74,7 +74,7 @@ fn localhost_need_not_be_in_the_inventory() {
     assert_eq!(for_play("db1,127.0.0.1"), "db1 127.0.0.1");
 }
 
-/// A file with names of removed hosts must not take minutes.
+/// A `--limit` file with many unknown hosts must not take minutes to report.
 #[test]
 fn only_the_first_misspelt_names_get_suggestions() {
     let error = select(&["wbe2"; 30].join(","));

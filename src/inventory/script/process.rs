@@ -8,24 +8,24 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-/// Scripts ask cloud providers, which can take minutes. Ansible itself waits without a limit.
+/// Scripts query cloud providers, which can take minutes. Ansible itself has no timeout.
 pub(super) const SCRIPT_TIMEOUT: Duration = Duration::from_secs(600);
-/// Time for killed processes to end.
-const KILL_TIME: Duration = Duration::from_secs(5);
+/// How long to wait for killed processes to exit.
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of bytes that are read from each stream.
 const MAX_OUTPUT: u64 = 512 << 20;
 
-struct Ended {
+struct ScriptOutput {
     status: ExitStatus,
     output: Vec<u8>,
-    errors: Vec<u8>,
+    stderr: Vec<u8>,
 }
 
-/// Returns the standard output of a script. After `limit`, kills the script with its child processes.
+/// Returns the standard output of a script. After `timeout`, kills the script with its child processes.
 pub(super) fn output(
     script: &Path,
     arguments: &[&str],
-    limit: Duration,
+    timeout: Duration,
 ) -> Result<Vec<u8>, String> {
     let path = std::path::absolute(script).map_err(|error| error.to_string())?;
     let mut command = Command::new(path);
@@ -36,37 +36,37 @@ pub(super) fn output(
     let pid = child.id();
     let (send, received) = mpsc::channel();
     thread::spawn(move || drop(send.send(wait(child))));
-    let Ok(ended) = received.recv_timeout(limit) else {
+    let Ok(result) = received.recv_timeout(timeout) else {
         if let Ok(pid) = i32::try_from(pid) {
             let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
         }
-        drop(received.recv_timeout(KILL_TIME));
+        drop(received.recv_timeout(KILL_TIMEOUT));
         return Err(format!(
             "the script did not end within {} s, and was killed; run `{} {}` to see what it waits \
              for",
-            limit.as_secs(),
+            timeout.as_secs(),
             script.display(),
             arguments.join(" ")
         ));
     };
-    let Ended { status, output, errors } = ended.map_err(|error| error.to_string())?;
+    let ScriptOutput { status, output, stderr } = result.map_err(|error| error.to_string())?;
     if status.success() {
         return Ok(output);
     }
-    let errors = String::from_utf8_lossy(&errors);
-    let last = errors.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+    let stderr = String::from_utf8_lossy(&stderr);
+    let last = stderr.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
     let last: String = last.chars().take(300).collect();
     Err(format!("the script ended with {status}: {last}"))
 }
 
-/// Reads the output, and waits for the end of the process.
-fn wait(mut child: Child) -> io::Result<Ended> {
-    let (output, errors) = (child.stdout.take(), child.stderr.take());
-    let errors = thread::spawn(move || read_all(errors));
+/// Reads the output, and waits for the process to exit.
+fn wait(mut child: Child) -> io::Result<ScriptOutput> {
+    let (output, stderr) = (child.stdout.take(), child.stderr.take());
+    let stderr = thread::spawn(move || read_all(stderr));
     let output = read_all(output);
-    let errors = errors.join().unwrap_or_else(|_| Ok(Vec::new()));
+    let stderr = stderr.join().unwrap_or_else(|_| Ok(Vec::new()));
     let status = child.wait()?;
-    Ok(Ended { status, output: output?, errors: errors? })
+    Ok(ScriptOutput { status, output: output?, stderr: stderr? })
 }
 
 fn read_all(stream: Option<impl Read>) -> io::Result<Vec<u8>> {
@@ -83,7 +83,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
     use std::time::Instant;
 
-    /// The child process holds the pipe `alive` open, so that its end can be noticed.
+    /// The child process holds the pipe `alive` open, so that the test can detect its exit.
     #[test]
     fn hanging_script_is_killed_with_its_children() {
         for closes_output in [true, false] {

@@ -86,7 +86,7 @@ fn errors_of_a_file_are_limited() {
     assert_eq!(lines[100], "/letter.ini: 500 more errors; check whether this file is an inventory");
 }
 
-/// Backups, settings and notes lie beside inventories.
+/// Inventory folders also contain backups, settings and notes.
 #[test]
 fn only_inventories_of_a_folder_are_read() {
     let folder = tempfile::tempdir().unwrap();
@@ -155,7 +155,7 @@ fn failing_script_is_an_error_with_its_last_line() {
     assert!(run("#!/bin/sh\necho h1\n").contains("the script's output is not JSON"));
 }
 
-/// `ansible-inventory` marks texts of plugins, which are no templates.
+/// `ansible-inventory` marks strings from plugins as unsafe, so that they are not rendered.
 #[test]
 fn saved_lists_of_ansible_are_read() {
     let text = r#"{"agents": {"hosts": ["h1", "h2"]}, "_meta": {"hostvars": {
@@ -163,23 +163,23 @@ fn saved_lists_of_ansible_are_read() {
         "h1": {"ansible_host": {"__ansible_unsafe": "10.0.0.1"}}}}}"#;
     let mut inventory = load_text("hosts.json", text).unwrap();
     assert!(inventory.list_json().contains(r#""__ansible_unsafe": "10.0.0.1""#));
-    inventory.render_templates(&Unmarked);
+    inventory.render_templates(&UnwrapUnsafe);
     assert_eq!(inventory.connection("h1").unwrap().address, "10.0.0.1");
     let second = inventory.connection("h2").unwrap();
     assert_eq!((second.address.as_str(), second.port), ("10.0.0.2", Some(2222)));
 }
 
-/// Removes the marks of texts without templates.
-struct Unmarked;
+/// A template engine that only unwraps `__ansible_unsafe` strings.
+struct UnwrapUnsafe;
 
-impl TemplateEngine for Unmarked {
+impl TemplateEngine for UnwrapUnsafe {
     fn render(&self, _: &Inventory, host: &Host, names: &[&str]) -> Vec<Result<Value, String>> {
         let value = |name: &&str| host.var(name).unwrap().value["__ansible_unsafe"].clone();
         names.iter().map(|name| Ok(value(name))).collect()
     }
 }
 
-/// Files as people save them give the same inventory.
+/// CRLF, CR, a byte order mark and UTF-16 all give the same inventory.
 #[test]
 fn encodings_and_line_ends_do_not_matter() {
     let utf16 = |text: &str| {
@@ -217,9 +217,9 @@ fn extensions_can_be_in_upper_case() {
 }
 
 /// Replaces `{{ name }}` by the value of that variable.
-struct Names;
+struct SubstituteVariable;
 
-impl TemplateEngine for Names {
+impl TemplateEngine for SubstituteVariable {
     fn render(&self, _: &Inventory, host: &Host, names: &[&str]) -> Vec<Result<Value, String>> {
         let value = |name: &str| {
             let text = host.var(name)?.as_text()?;
@@ -235,12 +235,12 @@ fn only_needed_values_must_be_decrypted() {
     let hosts = fixture("vault/hosts.ini");
     let open = |passwords: VaultPasswords| {
         let mut inventory = load(&[hosts.to_str().unwrap()], passwords).unwrap();
-        inventory.render_templates(&Names);
+        inventory.render_templates(&SubstituteVariable);
         inventory
     };
     let file = PathBuf::from(format!("dev@{}", fixture("vault/password").display()));
-    let known = open(VaultPasswords::new(vec![file], Vec::new()));
-    let vars = known.connection("h1").unwrap();
+    let unlocked = open(VaultPasswords::new(vec![file], Vec::new()));
+    let vars = unlocked.connection("h1").unwrap();
     assert_eq!(vars.user.as_deref(), Some("ann"));
     assert_eq!(vars.elevation.password.unwrap().expose(), "correct horse");
     let locked = open(VaultPasswords::default());
@@ -252,17 +252,17 @@ fn only_needed_values_must_be_decrypted() {
 }
 
 #[test]
-fn referenced_passwords_are_the_characters_in_the_file() {
+fn referenced_passwords_keep_their_source_text() {
     let text = "h ansible_ssh_pass='{{ pin }}' ansible_user='{{ none }}' pin=0x10\n";
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("hosts.ini");
     std::fs::write(&path, text).unwrap();
     let mut inventory = load(&[path.to_str().unwrap()], VaultPasswords::default()).unwrap();
-    inventory.render_templates(&Names);
+    inventory.render_templates(&SubstituteVariable);
     let error = inventory.connection("h").unwrap_err().to_string();
     assert!(error.contains("'ansible_user' cannot be rendered: undefined"), "{error}");
     std::fs::write(&path, text.replace("none", "pin")).unwrap();
     let mut inventory = load(&[path.to_str().unwrap()], VaultPasswords::default()).unwrap();
-    inventory.render_templates(&Names);
+    inventory.render_templates(&SubstituteVariable);
     assert_eq!(inventory.connection("h").unwrap().password.unwrap().expose(), "0x10");
 }

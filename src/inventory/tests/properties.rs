@@ -1,4 +1,4 @@
-//! Properties for arbitrary texts, and the time for large ones.
+//! Property tests on arbitrary input, and a performance test on large inventories.
 
 #![allow(
     clippy::unwrap_used,
@@ -17,7 +17,7 @@ fn parse(text: &str) -> Result<Inventory, InventoryErrors> {
     Inventory::parse(text, Path::new("hosts.ini"), &ExtraVars::default())
 }
 
-/// Typical lines, valid and damaged.
+/// Typical lines, valid and malformed.
 fn line() -> impl Strategy<Value = String> {
     let pieces = prop::sample::select(vec![
         "web",
@@ -93,7 +93,7 @@ proptest! {
         }
     }
 
-    /// Damaged YAML and TOML files are read or refused.
+    /// Malformed YAML and TOML files are either parsed or rejected.
     #[test]
     fn any_file_does_not_panic(
         lines in prop::collection::vec(line(), 0..12), indents in prop::collection::vec(0usize..4, 12),
@@ -170,7 +170,7 @@ proptest! {
     }
 }
 
-/// 10,000 hosts, and 100,000 with `MESOFORM_LONG=1`: a quadratic step would take hours. The limit is
+/// 10,000 hosts, and 100,000 with `MESOFORM_LONG=1`: a quadratic step would take hours. The time limit is
 /// for debug builds on a busy machine.
 #[test]
 fn large_inventories_are_read() {

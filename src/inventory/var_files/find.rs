@@ -28,7 +28,7 @@ impl Listing {
         Ok(Some(Self { folder: folder.to_owned(), names }))
     }
 
-    /// Files for a group or host. Only the first match counts: `NAME` (folder or file), `.yml`,
+    /// Files for a group or host. Only the first match is used: `NAME` (folder or file), `.yml`,
     /// `.yaml`, `.json`.
     pub fn files_of(&self, name: &str) -> Result<Vec<PathBuf>, InventoryErrors> {
         let mut candidate = name.to_owned();
@@ -54,8 +54,8 @@ impl Listing {
 /// Collects all files in a folder and its subfolders, sorted, without hidden files and backups. As in Ansible, also
 /// skips subfolders with an extension, and files with one that is not in [`EXTENSIONS`].
 fn collect(folder: &Path, files: &mut Vec<PathBuf>, depth: usize) -> Result<(), InventoryErrors> {
-    let failed = |mistake| -> InventoryErrors {
-        InventoryError { origin: Origin::file(&folder.into()), kind: mistake }.into()
+    let failed = |error_kind| -> InventoryErrors {
+        InventoryError { origin: Origin::file(&folder.into()), kind: error_kind }.into()
     };
     if depth == MAX_DEPTH {
         return Err(failed(InventoryErrorKind::Nesting { limit: MAX_DEPTH }));

@@ -147,14 +147,14 @@ pub(crate) fn read_file(
 }
 
 fn read_or_report(path: &Path, origin: &Origin, diagnostics: &mut Diagnostics) -> Option<String> {
-    let mistake = match read_text(path).map(String::from_utf8) {
+    let error_kind = match read_text(path).map(String::from_utf8) {
         Ok(Ok(text)) => return Some(text),
         Ok(Err(_)) => InventoryErrorKind::NotUtf8,
         Err(InventoryErrorKind::Read(e)) if e.kind() == std::io::ErrorKind::NotFound => {
             InventoryErrorKind::NoVarFile
         }
-        Err(mistake) => mistake,
+        Err(error_kind) => error_kind,
     };
-    diagnostics.error(origin.clone(), mistake);
+    diagnostics.error(origin.clone(), error_kind);
     None
 }

@@ -13,8 +13,7 @@ use std::num::NonZeroU32;
 
 const ITERATIONS: u32 = 10_000;
 
-/// The key of the dictionary that stands for an encrypted value, as in the output of
-/// `ansible-inventory`.
+/// A dictionary with only this key wraps an encrypted value, as in the output of `ansible-inventory`.
 pub const VAULT: &str = "__ansible_vault";
 
 /// Whether a file is encrypted as a whole.
@@ -24,7 +23,7 @@ pub fn is_encrypted(text: &str) -> bool {
 
 /// An encrypted text.
 struct Vault<'a> {
-    /// The name of its password, since version 1.2.
+    /// The vault ID, which names the password. Only in format 1.2.
     label: Option<&'a str>,
     salt: Vec<u8>,
     mac: Vec<u8>,
@@ -54,7 +53,7 @@ impl<'a> Vault<'a> {
         Ok(Self { label: fields.next(), salt, mac, ciphertext })
     }
 
-    /// Returns `None` if it has another password.
+    /// Returns `None` if the password is wrong.
     fn decrypt(&self, password: &str) -> Option<Vec<u8>> {
         // 32 bytes for the cipher, 32 for the MAC, and the first value of the counter.
         let mut keys = [0; 80];

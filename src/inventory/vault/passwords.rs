@@ -15,14 +15,14 @@ pub type Ask = fn(&str) -> Option<String>;
 pub struct VaultPasswords {
     passwords: Vec<Arc<Password>>,
     ask: Option<Ask>,
-    /// Decrypted values, by their encrypted texts. `None`: no password fits.
+    /// Cache of decrypted values, keyed by ciphertext. `None` means that no password decrypts the value.
     values: Arc<Mutex<HashMap<String, Option<String>>>>,
 }
 
 struct Password {
     source: Source,
     /// The password, or why it cannot be read. Set at the first use.
-    known: OnceLock<Result<String, String>>,
+    value: OnceLock<Result<String, String>>,
 }
 
 enum Source {
@@ -47,7 +47,7 @@ impl VaultPasswords {
     /// `ids` are identities as in Ansible's `--vault-id`: `PATH`, `LABEL@PATH` or `LABEL@prompt`. `typed`
     /// are passwords that the operator has entered.
     pub fn new(ids: Vec<PathBuf>, typed: Vec<String>) -> Self {
-        let password = |source, known| Arc::new(Password { source, known });
+        let password = |source, value| Arc::new(Password { source, value });
         let by_id = ids.into_iter().map(|id| password(Source::of(id), OnceLock::new()));
         let typed = typed.into_iter().map(|text| password(Source::Typed, OnceLock::from(Ok(text))));
         Self { passwords: by_id.chain(typed).collect(), ..Self::default() }
@@ -59,7 +59,7 @@ impl VaultPasswords {
         Self { ask: Some(ask), ..self }
     }
 
-    /// Decrypts a vault. Passwords that cannot be read only matter if no other one fits.
+    /// Decrypts a vault. Passwords that cannot be read only matter if no other password works.
     ///
     /// # Errors
     /// No password decrypts it.
@@ -68,7 +68,7 @@ impl VaultPasswords {
     }
 
     /// Same as [`Self::decrypt`] for the value of a variable. An inventory is read and merged several times, and each
-    /// decryption takes milliseconds, so the result is kept.
+    /// decryption takes milliseconds, so the result is cached.
     pub(crate) fn decrypt_value(&self, text: &str) -> Option<String> {
         let values = || self.values.lock().unwrap_or_else(PoisonError::into_inner);
         let cached = values().get(text).cloned();
@@ -80,7 +80,7 @@ impl VaultPasswords {
     }
 
     /// Tries the first `count` passwords: like Ansible, begins with those that have the label of the vault, and then
-    /// prefers those for which the operator is not asked.
+    /// prefers those that need no prompt.
     fn decrypt_with(&self, count: usize, text: &str) -> Result<String, String> {
         let vault = Vault::parse(text)?;
         let rank = |password: &Password| match &password.source {
@@ -93,7 +93,7 @@ impl VaultPasswords {
         order.sort_by_key(|(_, password)| rank(password));
         let mut failures: Vec<&str> = Vec::new();
         for (number, password) in order {
-            match password.known.get_or_init(|| self.read(number, &password.source)) {
+            match password.value.get_or_init(|| self.read(number, &password.source)) {
                 Ok(password) => {
                     if let Some(clear) = vault.decrypt(password) {
                         let text = String::from_utf8(clear);
@@ -125,7 +125,7 @@ impl VaultPasswords {
                 };
                 self.ask.and_then(|ask| ask(question)).ok_or_else(missing)?
             }
-            // `Password::known` has it from the beginning, so this is never read.
+            // Unreachable: `Password::value` is initialized up front for typed passwords.
             Source::Typed => String::new(),
         };
         match password.is_empty() {
@@ -134,7 +134,7 @@ impl VaultPasswords {
         }
     }
 
-    /// Reads the password file of the password with this `number`. The file can be encrypted with one of the earlier
+    /// Reads the file of the password at index `number`. The file can be encrypted with one of the earlier
     /// passwords.
     fn read_file(&self, number: usize, file: &Path) -> Result<String, String> {
         let text = file.to_string_lossy();
@@ -258,7 +258,7 @@ mod tests {
         assert!(read_password(&file, None).is_err());
         std::fs::write(&file, "two words\n").unwrap();
         assert_eq!(read_password(&file, None).as_deref(), Ok("two words"));
-        // Spaces other than those of ASCII belong to the password.
+        // Non-ASCII whitespace is part of the password.
         std::fs::write(&file, " two words\u{a0} \r\n").unwrap();
         assert_eq!(read_password(&file, None).as_deref(), Ok("two words\u{a0}"));
         std::fs::write(&file, "#!/bin/sh\necho \"for $*\"\n").unwrap();

@@ -49,7 +49,7 @@ pub fn read_tag(tag: &str, data: Data) -> Option<Result<Data, String>> {
     })
 }
 
-/// Marks all texts, so that they are not rendered.
+/// Marks all strings as unsafe, so that they are not rendered.
 fn mark_unsafe(data: &mut Data) {
     match data {
         Data::Plain(value) if value.is_string() => *value = json!({ UNSAFE: value }),

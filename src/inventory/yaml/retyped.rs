@@ -6,7 +6,7 @@ use crate::node::{Data, Entry, Node};
 use crate::notice::NoticeKind;
 use crate::{Origin, Value};
 
-/// Variables whose values are texts, also those in a dictionary.
+/// Variables whose values must be strings, including values nested in a dictionary.
 const TEXT_VARIABLES: &[&str] = &[
     "mesoform_attributes",
     "mesoform_cluster_name",

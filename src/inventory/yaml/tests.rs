@@ -6,12 +6,12 @@ use serde_json::{Map, Value, json};
 fn read(text: &str) -> Result<Value, String> {
     let mut diagnostics = Diagnostics::default();
     let vars = variables(text, &Origin::option("f.yml"), &mut diagnostics);
-    diagnostics.conclude().map_err(|errors| errors.to_string())?;
+    diagnostics.into_result().map_err(|errors| errors.to_string())?;
     let map = vars.iter().map(|(name, var)| (name.to_string(), var.value.clone()));
     Ok(Value::Object(map.collect::<Map<_, _>>()))
 }
 
-/// As in Python, the last value counts. Keys that override merged ones are no mistakes.
+/// As in Python, the last value wins. Overriding a key from a `<<` merge is not reported.
 #[test]
 fn duplicate_keys_cause_notices() {
     let text = "a: 1\nb: &b {x: 1}\na: 2\nc: {<<: *b, x: 2, y: 3, y: 4}\n";
@@ -20,7 +20,7 @@ fn duplicate_keys_cause_notices() {
     let names: Vec<&str> = vars.keys().map(|name| &**name).collect();
     assert_eq!(names, ["a", "b", "c"]);
     assert_eq!((&vars["a"].value, &vars["c"].value), (&json!(2), &json!({"x": 2, "y": 4})));
-    let notices = diagnostics.conclude().unwrap();
+    let notices = diagnostics.into_result().unwrap();
     let notices: Vec<String> = notices.iter().map(ToString::to_string).collect();
     insta::assert_snapshot!(notices.join("\n"), @r"
     f.yml:4:25: the key 'y' is in the same dictionary at f.yml:4:19, and only the last one counts; merge the two, or remove one
@@ -36,7 +36,7 @@ fn errors_have_line_numbers() {
 }
 
 #[test]
-fn tags_of_ansible_are_known() {
+fn ansible_tags_are_supported() {
     let text = "a: !unsafe '{{ b }}'\nc: !vault x\n";
     let (a, c) = (json!({"__ansible_unsafe": "{{ b }}"}), json!({"__ansible_vault": "x"}));
     assert_eq!(read(text), Ok(json!({"a": a, "c": c})));
@@ -74,7 +74,7 @@ fn changed_values_cause_notices() {
                 mesoform_extra_files: [{path: /a, mode: 0644}]\nzoo_id: 1_0\n";
     let mut diagnostics = Diagnostics::default();
     variables(text, &Origin::option("f.yml"), &mut diagnostics);
-    let notices = diagnostics.conclude().unwrap();
+    let notices = diagnostics.into_result().unwrap();
     let notices: Vec<String> = notices.iter().map(ToString::to_string).collect();
     insta::assert_snapshot!(notices.join("\n"), @r"
     f.yml:1:29: in mesoform_attributes, YAML reads 010 as 8; write '010' in quotes to keep it

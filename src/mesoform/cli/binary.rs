@@ -11,7 +11,7 @@ pub struct BinaryOptions {
 
 impl BinaryOptions {
     /// # Errors
-    /// All files that are not binaries for hosts, with the reasons.
+    /// Lists each file that cannot be used as a binary for hosts, with the reason.
     pub async fn load(&self) -> Result<NamedBinaries, ArtifactError> {
         NamedBinaries::load(&self.binaries).await
     }

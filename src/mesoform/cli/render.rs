@@ -16,7 +16,7 @@ pub struct RenderArgs {
     /// Only render this host
     #[arg(long, value_name = "HOST")]
     pub host: Option<String>,
-    // Without `--enrol-at`, since only `mesoform serve` accepts unknown machines.
+    // Conflicts with `--enrol-at`, since only `mesoform serve` accepts unknown machines.
     /// Render one document for machines whose names and addresses are not known yet: agent, master,
     /// or master,agent for machines with both roles
     #[arg(long, value_enum, value_name = "ROLE", value_delimiter = ',', conflicts_with_all = ["host", "no_token", "enrol_at"])]

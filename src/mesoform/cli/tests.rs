@@ -65,7 +65,7 @@ fn output_option_is_found_in_invalid_command_lines() {
     }
 }
 
-/// All calls of `mesoform` in a document, after a prompt or in backquotes.
+/// All calls of `mesoform` in a document, after a prompt or in backticks.
 fn calls(document: &str) -> Vec<String> {
     let (code, prose): (Vec<_>, Vec<_>) =
         document.split("```").enumerate().partition(|(n, _)| n % 2 == 1);

@@ -1,4 +1,4 @@
-//! Hints for common mistakes on the command line, where clap has none or a wrong one.
+//! Hints for common mistakes on the command line, where clap gives no hint or a misleading one.
 
 use super::Cli;
 use clap::CommandFactory as _;
@@ -21,7 +21,7 @@ const OPTIONS: [(&[&str], &str); 2] = [
 /// Adds a hint to `error`. `command` is the first argument.
 pub fn add(mut error: clap::Error, command: Option<&str>) -> clap::Error {
     match error.kind() {
-        // After a command such as `hosts`, the word is one of its actions, and clap suggests a similar one.
+        // After a command such as `hosts`, the word is meant as its subcommand, for which clap's suggestion is fine.
         ErrorKind::InvalidSubcommand if !command.is_some_and(is_command) => {
             suggest_command(&mut error);
         }
@@ -47,8 +47,8 @@ fn is_command(word: &str) -> bool {
 
 fn suggest_command(error: &mut clap::Error) {
     let word = text(error, ContextKind::InvalidSubcommand).unwrap_or_default();
-    let known = COMMANDS.iter().find(|(words, _)| words.contains(&word.as_str()));
-    let names = match (known, error.get(ContextKind::SuggestedSubcommand)) {
+    let entry = COMMANDS.iter().find(|(words, _)| words.contains(&word.as_str()));
+    let names = match (entry, error.get(ContextKind::SuggestedSubcommand)) {
         (Some((_, name)), _) => vec![(*name).to_owned()],
         (None, Some(ContextValue::Strings(names))) => {
             // Do not suggest internal commands.
@@ -69,8 +69,8 @@ fn suggest_command(error: &mut clap::Error) {
 
 fn tip(word: &str, command: &str) -> Option<String> {
     if word.starts_with('-') {
-        let known = OPTIONS.iter().find(|(names, _)| names.contains(&word));
-        return known.map(|(_, tip)| (*tip).to_owned());
+        let entry = OPTIONS.iter().find(|(names, _)| names.contains(&word));
+        return entry.map(|(_, tip)| (*tip).to_owned());
     }
     match command {
         "apply" => Some(format!("use --cloud-config {word} for the document")),

@@ -27,7 +27,7 @@ pub fn run(args: ApplyArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Applies documents in any language: a `#cloud-config`, or a part of a play.
+/// Executes both kinds of documents: a `#cloud-config`, or a part of a play.
 struct AnyDocument;
 
 impl DocumentExecutor for AnyDocument {

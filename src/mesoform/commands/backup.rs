@@ -19,7 +19,7 @@ pub async fn run(args: BackupArgs) -> anyhow::Result<Exit> {
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
-    let target = follow_link(&args.file)?;
+    let target = follow_symlink(&args.file)?;
     let partial_file = create_partial_file(&target)?;
     let mut sink = tokio::fs::File::from_std(partial_file.as_file().try_clone()?);
     let host = until_interrupted(&mut run, async |run| backup(run, &mut sink).await).await;
@@ -42,9 +42,9 @@ pub async fn run(args: BackupArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// The file to replace. A link stays, since it may lead to another disk.
-fn follow_link(file: &Path) -> anyhow::Result<PathBuf> {
-    // Checked before the link is resolved: /dev/stdout can lead to a pipe, which has no path.
+/// Returns the file to replace. A symlink is followed instead of replaced, since it may point to another disk.
+fn follow_symlink(file: &Path) -> anyhow::Result<PathBuf> {
+    // Checked before the symlink is resolved: /dev/stdout can point to a pipe, which has no path.
     if let Ok(found) = std::fs::metadata(file) {
         let name = file.display();
         if !found.is_file() && !found.is_dir() {
@@ -104,18 +104,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let [link, target] = ["last", "quorum.backup"].map(|name| dir.path().join(name));
         std::os::unix::fs::symlink("quorum.backup", &link).unwrap();
-        let error = format!("{:#}", follow_link(&link).unwrap_err());
+        let error = format!("{:#}", follow_symlink(&link).unwrap_err());
         assert!(error.contains("last is a link without a target"), "{error}");
         std::fs::write(&target, "").unwrap();
-        assert_eq!(follow_link(&link).unwrap(), target.canonicalize().unwrap());
-        assert_eq!(follow_link(&target).unwrap(), target);
+        assert_eq!(follow_symlink(&link).unwrap(), target.canonicalize().unwrap());
+        assert_eq!(follow_symlink(&target).unwrap(), target);
     }
 
     #[test]
     fn invalid_target_is_refused() {
         let dir = tempfile::tempdir().unwrap();
         let error_for =
-            |path: &Path| match follow_link(path).and_then(|it| create_partial_file(&it)) {
+            |path: &Path| match follow_symlink(path).and_then(|it| create_partial_file(&it)) {
                 Ok(_) => String::new(),
                 Err(error) => format!("{error:#}"),
             };
@@ -125,7 +125,7 @@ mod tests {
         nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRWXU).unwrap();
         assert!(error_for(Path::new("/dev/null")).contains("not a regular file"));
         assert!(error_for(&pipe).contains("not a regular file"));
-        // The output of the tests may be a file.
+        // The test's stdout may be a regular file.
         assert!(error_for(Path::new("/dev/stdout")).contains("file for the backup"));
         let missing_folder = error_for(&dir.path().join("none/quorum.backup"));
         assert!(

@@ -68,7 +68,7 @@ fn file_table(files: &[ReleaseFile]) -> String {
     for (folder, count) in folders {
         table.row(vec![format!("{}/", folder.display()), format!("{count} files"), String::new()]);
     }
-    // Not shortened for the terminal, since the hashes are for copying.
+    // Not truncated to the terminal width, since users copy the hashes.
     table.text(None)
 }
 

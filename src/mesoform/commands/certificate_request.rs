@@ -5,7 +5,7 @@ use reqwest::{Client, Error, StatusCode};
 use std::any::Any;
 use std::time::Duration;
 
-/// For each server.
+/// Applies to each server separately.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `tls` is a rustls configuration.
@@ -20,21 +20,21 @@ pub fn client(tls: impl Any, timeout: Duration) -> anyhow::Result<Client> {
         .context("cannot create the HTTP client")
 }
 
-/// Sends JSON, and returns an answer of at most `max_answer` bytes. Errors do not name the URL.
+/// Sends JSON, and returns a response of at most `max_response_size` bytes. Errors do not name the URL.
 pub async fn post(
     client: &Client,
     url: &str,
     json: String,
-    max_answer: usize,
+    max_response_size: usize,
 ) -> anyhow::Result<(StatusCode, Vec<u8>)> {
     let request = client.post(url).header("content-type", "application/json").body(json);
-    let mut answer = request.send().await.map_err(Error::without_url)?;
+    let mut response = request.send().await.map_err(Error::without_url)?;
     let mut bytes = Vec::new();
-    while let Some(chunk) = answer.chunk().await.map_err(Error::without_url)? {
-        if bytes.len() + chunk.len() > max_answer {
-            bail!("the response is longer than {max_answer} bytes");
+    while let Some(chunk) = response.chunk().await.map_err(Error::without_url)? {
+        if bytes.len() + chunk.len() > max_response_size {
+            bail!("the response is longer than {max_response_size} bytes");
         }
         bytes.extend_from_slice(&chunk);
     }
-    Ok((answer.status(), bytes))
+    Ok((response.status(), bytes))
 }

@@ -3,7 +3,7 @@
 use crate::render::one_line;
 use std::io::{BufRead, IsTerminal, Write};
 
-/// The information, the question, and the answer that confirms the action.
+/// A confirmation prompt: the lines to print first, the question, and the answer that confirms the action.
 pub struct Confirmation {
     pub lines: Vec<String>,
     pub question: String,
@@ -30,7 +30,7 @@ fn read_confirmation(question: &Confirmation) -> bool {
     read.is_ok() && answer.trim() == question.answer
 }
 
-/// Locks standard error only for this text, and not until the answer, so that the handler for Ctrl-C can print.
+/// Locks stderr only while it writes, not while waiting for the answer, so that the Ctrl-C handler can print.
 fn print(text: &str) {
     let mut err = std::io::stderr().lock();
     let _ = err.write_all(text.as_bytes()).and_then(|()| err.flush());

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Seconds to wait until instances have moved away from the hosts that `--limit` selects.
-const TIMEOUT: u64 = 120;
+const DRAIN_TIMEOUT_SECS: u64 = 120;
 
 /// `mesoform down -i INV`.
 pub async fn run(args: DownArgs) -> anyhow::Result<Exit> {
@@ -37,21 +37,21 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let spec = resolve(&inventory)?;
     let cluster = spec.name;
     let machine_hosts: BTreeSet<&str> = machines.fleet.hosts().collect();
-    let others = spec.hosts.into_iter().map(|host| host.name);
-    let others: Vec<String> =
-        others.filter(|host| is_selected(host) && !machine_hosts.contains(host.as_str())).collect();
+    let non_cloud_hosts = spec.hosts.into_iter().map(|host| host.name);
+    let non_cloud_hosts: Vec<String> =
+        non_cloud_hosts.filter(|host| is_selected(host) && !machine_hosts.contains(host.as_str())).collect();
     if !args.yes
         && !devices.is_empty()
-        && !confirm(deletion_confirmation(&cluster, &devices, &others)).await
+        && !confirm(deletion_confirmation(&cluster, &devices, &non_cloud_hosts)).await
     {
         return Err(RunError::Refused("nothing was deleted".into()).into());
     }
     let output = args.output;
-    // If hosts remain, instances move to them first, and hosts that are not machines lose their services.
-    if selected.is_some() || !others.is_empty() {
+    // If hosts remain, instances move to them first, and the services are removed from non-cloud hosts.
+    if selected.is_some() || !non_cloud_hosts.is_empty() {
         // The question about the machines also names the other hosts.
         let yes = args.yes || !devices.is_empty();
-        remove(DownArgs { destroy: false, yes, ..args }).await.map_err(with_remedy)?;
+        remove(DownArgs { destroy: false, yes, ..args }).await.map_err(add_unreachable_hint)?;
     }
     machines.fleet.delete_all(&machines.found, &devices).await.map_err(to_run_error)?;
     let hosts: Vec<&str> = devices.iter().map(|device| device.labels.host.as_str()).collect();
@@ -75,8 +75,9 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// `down --destroy` needs a connection to its hosts if other hosts remain. `hosts delete` needs none.
-fn with_remedy(error: anyhow::Error) -> anyhow::Error {
+/// Adds a hint to "unreachable" errors: if other hosts remain, `down --destroy` must connect to the hosts that it
+/// deletes, whereas `hosts delete` does not.
+fn add_unreachable_hint(error: anyhow::Error) -> anyhow::Error {
     match error.downcast() {
         Ok(RunError::Unreachable(message)) => RunError::Unreachable(format!(
             "{message}; no machine was deleted; `mesoform hosts delete HOST` deletes one that cannot be reached"
@@ -138,7 +139,7 @@ async fn remove(args: DownArgs) -> anyhow::Result<Exit> {
     finish(args.output, &summary, &object, &text)
 }
 
-/// Drains `agents`. Instances that cannot run on other hosts end when their host is removed.
+/// Drains `agents`. Instances that cannot move to other hosts stop when their host is removed.
 /// Returns the run, for `undrain`.
 async fn drain_agents(
     args: &DownArgs,
@@ -146,7 +147,7 @@ async fn drain_agents(
     agents: &[String],
     observer: &Arc<dyn RunObserver>,
 ) -> Option<Run> {
-    let settings = RunSettings::new(OperatorDirUse::MayBeMissing).with_timeout(TIMEOUT);
+    let settings = RunSettings::new(OperatorDirUse::MayBeMissing).with_timeout(DRAIN_TIMEOUT_SECS);
     let mut run = cluster_scope.run(&args.hosts, observer.clone(), settings).ok()?;
     if let Err(error) = drain(&mut run, agents).await {
         let message = format!("some instances could not be moved to other hosts: {error}");
@@ -176,12 +177,12 @@ impl EtcdLeftover {
     }
 }
 
-/// The question before machines are deleted. `others`: hosts that are not machines of a provider.
-fn deletion_confirmation(cluster: &str, devices: &[Device], others: &[String]) -> Confirmation {
+/// The question before machines are deleted. `non_cloud_hosts`: hosts that are not machines of a provider.
+fn deletion_confirmation(cluster: &str, devices: &[Device], non_cloud_hosts: &[String]) -> Confirmation {
     let machines =
         devices.iter().map(|device| format!("{}: delete {}", device.labels.host, describe(device)));
-    let hosts = others.iter().map(|host| format!("{host}: remove the services and their data"));
-    let and_others = if others.is_empty() { "" } else { ", and removes it from the other hosts" };
+    let hosts = non_cloud_hosts.iter().map(|host| format!("{host}: remove the services and their data"));
+    let and_others = if non_cloud_hosts.is_empty() { "" } else { ", and removes it from the other hosts" };
     Confirmation {
         lines: machines.chain(hosts).collect(),
         question: format!(
@@ -192,7 +193,7 @@ fn deletion_confirmation(cluster: &str, devices: &[Device], others: &[String]) -
     }
 }
 
-/// What was removed. `selected`: the hosts of `--limit`, if it excludes others.
+/// Describes what was removed. `selected` holds the hosts of `--limit`, or `None` if all hosts are selected.
 fn removal_message(cluster: &str, selected: Option<&[String]>) -> String {
     match selected {
         None => format!("the cluster {cluster:?} was removed"),
@@ -245,11 +246,11 @@ mod tests {
     }
 
     #[test]
-    fn unreachable_machines_have_a_remedy() {
-        let error = with_remedy(RunError::Unreachable("m1 cannot be reached".into()).into());
+    fn unreachable_error_has_a_hint() {
+        let error = add_unreachable_hint(RunError::Unreachable("m1 cannot be reached".into()).into());
         assert!(matches!(error.downcast_ref(), Some(RunError::Unreachable(_))), "{error:?}");
         assert!(error.to_string().contains("`mesoform hosts delete HOST`"), "{error}");
-        let refused = with_remedy(RunError::Refused("nothing was removed".into()).into());
+        let refused = add_unreachable_hint(RunError::Refused("nothing was removed".into()).into());
         assert_eq!(refused.to_string(), "nothing was removed");
     }
 }

@@ -12,9 +12,9 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Time limit for the answer of the scheduler, which waits up to 45 s for the leading one. The operator's side gives up
-/// after a minute.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(50);
+/// Timeout for the request to the local scheduler, which waits up to 45 s for the leader. The operator's command times
+/// out after a minute.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// `mesoform drain HOST -i INV`.
 pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
@@ -45,7 +45,7 @@ pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
     finish(args.output, &summary, &object, &text)
 }
 
-/// "jenkins: 2, chronos: 1"
+/// Formats the task counts by framework: "jenkins: 2, chronos: 1".
 pub fn by_framework(tasks: &[ForeignTasks]) -> String {
     let text = |tasks: &ForeignTasks| format!("{}: {}", printable(&tasks.name), tasks.tasks);
     tasks.iter().map(text).collect::<Vec<_>>().join(", ")
@@ -70,8 +70,7 @@ fn summary_event(key: &str, names: &[String], summary: &RunSummary) -> Value {
     json!({ "event": "summary", key: names, "millis": summary.millis() })
 }
 
-/// `mesoform drained`: sends the request to the scheduler of this host, which forwards it to the
-/// leading one.
+/// `mesoform drained`: sends the request to the scheduler of this host, which forwards it to the leader.
 pub async fn run_drained(args: DrainedArgs) -> anyhow::Result<Exit> {
     let settings: SchedulerSettings = load(&args.config)?;
     let client = service_client(&settings.pki, Role::Scheduler)?;
@@ -81,17 +80,17 @@ pub async fn run_drained(args: DrainedArgs) -> anyhow::Result<Exit> {
         DrainedAction::Show => Method::GET,
     };
     let url = format!("https://{}/mesoform/drained/{}", settings.http.advertise, args.host);
-    let body = send(client.request(method, url), ANSWER_TIMEOUT).await?;
+    let body = send(client.request(method, url), REQUEST_TIMEOUT).await?;
     render::json_line(&body);
     Ok(Exit::Success)
 }
 
-/// Returns the JSON of the scheduler's answer.
-async fn send(request: RequestBuilder, time_limit: Duration) -> anyhow::Result<Value> {
-    let answer = request.timeout(time_limit).send().await;
-    let answer = answer.context("the scheduler of this host does not answer")?;
-    let succeeded = answer.status().is_success();
-    let body = answer.bytes().await.context("the answer of the scheduler is incomplete")?;
+/// Sends the request and returns the scheduler's JSON response.
+async fn send(request: RequestBuilder, timeout: Duration) -> anyhow::Result<Value> {
+    let response = request.timeout(timeout).send().await;
+    let response = response.context("the scheduler of this host does not answer")?;
+    let succeeded = response.status().is_success();
+    let body = response.bytes().await.context("the answer of the scheduler is incomplete")?;
     let body: Value = serde_json::from_slice(&body).unwrap_or_else(|_| json!({}));
     if !succeeded {
         bail!("{}", body["message"].as_str().unwrap_or("the scheduler refused the request"));
@@ -105,11 +104,11 @@ mod tests {
     use mesoform_identity::{Authority, Grant};
 
     #[tokio::test]
-    async fn a_scheduler_that_hangs_is_given_up() {
+    async fn request_to_hanging_scheduler_times_out() {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("demo").unwrap();
         let pki = authority.issue(dir.path(), &Grant::new(Role::Scheduler, "h1")).unwrap();
-        // It accepts connections, and never answers.
+        // This listener accepts connections, but never responds.
         let scheduler = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let client = service_client(&pki, Role::Scheduler).unwrap();
         let url = format!("https://{}/mesoform/drained/h1", scheduler.local_addr().unwrap());

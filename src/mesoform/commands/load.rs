@@ -35,7 +35,7 @@ pub fn load_options(sources: &[String], extra_vars: &[String]) -> anyhow::Result
     })
 }
 
-/// Vault passwords that are asked for on the terminal if an identity such as `dev@prompt` says so.
+/// Creates vault passwords that prompt on the terminal for identities such as `dev@prompt`.
 pub fn vault_passwords(ids: Vec<PathBuf>, typed: Vec<String>) -> VaultPasswords {
     let ask = |question: &str| render::without_progress(|| prompt::secret(question));
     VaultPasswords::new(ids, typed).with_prompt(ask)
@@ -60,7 +60,7 @@ fn render_templates(mut loaded: LoadResult) -> LoadResult {
 /// not rendered.
 ///
 /// # Errors
-/// There is no inventory, or a number of hosts cannot be used.
+/// There is no inventory, or a `mesoform_count` is invalid.
 pub fn load_as_written(options: &LoadOptions) -> anyhow::Result<LoadResult> {
     if options.sources.is_empty() {
         let message = "no inventory; use -i FILE, or -i 'h1,h2,' for a list of hosts (only \

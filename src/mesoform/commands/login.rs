@@ -56,7 +56,7 @@ pub struct Passwords {
 static ANSWERS: [OnceLock<Option<Secret>>; 2] = [OnceLock::new(), OnceLock::new()];
 
 /// The passwords for logins and for becoming root. Each is read or asked for once per process. `login_option` and
-/// `root_option`: what the command line says about them, with priority over Ansible's configuration.
+/// `root_option` come from the command line, and override Ansible's configuration.
 ///
 /// # Errors
 /// A password is needed, and there is no terminal for the question, or its file cannot be read.
@@ -68,15 +68,15 @@ pub fn passwords(
     let settings = AnsibleSettings::from_environment();
     let login_source = ChosenSource::new(login_option, &settings.login_password);
     let root_source = ChosenSource::new(root_option, &settings.become_password);
-    // As in Ansible, an empty answer to `-k` means no password, and one to `-K` the login password.
-    let is_given = |answer: &Secret| !answer.expose().is_empty();
-    let login = login_source.read_once("-k", "SSH password: ", login_answer)?.filter(is_given);
+    // As in Ansible, an empty answer means no password for `-k`, and the login password for `-K`.
+    let is_non_empty = |answer: &Secret| !answer.expose().is_empty();
+    let login = login_source.read_once("-k", "SSH password: ", login_answer)?.filter(is_non_empty);
     let question = match login_source.source.asks {
         true => "BECOME password (empty: the SSH password): ",
         false => "BECOME password: ",
     };
     let root = root_source.read_once("-K", question, root_answer)?;
-    let root = root.and_then(|answer| match is_given(&answer) {
+    let root = root.and_then(|answer| match is_non_empty(&answer) {
         true => Some(answer),
         false => login.clone(),
     });
@@ -125,20 +125,20 @@ pub fn apply_login_options(
 /// Where a password comes from.
 struct ChosenSource<'a> {
     source: &'a PasswordSource,
-    /// Whether the command line names it, and not Ansible's configuration.
-    is_option: bool,
+    /// Whether the source comes from the command line rather than from Ansible's configuration.
+    is_from_command_line: bool,
 }
 
 impl<'a> ChosenSource<'a> {
     fn new(option: &'a PasswordSource, configured: &'a PasswordSource) -> Self {
         match *option == PasswordSource::default() {
-            true => Self { source: configured, is_option: false },
-            false => Self { source: option, is_option: true },
+            true => Self { source: configured, is_from_command_line: false },
+            false => Self { source: option, is_from_command_line: true },
         }
     }
 
-    /// Returns the earlier answer. Without one, asks the operator or reads the file, and stores the answer.
-    /// `asking_option`: the option that asks for this password.
+    /// Returns the password cached in `answer`. On the first call, prompts the operator or reads the file.
+    /// `asking_option` is the option that requests the prompt, for error messages.
     fn read_once(
         &self,
         asking_option: &str,
@@ -156,7 +156,7 @@ impl<'a> ChosenSource<'a> {
         match answer.get_or_init(|| ask(question)) {
             Some(password) => Ok(Some(password.clone())),
             // The configuration also applies to commands and hosts that need no password.
-            None if !self.is_option => Ok(None),
+            None if !self.is_from_command_line => Ok(None),
             None => bail!(
                 "{asking_option} needs a password from the terminal; without a terminal, set it in the \
                  inventory, encrypted with Ansible Vault"
@@ -168,7 +168,7 @@ impl<'a> ChosenSource<'a> {
         let vault_label = None;
         let password = read_password(file, vault_label).map_err(|cause| {
             let named_by =
-                if self.is_option { "the command line" } else { "Ansible's configuration" };
+                if self.is_from_command_line { "the command line" } else { "Ansible's configuration" };
             let file = file.display();
             anyhow!("the password file {file}, which {named_by} names, cannot be read: {cause}")
         })?;

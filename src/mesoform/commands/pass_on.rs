@@ -32,7 +32,7 @@ pub fn run(args: PassOnArgs) -> anyhow::Result<Exit> {
     let binary = std::env::current_exe().context("the path of this binary is unknown")?;
     let binary = std::fs::read(&binary).with_context(|| binary.display().to_string())?;
     let binary = Bytes::from(binary);
-    // Before other hosts can connect.
+    // Must happen before other hosts can connect.
     drop_privileges().context("cannot drop root privileges")?;
     run_async(async move {
         let server = bind(&args.listen).await?;
@@ -79,8 +79,8 @@ fn settings(address: IpAddr) -> HttpSettings {
     HttpSettings { listen, advertise: listen.to_string(), scheme: Scheme::Http, credentials: None }
 }
 
-/// Waits until the operator disconnects or sends nothing. A cut connection is not noticed
-/// otherwise.
+/// Waits until the operator disconnects or stops sending heartbeats. Without the timeout, a half-open connection
+/// would go unnoticed.
 async fn operator_disconnected() {
     let (mut stdin, mut buffer) = (tokio::io::stdin(), [0; 64]);
     while matches!(timeout(HEARTBEAT_TIMEOUT, stdin.read(&mut buffer)).await, Ok(Ok(read)) if read > 0)

@@ -25,9 +25,9 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
         args.yes || confirm(confirmation(&cluster, &info, preview)).await
     };
     let without = args.without.iter().cloned().collect();
-    let allowed = RestoreOptions { overwrite: args.overwrite, without };
+    let options = RestoreOptions { overwrite: args.overwrite, without };
     let summary = until_interrupted(&mut run, async |run| {
-        restore(run, &args.file, &allowed, confirm_restore).await
+        restore(run, &args.file, &options, confirm_restore).await
     })
     .await?;
     // Ends the live progress.
@@ -77,10 +77,10 @@ fn check_cluster_name(args: &RestoreArgs, info: &BackupInfo, cluster: &str) -> a
 }
 
 fn confirmation(cluster: &str, info: &BackupInfo, preview: &RestorePreview) -> Confirmation {
-    let made = i64::try_from(info.made).ok().and_then(|s| Timestamp::from_second(s).ok());
-    let made = made.map_or_else(|| "at an unknown time".into(), |made| made.to_string());
+    let created_at = i64::try_from(info.made).ok().and_then(|s| Timestamp::from_second(s).ok());
+    let created_at = created_at.map_or_else(|| "at an unknown time".into(), |at| at.to_string());
     let mut lines = vec![format!(
-        "the backup: quorum of the cluster {:?} at revision {}, created {made}",
+        "the backup: quorum of the cluster {:?} at revision {}, created {created_at}",
         info.cluster, info.revision
     )];
     if info.cluster != cluster {

@@ -341,7 +341,7 @@ fn operator_dir(spec: &ClusterSpec, settings: OperatorDirUse) -> anyhow::Result<
     }
 }
 
-/// The error message if there are no credentials for the cluster, with the remedies.
+/// The error message if there are no credentials for the cluster, with hints on how to get them.
 fn missing_credentials_message(dir: &Path, cluster: &str) -> String {
     let others = dir.parent().and_then(|all| std::fs::read_dir(all).ok()).into_iter().flatten();
     let others = others.filter_map(|entry| entry.ok().map(|entry| entry.path()));
@@ -375,7 +375,7 @@ fn missing_credentials_message(dir: &Path, cluster: &str) -> String {
 pub struct RunSettings {
     pub check: bool,
     pub diff: bool,
-    /// Time limit until services are ready, or until instances have moved.
+    /// How long to wait for services to become ready, or for instances to move.
     pub deadline: Duration,
     pub operator_dir: OperatorDirUse,
 }
@@ -387,7 +387,7 @@ impl RunSettings {
         Self { check, diff, deadline, operator_dir }
     }
 
-    /// Sets the seconds of `--timeout`.
+    /// Applies `--timeout`.
     pub fn with_timeout(self, seconds: u64) -> Self {
         Self { deadline: Duration::from_secs(seconds), ..self }
     }

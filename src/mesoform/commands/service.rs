@@ -9,32 +9,32 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 
 pub async fn quorum(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = begin(&args.config)?;
+    let (settings, shutdown) = init(&args.config)?;
     mesoform_quorum::run(settings, shutdown).await?;
     Ok(Exit::Success)
 }
 
 pub async fn master(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = begin(&args.config)?;
+    let (settings, shutdown) = init(&args.config)?;
     mesoform_master::run(settings, shutdown).await?;
     Ok(Exit::Success)
 }
 
 pub async fn scheduler(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = begin(&args.config)?;
+    let (settings, shutdown) = init(&args.config)?;
     mesoform_scheduler::run(settings, shutdown).await?;
     Ok(Exit::Success)
 }
 
 pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
-    let (settings, shutdown) = begin(&args.config)?;
+    let (settings, shutdown) = init(&args.config)?;
     mesoform_agent::run(settings, shutdown).await?;
     Ok(Exit::Success)
 }
 
 /// Starts logging, and reads the settings. The token tells the service to shut down. In a cluster on one machine, the
 /// process also ends with its supervisor.
-fn begin<S: Settings>(config: &Path) -> anyhow::Result<(S, CancellationToken)> {
+fn init<S: Settings>(config: &Path) -> anyhow::Result<(S, CancellationToken)> {
     supervisor::exit_when_gone();
     log::start();
     Ok((load(config)?, shutdown()?))

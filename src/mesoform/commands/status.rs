@@ -21,7 +21,7 @@ use mesoform_cluster::{
 use serde_json::{Map, Value, json};
 
 /// For database files of at least this size in bytes, the table also shows how much of them is in use.
-const SHOW_USAGE_FROM: i64 = 16 << 20;
+const MIN_SIZE_TO_SHOW_USAGE: i64 = 16 << 20;
 /// Maximum number of apps in the list.
 const MAX_WAITING_APPS: usize = 10;
 
@@ -136,7 +136,7 @@ fn old_voter_data(health: &Health, reports: &Reports) -> Option<String> {
     Some(format!("old data from before the current quorum exists; {advice} ({all})"))
 }
 
-/// What still runs on a drained host.
+/// Describes what still runs on a drained host.
 fn drained_line(spec: &ClusterSpec, reports: &Reports, drained: &DrainedHost) -> String {
     let host = spec.hosts.iter().find(|host| host.hostname == drained.host);
     let name = host.map_or(&drained.host, |host| &host.name);
@@ -173,7 +173,7 @@ fn first_expiry(reports: &Reports) -> Option<String> {
     let all = answers.flat_map(|(host, report)| report.certificates.iter().map(move |c| (host, c)));
     let services = all.filter(|(_, view)| Service::ALL.iter().any(|s| s.name() == view.role));
     let ends = services.filter_map(|(host, view)| Some((view.not_after?, host, &view.role)));
-    // Expired certificates are among the problems.
+    // Expired certificates are reported as problems instead.
     let (end, host, role) = ends.min().filter(|(end, ..)| *end > Timestamp::now())?;
     let day = end.strftime("%Y-%m-%d");
     Some(format!("certificates: all are valid until {day} or longer ({role} of {host})"))
@@ -181,20 +181,20 @@ fn first_expiry(reports: &Reports) -> Option<String> {
 
 fn table(spec: &ClusterSpec, reports: &Reports) -> Table {
     let mut table = Table::new(&["HOST", "ARCH", "SERVICE", "STATE", "STATUS"]);
-    let end = log_end(reports);
+    let last_log_index = leader_log_index(reports);
     for member in etcd_members(spec, reports) {
         table.row(etcd_row(member));
     }
     for host in &spec.hosts {
         if let Some(report) = reports.get(&host.name) {
-            add_rows(&mut table, spec, host, report, end);
+            add_rows(&mut table, spec, host, report, last_log_index);
         }
     }
     table
 }
 
 /// The last log index of the leading voter.
-fn log_end(reports: &Reports) -> Option<u64> {
+fn leader_log_index(reports: &Reports) -> Option<u64> {
     let leads = |view: &&QuorumView| view.leader_id != 0 && view.leader_id == view.member_id;
     let views = quorum_views(reports).map(|(_, view)| view);
     views.filter(leads).map(|view| view.raft_index).max()
@@ -206,7 +206,7 @@ fn add_rows(
     spec: &ClusterSpec,
     host: &HostSpec,
     report: &Result<HostReport, RunError>,
-    log_end: Option<u64>,
+    leader_log_index: Option<u64>,
 ) {
     match report {
         Err(_) => table.row(vec![host.name.clone(), "?".into(), "-".into(), "unknown".into()]),
@@ -219,7 +219,7 @@ fn add_rows(
                     arch,
                     service.to_string(),
                     service_state(found),
-                    replace_addresses(spec, &service_status(found, log_end)),
+                    replace_addresses(spec, &service_status(found, leader_log_index)),
                 ]);
             }
         }
@@ -253,27 +253,27 @@ fn service_state(report: Option<&ServiceReport>) -> String {
     report.map_or_else(|| "missing".into(), |r| r.active.clone())
 }
 
-fn service_status(report: Option<&ServiceReport>, log_end: Option<u64>) -> String {
+fn service_status(report: Option<&ServiceReport>, leader_log_index: Option<u64>) -> String {
     let Some(report) = report else { return String::new() };
     match (&report.error, &report.view) {
         // The status text of a stopped service is outdated.
         _ if report.active == "inactive" => String::new(),
         _ if !report.is_up() => report.status.clone(),
         (Some(error), _) => error.clone(),
-        (None, Some(View::Quorum(view))) => voter_status(view, log_end),
+        (None, Some(View::Quorum(view))) => voter_status(view, leader_log_index),
         _ => report.status.clone(),
     }
 }
 
 /// The role of the voter, its revision, and how far it is behind.
-fn voter_status(view: &QuorumView, log_end: Option<u64>) -> String {
+fn voter_status(view: &QuorumView, leader_log_index: Option<u64>) -> String {
     let role = match view.leader_id {
         0 => "no leader",
         id if id == view.member_id => "leads",
         _ if view.learner => "learns",
         _ => "follows",
     };
-    let behind = log_end.map_or(0, |end| end.saturating_sub(view.applied));
+    let behind = leader_log_index.map_or(0, |end| end.saturating_sub(view.applied));
     let lag = if behind == 0 { String::new() } else { format!(", {behind} behind") };
     format!(
         "{role}, term {}, revision {}{lag}, {}, {}{}",
@@ -289,14 +289,15 @@ fn voter_status(view: &QuorumView, log_end: Option<u64>) -> String {
 fn size(view: &QuorumView) -> String {
     let kib = |bytes: i64| format!("{} KiB", bytes / 1024);
     match (view.db_size_in_use, view.db_size) {
-        (in_use, size) if in_use > 0 && size >= SHOW_USAGE_FROM => {
+        (in_use, size) if in_use > 0 && size >= MIN_SIZE_TO_SHOW_USAGE => {
             format!("{} ({} in use)", kib(size), kib(in_use))
         }
         (_, size) => kib(size),
     }
 }
 
-/// The level of the quorum's storage format, if this voter supports a later one. The quorum uses it when all voters do.
+/// Shows the quorum's storage format version ("level") if this voter supports a newer one. The quorum upgrades once all
+/// voters support the newer one.
 fn format_level(view: &QuorumView) -> String {
     match view.level {
         0 => String::new(),

@@ -26,10 +26,10 @@ const MAX_HOST_LINES: usize = 20;
 const NAME_WIDTH: usize = 16;
 const TICK: Duration = Duration::from_millis(100);
 
-/// The lines that the current run shows on the terminal.
+/// The progress bars that the current run shows on the terminal.
 static ACTIVE_BARS: Mutex<Option<MultiProgress>> = Mutex::new(None);
 
-/// Hides the lines while the operator answers a question. Runs continue meanwhile.
+/// Hides the progress bars while the operator answers a question. Runs continue meanwhile.
 pub fn without_progress<T>(ask: impl FnOnce() -> T) -> T {
     let active = ACTIVE_BARS.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let Some(bars) = active else { return ask() };

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
-/// The phases that can take many minutes: those that wait for new machines of a cloud provider, or until a host has no
-/// instances.
+/// The phases that can take many minutes: those that wait for new machines of a cloud provider, or for a host to be
+/// drained.
 const LONG_PHASES: [&str; 3] = ["create", "log-in", "drain"];
 
 /// Prints plain lines for logs and pipes. They contain the current activity of hosts only in [`LONG_PHASES`].
@@ -47,7 +47,7 @@ impl RunObserver for Plain {
     }
 }
 
-/// The line for an event, or `None` if it is not shown. Activities of hosts are not, since they replace each other.
+/// The line for an event, or `None` if it is not shown. Host activities are transient, and are not shown.
 pub(super) fn line(style: Style, event: &RunEvent) -> Option<String> {
     Some(match event {
         RunEvent::Phase { .. } | RunEvent::Host { .. } | RunEvent::Bytes { .. } => return None,

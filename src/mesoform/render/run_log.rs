@@ -11,9 +11,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Number of logs to keep.
 const MAX_LOGS: usize = 50;
-/// Limit for the lines that wait in memory until the cluster's folder exists. A run has a few per
+/// Maximum number of lines buffered in memory until the cluster's folder exists. A run has a few per
 /// host.
-const MAX_WAITING_LINES: usize = 100_000;
+const MAX_BUFFERED_LINES: usize = 100_000;
 
 /// Writes events to a log, and forwards them to another observer.
 pub struct RunLog {
@@ -25,13 +25,13 @@ enum Log {
     File(File),
     /// The cluster's folder does not exist yet: the first run creates it after its checks have
     /// passed.
-    Waiting {
+    Buffering {
         cluster_dir: PathBuf,
         log_dir: PathBuf,
         lines: Vec<String>,
     },
     /// The log file could not be created.
-    Lost,
+    Disabled,
 }
 
 #[derive(Serialize)]
@@ -58,7 +58,7 @@ impl RunLog {
         inner: Arc<dyn RunObserver>,
     ) -> Self {
         let (cluster_dir, log_dir) = (cluster_dir.to_owned(), log_dir.to_owned());
-        Self { inner, log: Mutex::new(Log::Waiting { cluster_dir, log_dir, lines: Vec::new() }) }
+        Self { inner, log: Mutex::new(Log::Buffering { cluster_dir, log_dir, lines: Vec::new() }) }
     }
 }
 
@@ -67,14 +67,14 @@ impl Log {
     fn write(&mut self, line: String) {
         match self {
             Self::File(file) => drop(writeln!(file, "{line}")),
-            Self::Lost => {}
-            Self::Waiting { cluster_dir, log_dir, lines } => {
-                if lines.len() < MAX_WAITING_LINES {
+            Self::Disabled => {}
+            Self::Buffering { cluster_dir, log_dir, lines } => {
+                if lines.len() < MAX_BUFFERED_LINES {
                     lines.push(line);
                 }
                 if OperatorDir::exists(cluster_dir) {
                     let lines = std::mem::take(lines);
-                    *self = create_log(log_dir).map_or(Self::Lost, Self::File);
+                    *self = create_log(log_dir).map_or(Self::Disabled, Self::File);
                     lines.into_iter().for_each(|line| self.write(line));
                 }
             }
@@ -102,11 +102,11 @@ impl RunObserver for RunLog {
     }
 }
 
-/// Deletes the oldest logs, so that there are at most [`MAX_LOGS`] with the next one.
+/// Deletes the oldest logs, so that there are at most [`MAX_LOGS`] including the next one.
 fn delete_oldest(dir: &Path) -> io::Result<()> {
     let mut logs: Vec<_> = std::fs::read_dir(dir)?
         .filter_map(|entry| entry.ok().map(|entry| entry.path()))
-        .filter(|path| path.extension().is_some_and(|ending| ending == "jsonl"))
+        .filter(|path| path.extension().is_some_and(|extension| extension == "jsonl"))
         .collect();
     // File names start with the time.
     logs.sort();

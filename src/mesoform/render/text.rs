@@ -54,17 +54,17 @@ impl Style {
         self.paint("31;1", text)
     }
 
-    /// The colour of Ansible for a failure on a host.
+    /// Ansible's colour for a failure on a host.
     pub fn failed(self, text: &str) -> String {
         self.paint("31", text)
     }
 
-    /// The colour of Ansible for warnings and ignored failures.
+    /// Ansible's colour for warnings and ignored failures.
     pub fn warning(self, text: &str) -> String {
         self.paint("1;35", text)
     }
 
-    /// The colour of Ansible for retries.
+    /// Ansible's colour for retries.
     pub fn retry(self, text: &str) -> String {
         self.paint("1;30", text)
     }
@@ -113,10 +113,10 @@ pub fn seconds(millis: u64) -> String {
 }
 
 /// `1 host`, `2 hosts`.
-pub fn count(number: usize, one: &str) -> String {
+pub fn count(number: usize, noun: &str) -> String {
     match number {
-        1 => format!("1 {one}"),
-        _ => format!("{number} {one}s"),
+        1 => format!("1 {noun}"),
+        _ => format!("{number} {noun}s"),
     }
 }
 
@@ -138,7 +138,7 @@ pub fn width() -> Option<usize> {
     Some(width.0.into())
 }
 
-/// Removes control sequences and directional formatting from the text of a host, so that it cannot
+/// Removes control sequences and directional formatting from text that a host sent, so that it cannot
 /// manipulate the terminal. Keeps tabs, which may be the only difference in a diff.
 pub fn printable(text: &str) -> String {
     text.chars()

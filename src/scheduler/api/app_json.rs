@@ -36,7 +36,7 @@ fn without_prefix(embed: &str) -> &str {
     EMBED_PREFIXES.iter().find_map(|prefix| embed.strip_prefix(prefix)).unwrap_or(embed)
 }
 
-/// An app in the JSON of `GET`.
+/// The JSON for an app in `GET` responses.
 pub fn app_json(view: &View, app: &AppDefinition, embed: Embed) -> Value {
     let mut value = app.to_json();
     let Some(fields) = value.as_object_mut() else { return value };
@@ -63,7 +63,7 @@ pub fn app_json(view: &View, app: &AppDefinition, embed: Embed) -> Value {
     value
 }
 
-/// A task in the JSON of `GET`.
+/// The JSON for a task in `GET` responses.
 pub fn task_json(view: &View, instance: &Instance) -> Value {
     let results = view.health.get(&instance.app).and_then(|results| results.get(&instance.id));
     let results = results.into_iter().flat_map(|checks| checks.iter());
@@ -87,8 +87,8 @@ pub fn task_json(view: &View, instance: &Instance) -> Value {
         "version": instance.version,
         "role": "*",
     });
-    // After a change of the leader, marathon-lb keeps the last health of tasks without this field. An empty list would
-    // remove them from the load balancer.
+    // Omit the field until the first check, such as after a leader change. marathon-lb then keeps the task's last known
+    // health, whereas an empty list would remove the task from the load balancer.
     if let Some(fields) = task.as_object_mut().filter(|_| is_unchecked) {
         fields.shift_remove("healthCheckResults");
     }
@@ -133,8 +133,8 @@ fn check_json(instance: &Instance, check: &CheckResult) -> Value {
     shown
 }
 
-/// The version of the app that the instance was launched from, or the present one if that is not
-/// stored any more.
+/// The version of the app that the instance was launched from, or the current version if that one has been
+/// deleted.
 fn launched_app<'a>(view: &'a View, instance: &Instance) -> Option<&'a AppDefinition> {
     let versions = view.state.versions.get(&instance.app);
     let launched = versions.and_then(|all| all.get(&instance.version));

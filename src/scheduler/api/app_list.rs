@@ -8,7 +8,7 @@ use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess,
 use serde_json::Value;
 use std::fmt;
 
-/// Reads all apps in `body`. The error lists the mistakes of all of them.
+/// Reads all apps in `body`. The error lists the validation errors of all of them.
 pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
     let (mut changes, mut problems) = (Vec::new(), Problems::default());
     let list = List { changes: &mut changes, problems: &mut problems, may_be_response: true };
@@ -27,12 +27,12 @@ pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
 struct List<'a> {
     changes: &'a mut Vec<Change>,
     problems: &'a mut Problems,
-    /// Whether the JSON may also be an object with the list in `apps`.
+    /// Whether the JSON may also be an object with the list in `apps`, like the response of `GET /v2/apps`.
     may_be_response: bool,
 }
 
 impl List<'_> {
-    fn add_app(&mut self, number: usize, app: &Value) {
+    fn add_app(&mut self, index: usize, app: &Value) {
         let update = AppUpdate::read(app);
         let named = update.and_then(|update| match update.id.clone() {
             Some(app) => Ok(Change { app, update }),
@@ -40,7 +40,7 @@ impl List<'_> {
         });
         match named {
             Ok(change) => self.changes.push(change),
-            Err(problems) => self.problems.add_at(&format!("({number})"), problems),
+            Err(problems) => self.problems.add_at(&format!("({index})"), problems),
         }
     }
 }
@@ -61,10 +61,10 @@ impl<'de> Visitor<'de> for List<'_> {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut apps: A) -> Result<(), A::Error> {
-        let mut number = 0;
+        let mut index = 0;
         while let Some(app) = apps.next_element::<Value>()? {
-            self.add_app(number, &app);
-            number += 1;
+            self.add_app(index, &app);
+            index += 1;
         }
         Ok(())
     }

@@ -55,8 +55,8 @@ pub async fn create(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult
     let change = read_change(&request.json()?)?;
     // The scheduler assigns the version.
     let change = Change { update: AppUpdate { version: None, ..change.update }, ..change };
-    let present_app = None;
-    let warnings = change.update.warnings_for(present_app);
+    let existing_app = None;
+    let warnings = change.update.warnings_for(existing_app);
     let change = Box::new(change);
     let command = Command::Create { change, force: request.flag_or("force", false) };
     match handle.execute(&request, command).await? {
@@ -86,7 +86,7 @@ pub async fn update(
     app: &[&str],
     may_create: bool,
 ) -> HandlerResult {
-    // `PUT` may create the app, so an invalid id is a mistake in the request, not an unknown app.
+    // `PUT` may create the app, so an invalid id is a validation error, not an unknown app.
     let app = AppId::parse(&app.join("/"))
         .map_err(|e| ErrorResponse::from(Problems::single("/id", e)))?;
     let update = AppUpdate::read(&request.json()?)?;
@@ -123,7 +123,7 @@ async fn change(
 ) -> HandlerResult {
     // `PATCH`, which does not create apps, always keeps the other fields.
     let partial = request.flag_or("partialUpdate", true) || !may_create;
-    // Only a partial update can select an older version. A whole definition gets a new one.
+    // Only a partial update can select an older version. A complete definition gets a new version.
     let version = |update: &AppUpdate| update.version.filter(|_| partial);
     let with_version = |change: Change| Change {
         update: AppUpdate { version: version(&change.update), ..change.update },
@@ -133,11 +133,11 @@ async fn change(
     let force = request.flag_or("force", false);
     let warnings = warnings(handle, &changes, partial);
     let command = Command::Update { changes, partial, may_create, force };
-    let answer = handle.execute(request, command).await?;
-    Ok(reply::with_warnings(deployment_response(answer)?, &warnings))
+    let result = handle.execute(request, command).await?;
+    Ok(reply::with_warnings(deployment_response(result)?, &warnings))
 }
 
-/// Warnings about fields without effect. With `partial`, the other fields are those of the present apps.
+/// Warnings about fields without effect. With `partial`, the other fields are those of the existing apps.
 fn warnings(handle: &LeaderHandle, changes: &[Change], partial: bool) -> Vec<String> {
     let view = handle.view();
     let warnings = |Change { app, update }: &Change| {
@@ -161,8 +161,8 @@ pub async fn restart(handle: &LeaderHandle, request: &ApiRequest, app: &[&str]) 
 }
 
 /// The response to a change that starts a deployment.
-pub fn deployment_response(answer: CommandResult) -> HandlerResult {
-    let CommandResult::Deploying { deployment, version, created } = answer else {
+pub fn deployment_response(result: CommandResult) -> HandlerResult {
+    let CommandResult::Deploying { deployment, version, created } = result else {
         return Err(internal_error());
     };
     let status = if created { StatusCode::CREATED } else { StatusCode::OK };

@@ -19,7 +19,7 @@ pub async fn cancel(handle: &LeaderHandle, request: &ApiRequest, id: &str) -> Ha
     let command = Command::Cancel { deployment: id.to_owned(), force };
     match handle.execute(request, command).await? {
         CommandResult::Done => Ok(StatusCode::ACCEPTED.into_response()),
-        answer @ CommandResult::Deploying { .. } => deployment_response(answer),
+        result @ CommandResult::Deploying { .. } => deployment_response(result),
         _ => Err(internal_error()),
     }
 }

@@ -1,4 +1,5 @@
-//! Chooses who answers a request: this scheduler, the leader, or a copy of the records while there is no leader.
+//! Serves a request locally, forwards it to the leader, or, while there is no leader, serves it from a local copy of
+//! the stored state.
 
 use super::reply::{ErrorResponse, READ_METHODS};
 use super::request::ApiRequest;
@@ -21,8 +22,8 @@ use tokio::time::{Instant, timeout_at};
 const ALLOWED_ROLES: [CertRole; 2] = [CertRole::Operator, CertRole::Scheduler];
 const LEADER_HEADER: HeaderName = HeaderName::from_static("x-marathon-leader");
 
-/// Time for a leader to finish its responses after it was replaced.
-const FINISH_TIME: Duration = Duration::from_secs(1);
+/// How long a deposed leader may take to finish its responses.
+const DEPOSED_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 impl ApiServer {
     /// The router for a `mesoform_http::HttpServer`.
@@ -30,7 +31,7 @@ impl ApiServer {
         Router::new().fallback(serve).with_state(Arc::new(self))
     }
 
-    /// Answers a request. If no leader answers a read, a copy of the records does.
+    /// Handles a request. If no leader responds, reads are served from the local copy of the stored state.
     async fn answer(&self, caller: Option<Caller>, api_request: ApiRequest) -> Response {
         if let Some(response) = self.answer_locally(&api_request) {
             return response;
@@ -40,18 +41,18 @@ impl ApiServer {
             return ErrorResponse::new(StatusCode::FORBIDDEN, cause).into_response();
         }
         if matches!(self.role(), Role::Leading(_)) || !Standby::can_answer(&api_request) {
-            return self.answer_by_leader(api_request).await;
+            return self.dispatch_to_leader(api_request).await;
         }
         let copied = api_request.clone();
         tokio::select! {
             biased;
-            response = self.answer_by_leader(api_request) => response,
+            response = self.dispatch_to_leader(api_request) => response,
             handle = self.standby.wait_until_leaderless() => respond(&handle, copied).await,
         }
     }
 
     /// The leader's response, or an error that says why there is none.
-    async fn answer_by_leader(&self, api_request: ApiRequest) -> Response {
+    async fn dispatch_to_leader(&self, api_request: ApiRequest) -> Response {
         let deadline = Instant::now() + self.leader_wait;
         loop {
             match self.wait_for_leader().await {
@@ -75,7 +76,7 @@ impl ApiServer {
                     // Nothing was changed, so the next leader may get the same request.
                     let deposed = timeout_at(deadline, self.wait_until_deposed(&leader)).await;
                     if deposed.is_err() {
-                        return self.find_cause(error).await.into_response();
+                        return self.explain_missing_leader(error).await.into_response();
                     }
                 }
                 // `wait_for_leader` returns no other roles.
@@ -88,7 +89,7 @@ impl ApiServer {
     /// Waits until `leader` has lost the leadership and had time to finish its responses.
     async fn wait_until_finished(&self, leader: &Candidate) {
         self.wait_until_deposed(leader).await;
-        tokio::time::sleep(FINISH_TIME).await;
+        tokio::time::sleep(DEPOSED_GRACE_PERIOD).await;
     }
 
     /// Waits until `leader` has lost the leadership.
@@ -138,28 +139,28 @@ impl ApiServer {
     /// No leader is known after `leader_wait`. The response names the cause.
     async fn wait_for_leader(&self) -> Result<Role, ErrorResponse> {
         let own_candidate = &self.own_candidate.http;
-        let is_known = |role: &Role| match role {
+        let is_leader_known = |role: &Role| match role {
             Role::Leading(_) => true,
             Role::Standby { leader } => leader.as_ref().is_some_and(|l| l.http != *own_candidate),
             Role::Starting => false,
         };
         let mut role = self.role.clone();
-        // The search for the cause may take longer than `leader_wait`, so both start together.
+        // The consensus check may take longer than `leader_wait`, so run it concurrently with the wait.
         let no_leader = async {
             let message = "no scheduler leads at the moment; try again in a few seconds";
-            let error = self.find_cause(ErrorResponse::unavailable(message));
+            let error = self.explain_missing_leader(ErrorResponse::unavailable(message));
             tokio::join!(error, tokio::time::sleep(self.leader_wait)).0
         };
         tokio::select! {
             biased;
-            Ok(role) = role.wait_for(is_known) => Ok(role.clone()),
+            Ok(role) = role.wait_for(is_leader_known) => Ok(role.clone()),
             error = no_leader => Err(error),
         }
     }
 
-    /// The response if no leader answers: `error`, or the loss of consensus if that is the cause. Only for requests
-    /// that have changed nothing, as the response says.
-    async fn find_cause(&self, error: ErrorResponse) -> ErrorResponse {
+    /// Returns a more specific error if the quorum has lost consensus, and `error` otherwise. That error says that
+    /// nothing was changed, so call this only for requests that had no effect.
+    async fn explain_missing_leader(&self, error: ErrorResponse) -> ErrorResponse {
         let Err(cause) = (self.check_consensus)().await else { return error };
         let advice = match self.uses_external_etcd {
             false => {

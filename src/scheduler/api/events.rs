@@ -19,7 +19,7 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, timeout_at};
 
-/// An empty line is sent after this time without events, since clients close idle connections.
+/// A keep-alive (an empty line) is sent after this time without events, since clients close idle connections.
 const MAX_IDLE: Duration = Duration::from_secs(10);
 
 /// The events that a client has asked for.
@@ -34,7 +34,7 @@ struct Filter {
 #[derive(Debug)]
 struct Subscription {
     view: watch::Receiver<Arc<View>>,
-    /// The number of the first event that was not sent yet.
+    /// The sequence number of the next event to send.
     next: usize,
     filter: Arc<Filter>,
 }
@@ -94,7 +94,7 @@ impl Filter {
         self.types.is_empty() || self.types.iter().any(|wanted| wanted == event_type)
     }
 
-    /// The events from the number `first` on.
+    /// Formats the events from sequence number `first` on.
     fn events(&self, view: &View, first: usize) -> String {
         let events = view.events.since(first);
         let events = events.map(|(at, event)| (event_type(event), *at, event));
@@ -144,7 +144,7 @@ impl Filter {
     }
 }
 
-/// Marathon's name of the event. Python's client fails on unknown names.
+/// Marathon's name of the event. The Python client fails on unknown names.
 fn event_type(event: &Event) -> &'static str {
     match event {
         Event::App { .. } => "api_post_event",

@@ -154,8 +154,8 @@ pub async fn change(
     };
     match handle.execute(&request, Command::ChangeGroup { change, options }).await? {
         CommandResult::Plan(deployment) => Ok(reply::ok(deployment.plan_json())),
-        answer @ CommandResult::Deploying { .. } => {
-            let response = reply::with_warnings(deployment_response(answer)?, &warnings);
+        result @ CommandResult::Deploying { .. } => {
+            let response = reply::with_warnings(deployment_response(result)?, &warnings);
             Ok(match create {
                 true => ([(header::LOCATION, location)], response).into_response(),
                 false => response,

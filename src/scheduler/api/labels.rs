@@ -42,7 +42,7 @@ impl Selector {
     }
 }
 
-/// The rest of a selector. The grammar is that of Marathon's `LabelSelectorParsers`, with spaces between any parts.
+/// Holds the unparsed rest of a selector. Follows Marathon's `LabelSelectorParsers`, and allows spaces between tokens.
 struct Parser<'t>(&'t str);
 
 impl Parser<'_> {
@@ -50,14 +50,14 @@ impl Parser<'_> {
         self.0.trim_start().is_empty()
     }
 
-    /// Whether `symbol` follows, which is then skipped.
+    /// Consumes `symbol` if it comes next, and returns whether it did.
     fn skip(&mut self, symbol: &str) -> bool {
         let rest = self.0.trim_start().strip_prefix(symbol);
         self.0 = rest.unwrap_or(self.0);
         rest.is_some()
     }
 
-    /// Items with commas between them, up to `end`. The list may be empty.
+    /// Parses comma-separated items up to `end`. The list may be empty.
     fn list<T>(
         &mut self,
         end: fn(&mut Self) -> bool,

@@ -8,13 +8,13 @@ use axum::response::Response;
 use serde_json::{Map, Value, json};
 use std::fmt::Write;
 
-/// Marathon's names, and the values.
+/// Pairs of a metric's name in Marathon and its value.
 type Metrics = Vec<(&'static str, Value)>;
 
 /// `GET /metrics`, in the format and with the names of Marathon's new metrics.
 pub fn show(api: &ApiServer) -> Response {
     let (gauges, counters) = metrics(api);
-    let shown = |metrics: Metrics, field: &str| -> Map<String, Value> {
+    let to_json = |metrics: Metrics, field: &str| -> Map<String, Value> {
         let metrics = metrics.into_iter();
         metrics.map(|(name, value)| (name.to_owned(), json!({ field: value }))).collect()
     };
@@ -22,8 +22,8 @@ pub fn show(api: &ApiServer) -> Response {
     reply::ok(json!({
         // The version of the format, which comes from Dropwizard Metrics.
         "version": "4.0.0",
-        "gauges": shown(gauges, "value"),
-        "counters": shown(counters, "count"),
+        "gauges": to_json(gauges, "value"),
+        "counters": to_json(counters, "count"),
         "histograms": no_metrics(),
         "meters": no_metrics(),
         "timers": no_metrics(),
@@ -74,7 +74,7 @@ fn gauges(view: &View) -> Metrics {
     ]
 }
 
-/// The number of groups in `group`, with itself.
+/// The number of groups in `group`, including itself.
 fn count_groups(state: &State, group: &GroupId) -> usize {
     let subgroups = state.subgroups(group);
     1 + subgroups.iter().map(|group| count_groups(state, group)).sum::<usize>()

@@ -23,10 +23,9 @@ const HOP_BY_HOP: [&str; 7] = [
     "upgrade",
 ];
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Time limit until the leader's response begins. The leader's own time limit for the quorum is
-/// shorter.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(45);
-/// The leader answers pings within milliseconds, however many requests it has.
+/// Timeout for the leader's response headers. The leader's own timeout for the quorum is shorter.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(45);
+/// The leader answers pings within milliseconds, even under load.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval of keep-alive probes, which detect that the leader's host has failed while it sends
 /// a response.
@@ -100,7 +99,7 @@ impl Proxy {
         leader: &Candidate,
         api_request: &ApiRequest,
     ) -> Result<Response, ErrorResponse> {
-        match tokio::time::timeout(ANSWER_TIMEOUT, self.send(own_candidate, leader, api_request))
+        match tokio::time::timeout(RESPONSE_TIMEOUT, self.send(own_candidate, leader, api_request))
             .await
         {
             Ok(sent) => sent,
@@ -110,7 +109,7 @@ impl Proxy {
 
     /// The response to a request whose leader was replaced before it answered.
     pub fn unknown_outcome(leader: &Candidate) -> Response {
-        gateway_error(StatusCode::BAD_GATEWAY, leader, UNKNOWN).into_response()
+        gateway_error(StatusCode::BAD_GATEWAY, leader, UNKNOWN_OUTCOME).into_response()
     }
 
     async fn send(
@@ -132,8 +131,8 @@ impl Proxy {
         let url = format!("https://{}{path}", leader.http);
         let headers = forwarded_headers(&api_request.headers, own_candidate);
         let request = self.client.request(api_request.method.clone(), url).headers(headers);
-        let answer = match request.body(api_request.body.clone()).send().await {
-            Ok(answer) => answer,
+        let upstream = match request.body(api_request.body.clone()).send().await {
+            Ok(upstream) => upstream,
             Err(error) => {
                 let is_first_failure = self.outage.count_failure();
                 if is_first_failure {
@@ -154,18 +153,18 @@ impl Proxy {
             tracing::info!(leader = leader.http, failures, "requests are forwarded again");
         }
         let mut response = Response::new(Body::empty());
-        *response.status_mut() = answer.status();
-        *response.headers_mut() = end_to_end(answer.headers());
-        *response.body_mut() = Body::from_stream(answer.bytes_stream());
+        *response.status_mut() = upstream.status();
+        *response.headers_mut() = end_to_end(upstream.headers());
+        *response.body_mut() = Body::from_stream(upstream.bytes_stream());
         Ok(response)
     }
 }
 
-/// What [`gateway_error`] says about the leader.
+/// The `problem` texts for [`gateway_error`].
 const UNREACHABLE: &str =
     "cannot be reached, so that nothing was changed; try again in a few seconds";
 const NO_ANSWER: &str = "did not answer; try again in a few seconds";
-const UNKNOWN: &str = "did not answer, so that it is unknown whether a change was made; check this \
+const UNKNOWN_OUTCOME: &str = "did not answer, so that it is unknown whether a change was made; check this \
                        before you repeat the request";
 
 /// The result of a request that the leader has received, but not answered.
@@ -176,7 +175,7 @@ fn no_answer(
 ) -> Result<Response, ErrorResponse> {
     match api_request.is_read() {
         true => Err(gateway_error(status, leader, NO_ANSWER)),
-        false => Ok(gateway_error(status, leader, UNKNOWN).into_response()),
+        false => Ok(gateway_error(status, leader, UNKNOWN_OUTCOME).into_response()),
     }
 }
 
@@ -188,17 +187,17 @@ fn gateway_error(status: StatusCode, leader: &Candidate, problem: &str) -> Error
 /// forwarded. This scheduler has already checked `Origin`, and received the body that `Expect`
 /// announces.
 fn forwarded_headers(headers: &HeaderMap, own_candidate: &Candidate) -> HeaderMap {
-    let mut passed = end_to_end(headers);
+    let mut forwarded = end_to_end(headers);
     for name in [HOST, ORIGIN, CONTENT_LENGTH, AUTHORIZATION, EXPECT] {
-        passed.remove(name);
+        forwarded.remove(name);
     }
     if let Ok(via) = HeaderValue::from_str(&own_candidate.http) {
-        passed.append(VIA, via);
+        forwarded.append(VIA, via);
     }
-    passed
+    forwarded
 }
 
-/// The headers without those that belong to a single connection.
+/// Removes the hop-by-hop headers.
 fn end_to_end(headers: &HeaderMap) -> HeaderMap {
     let mut kept = headers.clone();
     let named = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
@@ -240,9 +239,9 @@ mod tests {
         ] {
             headers.append(name.parse::<HeaderName>().unwrap(), HeaderValue::from_static(value));
         }
-        let passed = forwarded_headers(&headers, &own_candidate);
-        let names: Vec<&str> = passed.keys().map(HeaderName::as_str).collect();
+        let forwarded = forwarded_headers(&headers, &own_candidate);
+        let names: Vec<&str> = forwarded.keys().map(HeaderName::as_str).collect();
         assert_eq!(names, ["accept", "x-marathon-via"]);
-        assert_eq!(passed.get_all(VIA).iter().count(), 2);
+        assert_eq!(forwarded.get_all(VIA).iter().count(), 2);
     }
 }

@@ -15,7 +15,7 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> Response {
     reply::list("queue", view.queue().map(|item| item_json(&view, &item, with_offers, now)))
 }
 
-/// The client for Python rejects further fields of an item, so the reason is part of the summary.
+/// The Python client rejects unknown fields in an item, so the reason is part of the summary.
 fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -> Value {
     let remaining = item.delayed_until.map_or(0.0, |until| now.seconds_until(until));
     let mut shown = json!({

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Time limit for a command. The time-outs of the quorum are shorter.
+/// Longer than the timeouts for requests to the quorum.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The addresses of a scheduler, as stored in the election.
@@ -25,7 +25,7 @@ pub struct Candidate {
     pub scheme: Option<String>,
 }
 
-/// The present role of this scheduler.
+/// The current role of this scheduler.
 #[derive(Debug, Clone)]
 pub enum Role {
     /// The state of the election is not known yet.
@@ -45,7 +45,7 @@ pub struct LeaderHandle {
     pub commands: mpsc::Sender<CommandRequest>,
     /// Ends this leadership.
     pub abdicate: CancellationToken,
-    /// Large responses, which concurrent requests share.
+    /// Lets concurrent requests share one large response.
     pub responses: SharedResponses,
     /// Why this scheduler rejects all changes; `None` if it accepts them.
     pub read_only_reason: Option<String>,
@@ -57,7 +57,7 @@ impl LeaderHandle {
         self.view.borrow().clone()
     }
 
-    /// Sends the command of `request` to the engine and waits for the answer.
+    /// Sends the command of `request` to the engine and waits for the result.
     pub async fn execute(
         &self,
         request: &ApiRequest,
@@ -66,15 +66,15 @@ impl LeaderHandle {
         if let Some(cause) = &self.read_only_reason {
             return Err(CommandError::NotCommitted(cause.clone()).into());
         }
-        let (reply, answer) = oneshot::channel();
+        let (reply, result) = oneshot::channel();
         let source = RequestSource { client: request.remote, path: request.uri.path().to_owned() };
         let request = CommandRequest { command, source, reply };
         let sent = self.commands.send_timeout(request, COMMAND_TIMEOUT).await;
         if sent.is_err() {
             return Err(not_leading().into());
         }
-        match tokio::time::timeout(COMMAND_TIMEOUT, answer).await {
-            Ok(Ok(answer)) => Ok(answer?),
+        match tokio::time::timeout(COMMAND_TIMEOUT, result).await {
+            Ok(Ok(result)) => Ok(result?),
             // The engine has stopped before it received the command.
             Ok(Err(_)) => Err(not_leading().into()),
             Err(_) => {

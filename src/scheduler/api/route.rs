@@ -7,8 +7,8 @@ use super::{apps, deployments, drained, events, groups, leader, queue, tasks, ve
 use axum::response::{IntoResponse, Response};
 use http::Method;
 
-/// Responses about apps with more instances are built on other threads than those that serve
-/// connections.
+/// Responses about apps with more instances than this are built on a blocking thread, so that they do not
+/// stall other connections.
 const MANY_INSTANCES: usize = 100;
 
 /// Handles the requests that only the leader can answer.

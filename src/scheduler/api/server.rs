@@ -23,12 +23,12 @@ pub struct ApiServer {
     pub failover_timeout: u64,
     /// How long requests wait for a new leader.
     pub leader_wait: Duration,
-    /// The start of this scheduler.
+    /// When this scheduler started.
     pub started: Instant,
 }
 
 impl ApiServer {
-    /// The present role of this scheduler.
+    /// The current role of this scheduler.
     pub fn role(&self) -> Role {
         self.role.borrow().clone()
     }

@@ -8,14 +8,14 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;
 
-/// Pause between two pings of the leader.
-const PING_PAUSE: Duration = Duration::from_millis(300);
+/// Interval between pings of the leader.
+const PING_INTERVAL: Duration = Duration::from_millis(300);
 /// Maximum time without a leader for which the copy is used. After that, this scheduler has
 /// probably lost its connection to the quorum, and its copy may be outdated.
 const MAX_LEADERLESS_TIME: Duration = Duration::from_secs(15);
 
 /// Answers reads from a copy of the committed records while no leader answers. As after an election, the responses
-/// contain no results of health checks, since these are not recorded. Clones share everything.
+/// contain no results of health checks, since these are not recorded. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Standby {
     pub records: RecordsCopy,
@@ -43,7 +43,7 @@ impl Standby {
                 Role::Standby { .. } | Role::Starting => false,
             };
             self.record_ping(answered);
-            if matches!(timeout(PING_PAUSE, role.changed()).await, Ok(Err(_))) {
+            if matches!(timeout(PING_INTERVAL, role.changed()).await, Ok(Err(_))) {
                 return;
             }
         }
@@ -58,7 +58,7 @@ impl Standby {
         });
     }
 
-    /// Whether the records are all that the response to this request needs.
+    /// Whether the request can be served from the copy of the records alone.
     pub fn can_answer(request: &ApiRequest) -> bool {
         let resources = ["apps", "groups", "tasks", "deployments"];
         request.is_read()
@@ -81,8 +81,8 @@ impl Standby {
                 let (abdicate, responses) = (CancellationToken::new(), self.responses.clone());
                 return LeaderHandle { view, commands, abdicate, responses, read_only_reason };
             }
-            // The copy may become complete without a change of the leader, so check again after the pause.
-            let _ = timeout(PING_PAUSE, leaderless_since.changed()).await;
+            // The copy may become complete without a change of the leader, so poll.
+            let _ = timeout(PING_INTERVAL, leaderless_since.changed()).await;
         }
     }
 }

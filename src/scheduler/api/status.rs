@@ -7,7 +7,7 @@ use crate::model::Timestamp;
 use axum::response::Response;
 use serde_json::{Value, json};
 
-/// The number of waiting apps that are listed.
+/// Maximum number of waiting apps to list.
 const MAX_WAITING: usize = 100;
 
 /// `GET /mesoform/status`, for `mesoform status`.

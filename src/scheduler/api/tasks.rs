@@ -94,15 +94,15 @@ pub async fn kill_one(
     task: &str,
 ) -> HandlerResult {
     let view = handle.view();
-    let known = find_instance(&view, task);
-    let id = match known.as_ref().filter(|instance| is_path_of_go_marathon(app, instance)) {
+    let found = find_instance(&view, task);
+    let id = match found.as_ref().filter(|instance| is_go_marathon_path(app, instance)) {
         Some(instance) => instance.app.clone(),
         None => app_id(app)?,
     };
     if !view.state.apps.contains_key(&id) {
         return Err(ErrorResponse::no_such_app(&id));
     }
-    let Some(instance) = known.filter(|instance| instance.app == id) else {
+    let Some(instance) = found.filter(|instance| instance.app == id) else {
         return Err(ErrorResponse::not_found(format!("Task '{task}' does not exist")));
     };
     let scope = KillScope::Tasks(vec![instance.id.task_id()]);
@@ -139,14 +139,14 @@ async fn kill(handle: &LeaderHandle, request: &ApiRequest, scope: KillScope) -> 
             let shown: Vec<Value> = instances.iter().map(|i| task_json(&view, i)).collect();
             Ok(reply::ok(json!({ "tasks": shown })))
         }
-        answer @ CommandResult::Deploying { .. } => deployment_response(answer),
+        result @ CommandResult::Deploying { .. } => deployment_response(result),
         _ => Err(internal_error()),
     }
 }
 
 /// go-marathon derives an app's path from the id of a task, and keeps a part of the id:
 /// `/shop/web.instance-<uuid>./app`.
-fn is_path_of_go_marathon(path: &[&str], instance: &Instance) -> bool {
+fn is_go_marathon_path(path: &[&str], instance: &Instance) -> bool {
     let path = format!("/{}", path.join("/"));
     let rest = path.strip_prefix(instance.app.as_str());
     rest.is_some_and(|rest| rest.starts_with(".instance-") && rest.ends_with("./app"))

@@ -1,4 +1,4 @@
-//! Carries out the commands of the API. Each is checked completely before it changes the state.
+//! Executes the commands of the API. Each command is fully validated before it changes the state.
 
 use super::changes::{Draft, PlannedChange};
 use super::{Change, Command, CommandResult, Core, Effect, KillScope, Now, Output, Refusal};
@@ -114,7 +114,7 @@ impl Core {
             }
             return Ok(CommandResult::Killing(found));
         }
-        // The others are being killed already, and their replacements stay.
+        // Skip instances that are already being killed: their replacements keep running.
         let found: Vec<_> = found.into_iter().filter(|i| i.goal == Goal::Running).collect();
         let planned = self.scaled_down(&found, now);
         let draft = Draft::of_apps(planned);

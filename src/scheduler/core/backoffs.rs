@@ -3,19 +3,19 @@ use crate::model::{AppDefinition, AppId, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The launch delays of apps, as in Marathon: each failed task increases the delay of the next
-/// launch. It is reset after a time without failures that is as long as the maximum delay.
+/// Exponential launch backoff per app, as in Marathon: each failed task increases the delay of the next launch. The
+/// backoff is reset if no task fails for the length of the maximum delay.
 #[derive(Debug, Default)]
 pub struct Backoffs(BTreeMap<AppId, Backoff>);
 
 #[derive(Debug)]
 struct Backoff {
-    /// The app's configuration when the task failed. A new one starts without delay.
+    /// The app's configuration version when the task failed. A new configuration launches without delay.
     config_version: Timestamp,
     delay: Duration,
     /// When the delay ends.
     until: Duration,
-    /// Without another failure until then, the next delay is the shortest one again.
+    /// When the backoff returns to its initial delay, unless another task fails first.
     reset_at: Duration,
 }
 
@@ -24,8 +24,8 @@ impl Backoffs {
     pub fn task_failed(&mut self, app: &AppDefinition, now: Now) {
         let max_delay = Duration::from_secs(app.max_launch_delay_seconds);
         let is_current = |backoff: &&Backoff| backoff.config_version == app.config_version();
-        let before = self.0.get(&app.id).filter(is_current);
-        let delay = match before.filter(|backoff| now.tick <= backoff.reset_at) {
+        let previous = self.0.get(&app.id).filter(is_current);
+        let delay = match previous.filter(|backoff| now.tick <= backoff.reset_at) {
             // Both factor and delay have a maximum, so this cannot overflow.
             Some(backoff) => backoff.delay.mul_f64(app.backoff_factor),
             None => Duration::from_secs(app.backoff_seconds),
@@ -37,7 +37,7 @@ impl Backoffs {
         self.0.insert(app.id.clone(), Backoff { config_version, delay, until, reset_at });
     }
 
-    /// A task of `app` has started. If it runs for long enough, the next delay is the shortest one.
+    /// A task of `app` has started. If it runs for long enough, the backoff is reset.
     pub fn task_started(&mut self, app: &AppDefinition, now: Now) {
         if let Some(backoff) = self.0.get_mut(&app.id) {
             let max_delay = Duration::from_secs(app.max_launch_delay_seconds);
@@ -45,7 +45,7 @@ impl Backoffs {
         }
     }
 
-    /// The end of the present delay; `None` if there is none.
+    /// The end of the current delay; `None` if there is none.
     pub fn delayed_until(&self, app: &AppDefinition, now: Now) -> Option<Duration> {
         let is_current = |backoff: &&Backoff| backoff.config_version == app.config_version();
         let backoff = self.0.get(&app.id).filter(is_current)?;

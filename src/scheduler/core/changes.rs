@@ -28,10 +28,10 @@ pub struct PlannedChange {
     pub action: Action,
 }
 
-/// The checked and complete changes of a request, from which a deployment is created.
+/// The validated and complete changes of a request, from which a deployment is created.
 #[derive(Debug, Default)]
 pub struct Draft {
-    /// Without the apps that do not change.
+    /// Only the apps that change.
     pub apps: Vec<PlannedChange>,
     /// `None`: the group's record is deleted.
     pub groups: BTreeMap<GroupId, Option<Group>>,
@@ -74,7 +74,7 @@ impl Core {
         self.draft(definitions, BTreeMap::new(), now)
     }
 
-    /// Plans the step from the present apps and groups to the given ones; `None` deletes an app or
+    /// Plans the change from the current apps and groups to the given ones; `None` deletes an app or
     /// a group. Service ports are assigned in the order of `definitions`.
     pub(super) fn draft(
         &self,
@@ -92,17 +92,17 @@ impl Core {
         let mut apps = Vec::new();
         for (app, definition) in definitions {
             let Some(mut definition) = definition else {
-                let known = self.state.apps.contains_key(&app);
-                apps.extend(known.then_some(PlannedChange {
+                let exists = self.state.apps.contains_key(&app);
+                apps.extend(exists.then_some(PlannedChange {
                     app,
                     definition: None,
                     action: Action::Stop,
                 }));
                 continue;
             };
-            // Removed only at the app's turn: it may keep its ports, and no earlier app may take them.
-            let present_ports = self.state.apps.get(&app).map(|app| app.service_ports());
-            present_ports.into_iter().flatten().for_each(|port| ports.remove(port));
+            // Release the app's ports only just before assigning its new ones, so that no earlier app takes them.
+            let current_ports = self.state.apps.get(&app).map(|app| app.service_ports());
+            current_ports.into_iter().flatten().for_each(|port| ports.remove(port));
             self.assign_service_ports(&mut definition, &mut ports).map_err(Refusal::Invalid)?;
             apps.extend(self.compare(app, definition, version));
         }
@@ -152,7 +152,7 @@ impl Core {
         Ok((**found).clone())
     }
 
-    /// The change from the present app to `definition`; `None` if they are the same.
+    /// The change from the current app to `definition`; `None` if they are the same.
     fn compare(
         &self,
         app: AppId,
@@ -206,7 +206,7 @@ impl Core {
         Ok(())
     }
 
-    /// The order in which the apps of `draft` change, starting at 1; 0 for apps that are deleted.
+    /// The deployment step in which each app of `draft` changes, starting at 1; 0 for apps that are deleted.
     pub(super) fn orders(&self, draft: &Draft) -> Result<Vec<u32>, Refusal> {
         let levels = self.levels_after(draft)?;
         let level = |planned: &PlannedChange| match planned.definition {
@@ -214,7 +214,7 @@ impl Core {
             None => 0,
         };
         let all: BTreeSet<u32> = draft.apps.iter().map(level).filter(|l| *l > 0).collect();
-        // Levels of apps that do not change leave gaps.
+        // Number the steps consecutively, since unchanged apps leave gaps in the dependency levels.
         let order = |planned: &PlannedChange| match level(planned) {
             0 => 0,
             level => all.range(..=level).count() as u32,
@@ -236,7 +236,7 @@ impl Core {
     }
 }
 
-/// Apps and groups as they are after a draft was carried out.
+/// Apps and groups as they are after a draft is applied.
 struct StateAfter<'a> {
     state: &'a State,
     draft: &'a Draft,

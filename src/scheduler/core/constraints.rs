@@ -49,8 +49,8 @@ impl<'a> PlacementRules<'a> {
     }
 }
 
-/// The value of the constraint, with numbers in the format of numeric attributes. Text such as the name of a zone may
-/// look like a number, too.
+/// The value of the constraint, with numbers in the format of numeric attributes. The caller also compares the raw
+/// value, since text such as a zone name may look like a number.
 fn normalized_value(constraint: &Constraint) -> String {
     let value = constraint.value.as_deref().unwrap_or_default();
     let numeric = value.bytes().all(|b| b.is_ascii_digit() || b == b'.');
@@ -73,9 +73,8 @@ fn max_per(constraint: &Constraint, value: &str, placed: &[Arc<Instance>]) -> bo
     placed.iter().filter(|i| i.field(&constraint.field) == Some(value)).count() < max
 }
 
-/// GROUP_BY: distributes instances evenly over the values. With a number of groups, each gets its
-/// share, as in Marathon. Without one, a value is allowed if it is new or has as few instances as
-/// any other.
+/// GROUP_BY: distributes instances evenly over the values. If the constraint gives a number of groups, each group gets
+/// an equal share, as in Marathon. Otherwise a value is allowed if it is new or has the fewest instances.
 fn group_by(
     constraint: &Constraint,
     value: &str,

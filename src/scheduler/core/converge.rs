@@ -11,7 +11,7 @@ type Ready<'a> = BTreeSet<&'a InstanceId>;
 
 /// The differences between an app's instances and its definition.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Balance {
+struct InstanceDiff {
     /// Instances to kill.
     to_kill: Vec<InstanceId>,
     /// The number of instances to launch.
@@ -27,29 +27,29 @@ impl Core {
             self.start_unreachable_timeouts(instance, now);
         }
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
-        let present = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
-        let balance = match self.state.wanted(app) {
+        let reachable = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
+        let diff = match self.state.wanted(app) {
             Some(definition) => {
                 let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
-                balance(&definition, &present.collect::<Vec<_>>(), &ready, is_on_drained_host)
+                diff_instances(&definition, &reachable.collect::<Vec<_>>(), &ready, is_on_drained_host)
             }
-            None => Balance { to_kill: ids(&instances), missing: 0 },
+            None => InstanceDiff { to_kill: ids(&instances), missing: 0 },
         };
-        for instance in instances.iter().filter(|i| balance.to_kill.contains(&i.id)) {
+        for instance in instances.iter().filter(|i| diff.to_kill.contains(&i.id)) {
             self.stop_instance(instance, Goal::Decommissioned, output);
         }
-        self.queue_launches(app, balance.missing, now);
+        self.queue_launches(app, diff.missing, now);
     }
 
-    /// Records that `instance` must stop, and kills it.
+    /// Records the new `goal` of `instance`, and schedules a kill.
     pub(super) fn stop_instance(
         &mut self,
         instance: &Arc<Instance>,
         goal: Goal,
         output: &mut Output,
     ) {
-        let known = self.state.instance(&instance.app, &instance.id);
-        if known.is_none_or(|i| i.goal == goal || i.goal == Goal::Decommissioned) {
+        let current = self.state.instance(&instance.app, &instance.id);
+        if current.is_none_or(|i| i.goal == goal || i.goal == Goal::Decommissioned) {
             return;
         }
         let killed = Arc::new(Instance { goal, ..(**instance).clone() });
@@ -75,12 +75,12 @@ impl Core {
 
 /// Compares the instances of `app` with its definition. `ready` are those that run and are healthy.
 /// Instances on drained hosts are replaced like outdated ones.
-fn balance(
+fn diff_instances(
     app: &AppDefinition,
     all: &[Arc<Instance>],
     ready: &Ready<'_>,
     is_on_drained_host: impl Fn(&Instance) -> bool,
-) -> Balance {
+) -> InstanceDiff {
     let wanted = app.instances as usize;
     let active = all.iter().filter(|i| i.is_active());
     let (new, old): (Vec<_>, Vec<_>) =
@@ -88,7 +88,7 @@ fn balance(
     let mut to_kill = excess(app, new.clone(), wanted, ready);
     let missing = wanted.saturating_sub(new.len());
     if old.is_empty() {
-        return Balance { to_kill, missing };
+        return InstanceDiff { to_kill, missing };
     }
     let strategy = &app.upgrade_strategy;
     let free_capacity = strategy.max_capacity(wanted).saturating_sub(all.len());
@@ -102,7 +102,7 @@ fn balance(
     to_kill.extend(not_running.iter().map(|i| i.id.clone()));
     let removed = kill_order(app, running, ready).into_iter().take(removable);
     to_kill.extend(removed.map(|i| i.id.clone()));
-    Balance { to_kill, missing: missing.min(free_capacity) }
+    InstanceDiff { to_kill, missing: missing.min(free_capacity) }
 }
 
 /// The instances to kill so that `wanted` are left.
@@ -117,7 +117,7 @@ fn excess(
 }
 
 /// The order in which instances are killed: first those that are being killed already, do not run, or are not healthy.
-/// Among equal ones, `killSelection` decides whether the youngest or the oldest come first.
+/// `killSelection` breaks ties: youngest or oldest first.
 fn kill_order<'a>(
     app: &AppDefinition,
     mut instances: Vec<&'a Arc<Instance>>,

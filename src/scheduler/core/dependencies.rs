@@ -5,7 +5,7 @@ use crate::model::{AppDefinition, AppId, Group, GroupId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The length of the longest chain of dependencies of each app, with the app itself: 1 without
+/// The length of the longest chain of dependencies of each app, including the app itself: 1 without
 /// dependencies.
 pub type Levels = BTreeMap<AppId, u32>;
 
@@ -13,7 +13,7 @@ pub type Levels = BTreeMap<AppId, u32>;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Cycle(pub Vec<AppId>);
 
-/// The dependency graph. Groups are nodes, too, and depend on their content. That limits the number
+/// The dependency graph. Groups are nodes, too, and depend on their members. That limits the number
 /// of edges between large groups.
 #[derive(Default)]
 struct Graph<'a> {
@@ -48,13 +48,13 @@ impl<'a> Graph<'a> {
         for id in apps.keys() {
             let app = graph.add(Some(id));
             graph.apps.insert(id, app);
-            // Each parent group depends on its direct content.
+            // Each parent group depends on its direct members.
             let (mut inner, mut group) = (app, Some(GroupId::of_app(id)));
             while let Some(id) = group {
-                let known = graph.groups.get(&id).copied();
-                let outer = known.unwrap_or_else(|| graph.add(None));
+                let existing = graph.groups.get(&id).copied();
+                let outer = existing.unwrap_or_else(|| graph.add(None));
                 graph.edges[outer].insert(inner);
-                group = if known.is_some() { None } else { id.parent() };
+                group = if existing.is_some() { None } else { id.parent() };
                 graph.groups.insert(id, outer);
                 inner = outer;
             }
@@ -103,7 +103,7 @@ impl<'a> Graph<'a> {
         let mut done = 0;
         while let Some(node) = ready.pop() {
             done += 1;
-            // Groups are part of the chain, but do not count.
+            // Groups are part of the chain, but do not add to its length.
             levels[node] += u32::from(self.nodes[node].is_some());
             for dependent in &dependents[node] {
                 levels[*dependent] = levels[*dependent].max(levels[node]);
@@ -122,16 +122,16 @@ impl<'a> Graph<'a> {
 
     /// Finds a cycle among the remaining nodes (`degrees` is not 0) by following dependencies.
     fn cycle(&self, degrees: &[usize]) -> Cycle {
-        let is_left = |node: &usize| degrees[*node] > 0;
+        let is_remaining = |node: &usize| degrees[*node] > 0;
         let mut path: Vec<usize> = Vec::new();
-        let mut next = (0..degrees.len()).find(is_left);
+        let mut next = (0..degrees.len()).find(is_remaining);
         while let Some(node) = next {
             if let Some(start) = path.iter().position(|visited| *visited == node) {
                 let members = path[start..].iter().filter_map(|node| self.nodes[*node].cloned());
                 return Cycle(members.collect());
             }
             path.push(node);
-            next = self.edges[node].iter().copied().find(is_left);
+            next = self.edges[node].iter().copied().find(is_remaining);
         }
         Cycle(Vec::new())
     }

@@ -10,12 +10,12 @@ use std::sync::Arc;
 
 /// The maximum size of all definitions in a deployment's record, in bytes. Larger deployments refer
 /// to versions in the apps' histories instead.
-const MAX_INLINE: usize = 256 * 1024;
+const MAX_INLINE_BYTES: usize = 256 * 1024;
 /// The maximum size of a deployment's record, in bytes. The quorum accepts 1.5 MiB, and the
 /// journal escapes quotes.
-const MAX_RECORD: usize = 1 << 20;
-/// Deployments with at most this many apps always fit into a record.
-const MAX_UNCHECKED: usize = 1000;
+const MAX_RECORD_BYTES: usize = 1 << 20;
+/// Deployments with at most this many apps always fit into a record, so their size is not checked.
+const MAX_UNCHECKED_APPS: usize = 1000;
 
 /// How a deployment has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,7 +26,7 @@ enum Outcome {
 
 impl Core {
     /// Starts a deployment: records it together with the new apps and groups. Returns its id and
-    /// version. If no app changes, the deployment is over at once, as in Marathon.
+    /// version. If no app changes, the deployment completes immediately, as in Marathon.
     pub(super) fn deploy(
         &mut self,
         draft: Draft,
@@ -41,13 +41,13 @@ impl Core {
         }
         let (started_id, version) = (deployment.id.clone(), deployment.version);
         self.totals.deployments += 1;
-        let keeps_version =
+        let stores_group_version =
             draft.changes_groups && !(draft.apps.is_empty() && draft.groups.is_empty());
-        if keeps_version {
+        if stores_group_version {
             // The version before the change, if it is not stored yet.
-            self.keep_group_version(None, output);
+            self.store_group_version(None, output);
         }
-        // As in Marathon, a change of several apps causes no such event.
+        // As in Marathon, only a change of a single app causes an `Event::App`.
         if let [PlannedChange { app, definition, .. }] = &draft.apps[..]
             && !draft.changes_groups
             && let Some(app) = definition.as_ref().or_else(|| self.state.apps.get(app))
@@ -72,10 +72,10 @@ impl Core {
             self.dirty.insert(app);
         }
         self.store_groups(draft.groups, output);
-        if keeps_version {
-            self.keep_group_version(Some(version), output);
+        if stores_group_version {
+            self.store_group_version(Some(version), output);
         }
-        // Last, since it removes versions that only the old deployments refer to.
+        // Cancel the old deployments last, since that removes versions that only they refer to.
         for id in conflicting {
             self.end_deployment(&id, Outcome::Canceled, now, output);
         }
@@ -83,7 +83,7 @@ impl Core {
         Ok((started_id, version))
     }
 
-    /// The deployment that carries out `draft`.
+    /// Builds the deployment for `draft`.
     pub(super) fn deployment(&mut self, draft: &Draft, now: Now) -> Result<Deployment, Refusal> {
         let orders = self.orders(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
@@ -93,7 +93,7 @@ impl Core {
         let original = |planned: &PlannedChange| {
             let (app, before) = (planned.app.clone(), current(planned));
             match before {
-                Some(before) if bytes > MAX_INLINE => {
+                Some(before) if bytes > MAX_INLINE_BYTES => {
                     Original { app, definition: None, version: Some(before.version) }
                 }
                 definition => Original { app, definition, version: None },
@@ -113,13 +113,13 @@ impl Core {
             targets: targets.map(target).collect(),
             originals: draft.apps.iter().map(original).collect(),
             groups: draft.groups.keys().map(group).collect(),
-            // Apps of the order 1 change at once, like deletions, whose order is 0.
+            // Step 1 starts immediately, as do deletions, which are in step 0.
             reached: u32::from(orders.iter().any(|order| *order > 0)),
             id: self.random.uuid().to_string(),
             version,
         };
-        if deployment.targets.len() > MAX_UNCHECKED
-            && records::encode(&deployment).len() > MAX_RECORD
+        if deployment.targets.len() > MAX_UNCHECKED_APPS
+            && records::encode(&deployment).len() > MAX_RECORD_BYTES
         {
             let message = "the change has too many apps; split it";
             return Err(invalid("/", message));
@@ -199,7 +199,7 @@ impl Core {
         let force = true;
         let (deployment, version) =
             self.deploy(Draft { apps, groups, changes_groups: false }, force, now, output)?;
-        // `deploy` has only ended it if the rollback changes any app.
+        // `deploy` ends the old deployment only if the rollback changes an app.
         self.end_deployment(id, Outcome::Canceled, now, output);
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }
@@ -240,16 +240,16 @@ impl Core {
                 self.end_deployment(&id, Outcome::Succeeded, now, output);
                 continue;
             };
-            // The steps that have begun, without deletions (order 0), which delay no step.
-            let begun = (1, None::<AppId>)..(deployment.reached + 1, None);
-            if unfinished.range(begun).next().is_some() {
+            // The steps that have begun, except for deletions (order 0), which do not block later steps.
+            let started_steps = (1, None::<AppId>)..(deployment.reached + 1, None);
+            if unfinished.range(started_steps).next().is_some() {
                 continue;
             }
             let orders = deployment.targets.iter().map(|target| target.order);
             let next = orders.filter(|order| *order > deployment.reached).min();
             let Some(reached) = next else { continue };
-            let begins = deployment.targets.iter().filter(|target| target.order == reached);
-            self.dirty.extend(begins.map(|target| target.app.clone()));
+            let next_targets = deployment.targets.iter().filter(|target| target.order == reached);
+            self.dirty.extend(next_targets.map(|target| target.app.clone()));
             let deployment = Arc::new(Deployment { reached, ..(*deployment).clone() });
             output.put_deployment(&deployment);
             self.state.put_deployment(deployment.clone());
@@ -291,7 +291,7 @@ impl Core {
         let count = wanted.map_or(0, |app| app.instances as usize);
         let version = wanted.map(|app| app.config_version());
         let is_up_to_date = |i: &Instance| self.is_ready(i) && Some(i.config_version) == version;
-        let present = || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
-        present().count() == count && present().all(|i| is_up_to_date(i))
+        let reachable = || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
+        reachable().count() == count && reachable().all(|i| is_up_to_date(i))
     }
 }

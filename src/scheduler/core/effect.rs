@@ -23,7 +23,7 @@ pub struct Launch {
     pub app: Arc<AppDefinition>,
 }
 
-/// An action that the engine carries out after the records are committed.
+/// An action that the engine performs after the records are committed.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
     /// Answer the command with this id.

@@ -53,12 +53,12 @@ impl EventLog {
         self.next += 1;
     }
 
-    /// The number of the next event.
+    /// The sequence number of the next event.
     pub fn next_number(&self) -> usize {
         self.next
     }
 
-    /// The events from this number on, each with its time.
+    /// The events from this sequence number on, each with its time.
     pub fn since(&self, number: usize) -> impl Iterator<Item = &(Timestamp, Arc<Event>)> {
         self.events.iter_from(&number).map(|(_, event)| event)
     }

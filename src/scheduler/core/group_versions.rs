@@ -12,7 +12,7 @@ const MAX_VERSIONS: usize = 25;
 const MAX_BYTES: usize = 1 << 20;
 
 impl State {
-    /// The versions of an existing group: the stored ones, and the present one.
+    /// The versions of an existing group: the stored ones, and the current one.
     pub fn group_versions_of(&self, id: &GroupId) -> BTreeSet<Timestamp> {
         let stored = self.group_versions.values().filter(|group| group.has(id));
         stored.map(|group| group.version).chain([self.version_of(id)]).collect()
@@ -21,14 +21,14 @@ impl State {
     /// One of [`Self::group_versions_of`]. A stored version may also contain other groups.
     pub fn group_version(&self, id: &GroupId, version: Timestamp) -> Option<Arc<GroupVersion>> {
         let stored = self.group_versions.get(&version).filter(|group| group.has(id));
-        // The present version is not stored if the last change was one of an app, or if many changes
+        // The current version is not stored if the last change was to a single app, or if many changes
         // of other groups came later.
-        let is_present = || self.has_group(id) && self.version_of(id) == version;
-        stored.cloned().or_else(|| is_present().then(|| Arc::new(self.present_group(id, version))))
+        let is_current = || self.has_group(id) && self.version_of(id) == version;
+        stored.cloned().or_else(|| is_current().then(|| Arc::new(self.snapshot_group(id, version))))
     }
 
-    /// The present content of a group.
-    fn present_group(&self, id: &GroupId, version: Timestamp) -> GroupVersion {
+    /// A snapshot of a group's current content.
+    fn snapshot_group(&self, id: &GroupId, version: Timestamp) -> GroupVersion {
         let groups = self.groups_in(id).map(|group| (group.id.clone(), (**group).clone()));
         let apps = self.apps_in(id).map(|app| (app.id.clone(), app.version));
         GroupVersion { version, groups: groups.collect(), apps: apps.collect() }
@@ -36,30 +36,30 @@ impl State {
 }
 
 impl Core {
-    /// Stores the present root group as `version`, or by default as the version that `GET
+    /// Stores the current root group as `version`, or by default as the version that `GET
     /// /v2/groups` shows.
-    pub(super) fn keep_group_version(&mut self, version: Option<Timestamp>, output: &mut Output) {
+    pub(super) fn store_group_version(&mut self, version: Option<Timestamp>, output: &mut Output) {
         let root = GroupId::root();
         let version = version.unwrap_or_else(|| self.state.version_of(&root));
-        let present = self.state.present_group(&root, version);
-        let known = self.state.group_versions.get(&present.version);
-        if known.is_some_and(|known| **known == present) {
+        let current = self.state.snapshot_group(&root, version);
+        let stored = self.state.group_versions.get(&current.version);
+        if stored.is_some_and(|stored| **stored == current) {
             return;
         }
-        // The stored version has other apps: deleting an app changes the group without a new version.
-        let version = match known {
+        // Use a later version if this one is taken: deleting an app changes the group without a new version.
+        let version = match stored {
             Some(_) => {
                 let last = self.state.group_versions.keys().next_back().copied();
-                last.unwrap_or_default().max(present.version).plus_millis(1)
+                last.unwrap_or_default().max(current.version).plus_millis(1)
             }
-            None => present.version,
+            None => current.version,
         };
-        let present = GroupVersion { version, ..present };
-        if !output.put_group_version(&present, MAX_BYTES) {
+        let current = GroupVersion { version, ..current };
+        if !output.put_group_version(&current, MAX_BYTES) {
             return;
         }
         self.latest_version = self.latest_version.max(version);
-        self.state.group_versions.insert(version, Arc::new(present));
+        self.state.group_versions.insert(version, Arc::new(current));
         while self.state.group_versions.len() > MAX_VERSIONS {
             let Some((version, oldest)) = self.state.group_versions.pop_first() else { return };
             output.delete_group_version(version);

@@ -32,12 +32,12 @@ impl Core {
         match change {
             GroupChange::Update(update) => {
                 self.update_group(update, version, &mut edits);
-                self.renew_version(&id, version, &mut edits);
+                self.bump_version(&id, version, &mut edits);
             }
             GroupChange::Scale { group, factor } => self.scale_group(&group, factor, &mut edits)?,
             GroupChange::Version { group, version: old } => {
                 self.revert_group(&group, old, &mut edits)?;
-                self.renew_version(&id, version, &mut edits);
+                self.bump_version(&id, version, &mut edits);
             }
         }
         let draft = self.group_draft(edits, now)?;
@@ -115,8 +115,8 @@ impl Core {
             groups.into_iter().for_each(|group| self.update_group(group, version, edits));
         }
         let before = self.state.groups.get(&id);
-        let present = before.map(|group| group.dependencies.clone()).unwrap_or_default();
-        let dependencies = dependencies.unwrap_or(present);
+        let current = before.map(|group| group.dependencies.clone()).unwrap_or_default();
+        let dependencies = dependencies.unwrap_or(current);
         // The root group always exists. It only needs a record for its dependencies.
         let is_needed = !id.is_root() || !dependencies.is_empty();
         if before.map_or(is_needed, |group| group.dependencies != dependencies) {
@@ -124,8 +124,8 @@ impl Core {
         }
     }
 
-    /// Gives the changed group a new version, since deletions alone do not.
-    fn renew_version(&self, id: &GroupId, version: Timestamp, edits: &mut Edits) {
+    /// Gives the changed group a new version, since a change that only deletes members would keep the old one.
+    fn bump_version(&self, id: &GroupId, version: Timestamp, edits: &mut Edits) {
         if let Some(group) = self.state.groups.get(id).filter(|_| !edits.groups.contains_key(id)) {
             edits.groups.insert(id.clone(), Some(Group { version, ..(**group).clone() }));
         }

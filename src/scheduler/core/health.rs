@@ -15,7 +15,7 @@ pub const MAX_RUNNING: usize = 256;
 /// Interval of the checks until a task is healthy or its grace period ends, so that deployments
 /// continue without delay.
 const INITIAL_INTERVAL: Duration = Duration::from_secs(1);
-/// The first checks are distributed over time, at most 500 per second, also after an election.
+/// The first checks are spread over time, at most 500 per second, even after an election.
 const SPREAD_PER_CHECK: Duration = Duration::from_millis(2);
 /// Minimum pause between the end of a check and the next start.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
@@ -23,7 +23,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 /// The state of one health check of an instance, for `healthCheckResults`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckResult {
-    /// `None`: no result counts yet.
+    /// `None`: there is no result yet, except for failures in the grace period.
     pub alive: Option<bool>,
     pub consecutive_failures: u32,
     pub first_success: Option<Timestamp>,
@@ -31,7 +31,7 @@ pub struct CheckResult {
     pub last_failure: Option<Timestamp>,
     pub last_failure_cause: Option<String>,
     /// The executor runs this check and reports the result.
-    is_reported: bool,
+    is_run_by_executor: bool,
 }
 
 /// The health check results of an app by instance, in the order of the app's checks.
@@ -84,7 +84,7 @@ pub struct Health {
 
 impl Health {
     /// Schedules the checks of a running instance. The grace period starts now: after an election
-    /// nothing is known about the instance, and it must not be killed for that.
+    /// nothing is known about the instance, which is no reason to kill it.
     pub fn start(
         &mut self,
         instance: &Instance,
@@ -97,7 +97,7 @@ impl Health {
             return;
         }
         let result = |check: &HealthCheck| CheckResult {
-            is_reported: check.protocol.is_run_by_executor(),
+            is_run_by_executor: check.protocol.is_run_by_executor(),
             ..CheckResult::default()
         };
         let result = Arc::new(checks.iter().map(result).collect());
@@ -211,21 +211,21 @@ impl Health {
         // Failures in the grace period are not recorded, as in Marathon.
         if let (Some(result), Some(healthy)) = (&probed.result, healthy) {
             let results = self.results.get_mut(&app)?.get_mut(&probed.instance)?;
-            let known = Arc::make_mut(results).get_mut(probed.index)?;
-            known.update(healthy, result.as_ref().err(), failures, now.wall);
+            let check_result = Arc::make_mut(results).get_mut(probed.index)?;
+            check_result.update(healthy, result.as_ref().err(), failures, now.wall);
         }
         Some((app, change))
     }
 
     /// Records the health that the executor reports. Returns whether it has changed.
     pub fn report(&mut self, instance: &Instance, alive: bool, cause: &str, now: Now) -> bool {
-        let is_new = |check: &CheckResult| check.is_reported && check.alive != Some(alive);
+        let is_new = |check: &CheckResult| check.is_run_by_executor && check.alive != Some(alive);
         if !self.results_of(instance).is_some_and(|checks| checks.iter().any(is_new)) {
             return false;
         }
         let results = self.results.get_mut(&instance.app);
         let Some(checks) = results.and_then(|all| all.get_mut(&instance.id)) else { return false };
-        for check in Arc::make_mut(checks).iter_mut().filter(|check| check.is_reported) {
+        for check in Arc::make_mut(checks).iter_mut().filter(|check| check.is_run_by_executor) {
             let cause = cause.to_owned();
             check.update(alive, (!alive).then_some(&cause), u32::from(!alive), now.wall);
         }

@@ -29,7 +29,7 @@ impl Core {
         instance.is_running() && self.health.is_healthy(instance)
     }
 
-    /// Starts the health checks that are due, also without a connection to a master.
+    /// Starts the health checks that are due, even without a connection to a master.
     pub(super) fn start_due_probes(&mut self, now: Now, output: &mut Output) {
         for probe in self.health.take_due(now) {
             output.add_effect(Effect::Probe(probe));

@@ -3,20 +3,20 @@ use super::{Core, Effect, Now, Output, TaskRef};
 use crate::model::InstanceId;
 use std::time::Duration;
 
-/// Kills may get lost, so they are repeated after this time until the task has ended.
-const REPEAT_AFTER: Duration = Duration::from_secs(10);
+/// Kills may get lost, so they are retried at this interval until the task has ended.
+const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Instances that must be killed, and when to send the next kill of each.
 #[derive(Debug, Default)]
 pub struct Kills(Deadlines<InstanceId>);
 
 impl Kills {
-    /// Schedules a kill of `id` at once.
+    /// Schedules an immediate kill of `id`.
     pub fn add(&mut self, id: &InstanceId) {
         self.0.set(id, Some(Duration::ZERO));
     }
 
-    /// Schedules a kill of each instance at once, also if one was sent before.
+    /// Schedules an immediate kill of each instance, even if one was sent before.
     pub fn add_all(&mut self, ids: impl IntoIterator<Item = InstanceId>) {
         ids.into_iter().for_each(|id| self.add(&id));
     }
@@ -30,16 +30,16 @@ impl Kills {
         self.0.next()
     }
 
-    /// Returns the instances whose kill is due, each with whether it is a repetition, and schedules
+    /// Returns the instances whose kill is due, each with whether it is a retry, and schedules
     /// their next kills.
     fn take_due(&mut self, now: Now) -> Vec<(InstanceId, bool)> {
         let mut taken = Vec::new();
         while let Some((due, id)) = self.0.take_due(now.tick) {
-            // `add` sets the deadline 0. Later ones are for repetitions.
+            // `add` sets the deadline 0. Any other deadline is a retry.
             taken.push((id, !due.is_zero()));
         }
         for (id, _) in &taken {
-            self.0.set(id, Some(now.tick.saturating_add(REPEAT_AFTER)));
+            self.0.set(id, Some(now.tick.saturating_add(RETRY_INTERVAL)));
         }
         taken
     }
@@ -50,14 +50,14 @@ impl Core {
         if !self.subscription.is_connected() {
             return;
         }
-        for (id, is_repeated) in self.kills.take_due(now) {
+        for (id, is_retry) in self.kills.take_due(now) {
             let app = InstanceId::of_task(id.as_str()).map(|(_, app)| app);
             let instance = app.and_then(|app| self.state.instance(&app, &id).cloned());
             let Some(instance) = instance else {
                 self.kills.remove(&id);
                 continue;
             };
-            if is_repeated {
+            if is_retry {
                 // The task may have ended, and only its last status was lost.
                 self.reconciliation.add(id, now);
             }

@@ -51,7 +51,7 @@ impl LaunchQueue {
         self.all.len() > self.delayed.len()
     }
 
-    /// The apps with missing instances that can be launched now, by waiting time.
+    /// The apps with missing instances that can be launched now, longest-waiting first.
     pub fn launchable(&self) -> Vec<AppId> {
         let ready = self.all.iter().filter(|(_, pending)| pending.delayed_until.is_none());
         let mut apps: Vec<_> = ready.map(|(app, pending)| (pending.since, app)).collect();

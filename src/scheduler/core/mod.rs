@@ -92,7 +92,7 @@ pub struct Core {
     ports: ServicePorts,
     /// Apps in deployments that have not reached their goal yet.
     unfinished: SharedSet<AppId>,
-    /// The same apps by deployment, with their order. `None` occurs only in the bounds of ranges.
+    /// The same apps by deployment, with the step in which they change. `None` is only used as a range bound.
     unfinished_by_deployment: BTreeMap<Arc<str>, BTreeSet<(u32, Option<AppId>)>>,
     backoffs: Backoffs,
     kills: Kills,
@@ -102,10 +102,10 @@ pub struct Core {
     /// Instances whose agent does not answer the master.
     on_disconnected_agents: SharedSet<InstanceId>,
     events: EventLog,
-    /// The request of the last command.
+    /// The API request that the last command came from, for events.
     source: RequestSource,
     totals: Totals,
-    /// Apps whose instances or definition have changed since the last comparison.
+    /// Apps whose instances or definition have changed since they were last converged.
     dirty: BTreeSet<AppId>,
 }
 

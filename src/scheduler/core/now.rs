@@ -6,6 +6,6 @@ use std::time::Duration;
 pub struct Now {
     /// The wall clock, for records and messages.
     pub wall: Timestamp,
-    /// The monotonic clock, for time-outs.
+    /// The monotonic clock, for timeouts.
     pub tick: Duration,
 }

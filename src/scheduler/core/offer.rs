@@ -32,7 +32,7 @@ impl Offer {
     /// Whether an app with `role` in its `acceptedResourceRoles` may use the agent. Each agent has the role `*`,
     /// and the one in its attribute `role`, which takes the place of Mesos' reservations.
     pub fn has_role(&self, role: &str) -> bool {
-        role == "*" || self.attributes.get("role").is_some_and(|of_agent| of_agent == role)
+        role == "*" || self.attributes.get("role").is_some_and(|agent_role| agent_role == role)
     }
 
     /// Whether the agent runs container images: its attribute `containerizers` lists `docker`.

@@ -4,8 +4,8 @@ use super::random::Random;
 use crate::model::{AppDefinition, AppPort, HostPort, SecretSource, Volume};
 use std::collections::BTreeSet;
 
-/// Size of the tasks on one offer after which no further task is added, in bytes. The master sends them to the agent in
-/// one message, which can have [`mesoform_mesos::recordio::MAX_RECORD`] bytes.
+/// No more tasks are added to an offer once they total this many bytes. The master sends them to the agent in one
+/// message, which is limited to [`mesoform_mesos::recordio::MAX_RECORD`] bytes.
 const MAX_TASKS_SIZE: usize = 8 << 20;
 
 /// An offer, and the instances that are planned on it.
@@ -27,7 +27,7 @@ impl OfferPlan {
         self.tasks_size = self.tasks_size.saturating_add(task_size);
     }
 
-    /// Whether further instances must wait for the next offer, also if the resources suffice.
+    /// Whether further instances must wait for the next offer, even if the resources suffice.
     pub fn is_full(&self) -> bool {
         self.tasks_size >= MAX_TASKS_SIZE
     }
@@ -97,7 +97,7 @@ impl OfferPlan {
     }
 }
 
-/// The size that a task of `app` can have in a message, in bytes.
+/// An upper bound for the encoded size of a task of `app`, in bytes.
 pub(super) fn max_task_size(app: &AppDefinition) -> usize {
     let secret_variables = app.env.values().filter(|value| value.text().is_none()).count();
     let is_secret = |volume: &&Volume| matches!(volume, Volume::Secret { .. });

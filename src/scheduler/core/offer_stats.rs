@@ -21,7 +21,7 @@ pub struct UnusedOffer {
     pub at: Timestamp,
 }
 
-/// The offers since the time at which the app began to lack instances.
+/// Statistics about the offers since the app entered the launch queue.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct OfferStats {
     pub processed: usize,
@@ -70,7 +70,7 @@ impl OfferStats {
         let Some(closest) = self.offers.values().max_by_key(|unused| unused.mismatch) else {
             return "no agent has made an offer yet".to_owned();
         };
-        // The closest agent may lack an engine that others have, which do not fit for other reasons.
+        // Check all agents: the closest match may lack a container engine while others have one, but fail otherwise.
         if self.agents.values().all(|mismatch| *mismatch == OfferMismatch::NoContainerEngine) {
             return "no agent can run container images: set mesoform_docker=true, or install Docker \
                     or Podman on an agent"

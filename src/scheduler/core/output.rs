@@ -12,7 +12,7 @@ use mesoform_coordination::Op;
 pub struct Output {
     pub ops: Vec<Op>,
     /// How many operations at the start of `ops` take effect together or not at all, even if they do
-    /// not fit one transaction.
+    /// not fit in one transaction.
     pub atomic_ops: usize,
     pub effects: Vec<Effect>,
 }
@@ -30,7 +30,7 @@ impl Output {
         self.delete(records::instance_key(id));
     }
 
-    /// Stores the app as the present version, and in its history.
+    /// Stores the app as the current version, and in its history.
     pub(super) fn put_app(&mut self, app: &AppDefinition) {
         self.put(records::app_key(&app.id), app);
         self.put(records::version_key(&app.id, app.version), app);

@@ -13,8 +13,8 @@ use std::time::Duration;
 
 /// How long an offer that does not match is declined. The agent may soon have more free resources.
 const MISMATCH_REFUSAL: Duration = Duration::from_secs(5);
-/// How long offers are declined if no instance is missing or the host is drained. Reviving offers
-/// ends it.
+/// How long offers are declined if no instance is missing or the host is drained. A revive call
+/// clears this filter.
 const IDLE_REFUSAL: Duration = Duration::from_secs(120);
 
 impl Core {

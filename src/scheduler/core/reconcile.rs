@@ -6,15 +6,15 @@ use std::time::Duration;
 /// Interval of the explicit reconciliation of all known tasks, and the longest interval of the
 /// implicit one.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// Pause before a request for unanswered tasks is repeated. It doubles with each repetition.
-const FIRST_PAUSE: Duration = Duration::from_secs(2);
-const MAX_PAUSE: Duration = Duration::from_secs(60);
-/// Time for the master to answer a repeated request. After that, the agents of the tasks count as
+/// Delay before a request for unanswered tasks is retried. It doubles with each retry.
+const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
+/// How long the master may take to answer a retried request. After that, the agents of the tasks count as
 /// disconnected from the master.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Maximum number of tasks in one call.
 const MAX_TASKS: usize = 1000;
-/// Pause after the first implicit reconciliation, since agents may reconnect to the master later
+/// Delay before the second implicit reconciliation. It is short, since agents may reconnect to the master later
 /// than the scheduler.
 const FIRST_IMPLICIT_INTERVAL: Duration = Duration::from_secs(15);
 
@@ -26,8 +26,8 @@ pub struct Reconciliation {
     unanswered: BTreeSet<InstanceId>,
     /// When to ask about the tasks in `unanswered`.
     request_at: Option<Duration>,
-    /// The pause before that request is repeated.
-    pause: Duration,
+    /// The delay before that request is retried.
+    backoff: Duration,
     /// When the agents of the tasks in `unanswered` count as disconnected from the master.
     answer_timeout_at: Option<Duration>,
     /// When to ask about all known tasks.
@@ -42,7 +42,7 @@ impl Reconciliation {
         Self {
             unanswered: BTreeSet::new(),
             request_at: None,
-            pause: FIRST_PAUSE,
+            backoff: INITIAL_BACKOFF,
             answer_timeout_at: None,
             explicit_at: now.tick,
             implicit_at: now.tick,
@@ -50,7 +50,7 @@ impl Reconciliation {
         }
     }
 
-    /// Asks about all tasks at once.
+    /// Schedules an immediate reconciliation of all tasks.
     pub fn reconcile_all(&mut self, now: Now) {
         *self = Self::new(now);
     }
@@ -61,12 +61,12 @@ impl Reconciliation {
         self.request_at.get_or_insert(now.tick);
     }
 
-    /// Asks about `ids` at once.
+    /// Schedules an immediate request about `ids`.
     fn request(&mut self, ids: impl IntoIterator<Item = InstanceId>, now: Now) {
         self.unanswered.extend(ids);
         if !self.unanswered.is_empty() {
             self.request_at = Some(now.tick);
-            self.pause = FIRST_PAUSE;
+            self.backoff = INITIAL_BACKOFF;
         }
     }
 
@@ -78,7 +78,7 @@ impl Reconciliation {
         }
     }
 
-    /// When the next request or time-out is due.
+    /// When the next request or timeout is due.
     pub fn next(&self) -> Option<Duration> {
         let at = [self.explicit_at, self.implicit_at].into_iter();
         at.chain(self.request_at).chain(self.answer_timeout_at).min()
@@ -93,8 +93,8 @@ impl Reconciliation {
 impl Core {
     /// Asks the master for the state of all tasks on the agent.
     pub(super) fn agent_lost(&mut self, agent: &str, now: Now) {
-        let known = self.state.all_instances();
-        let on_agent: Vec<_> = known.iter().filter(|instance| instance.agent_id == agent).collect();
+        let all_instances = self.state.all_instances();
+        let on_agent: Vec<_> = all_instances.iter().filter(|instance| instance.agent_id == agent).collect();
         if let Some(first) = on_agent.first() {
             let (host, instances) = (&first.host, on_agent.len());
             tracing::warn!(
@@ -138,23 +138,23 @@ impl Core {
         if !asks_about_all && !reconciliation.is_due(now) {
             return;
         }
-        let known = self.state.all_instances();
+        let all_instances = self.state.all_instances();
         if asks_about_all {
             reconciliation.explicit_at = now.tick.saturating_add(INTERVAL);
-            reconciliation.unanswered = known.iter().map(|i| i.id.clone()).collect();
-            reconciliation.pause = FIRST_PAUSE;
+            reconciliation.unanswered = all_instances.iter().map(|i| i.id.clone()).collect();
+            reconciliation.backoff = INITIAL_BACKOFF;
         }
         if reconciliation.unanswered.is_empty() {
             reconciliation.request_at = None;
             return;
         }
-        let is_repeated = !asks_about_all && reconciliation.pause > FIRST_PAUSE;
-        if is_repeated {
+        let is_retry = !asks_about_all && reconciliation.backoff > INITIAL_BACKOFF;
+        if is_retry {
             reconciliation.answer_timeout_at = Some(now.tick.saturating_add(ANSWER_TIMEOUT));
         }
-        reconciliation.request_at = Some(now.tick.saturating_add(reconciliation.pause));
-        reconciliation.pause = reconciliation.pause.saturating_mul(2).min(MAX_PAUSE);
-        let unanswered = known.iter().filter(|i| reconciliation.unanswered.contains(&i.id));
+        reconciliation.request_at = Some(now.tick.saturating_add(reconciliation.backoff));
+        reconciliation.backoff = reconciliation.backoff.saturating_mul(2).min(MAX_BACKOFF);
+        let unanswered = all_instances.iter().filter(|i| reconciliation.unanswered.contains(&i.id));
         let tasks: Vec<TaskRef> = unanswered.map(|i| TaskRef::of(i)).collect();
         for chunk in tasks.chunks(MAX_TASKS) {
             output.add_effect(Effect::Reconcile(chunk.to_vec()));

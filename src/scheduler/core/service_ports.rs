@@ -90,10 +90,10 @@ impl Core {
         let path =
             if app.has_host_network() { "/portDefinitions" } else { "/container/portMappings" };
         let before = self.state.apps.get(&app.id);
-        let present = before.map(|before| before.service_ports()).unwrap_or_default();
-        let mut present = present.into_iter().filter(|port| AUTOMATIC_PORTS.contains(port));
+        let current = before.map(|before| before.service_ports()).unwrap_or_default();
+        let mut current = current.into_iter().filter(|port| AUTOMATIC_PORTS.contains(port));
         for port in app.unassigned_service_ports() {
-            let kept = present.find(|port| !taken.contains(*port));
+            let kept = current.find(|port| !taken.contains(*port));
             let free = kept.or_else(|| taken.first_free(AUTOMATIC_PORTS));
             *port = free.ok_or_else(|| Problems::single(path, NO_FREE_PORT))?;
             taken.insert(*port);

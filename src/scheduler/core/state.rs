@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 /// All instances of an app.
 pub type Instances = SharedMap<InstanceId, Arc<Instance>>;
-/// The versions of an app, including the present one. Of a deleted app, only those remain that a
-/// deployment or a version of its group still needs.
+/// The versions of an app, including the current one. A deleted app keeps only the versions that a deployment or a
+/// group version still refers to.
 pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 
-/// The recorded state, and the last task failures, which are not recorded. Clones are cheap, and
-/// the cost of a lookup does not depend on the number of apps.
+/// The state that is stored in the quorum, and the last task failures, which are only kept in memory. Clones are
+/// cheap, and the cost of a lookup does not depend on the number of apps.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct State {
     pub framework_id: Option<String>,
@@ -25,7 +25,7 @@ pub struct State {
     /// The ids of the deployments that change each app, with the app's index in their targets. Such
     /// an app is locked: other deployments can only change it by force.
     locks: SharedMap<AppId, Arc<BTreeMap<Arc<str>, usize>>>,
-    /// Groups that were named in a change of groups.
+    /// Groups that a request created or changed explicitly. Other groups exist only through the paths of their members.
     pub groups: SharedMap<GroupId, Arc<Group>>,
     /// Older versions of the root group.
     pub group_versions: BTreeMap<Timestamp, Arc<GroupVersion>>,
@@ -71,7 +71,6 @@ impl State {
         self.instances.get(app).into_iter().flat_map(|all| all.values())
     }
 
-    /// One instance.
     pub fn instance(&self, app: &AppId, id: &InstanceId) -> Option<&Arc<Instance>> {
         self.instances.get(app)?.get(id)
     }
@@ -102,7 +101,6 @@ impl State {
         self.instances.insert(app, Instances::from_iter([(instance.id.clone(), instance)]));
     }
 
-    /// Forgets an instance.
     pub fn remove_instance(&mut self, app: &AppId, id: &InstanceId) {
         let Some(all) = self.instances.get_mut(app) else { return };
         all.remove(id);
@@ -130,7 +128,7 @@ impl State {
         }
     }
 
-    /// Forgets a deployment.
+    /// Removes a deployment, and releases its locks.
     pub fn remove_deployment(&mut self, id: &str) -> Option<Arc<Deployment>> {
         let deployment = self.deployments.remove(id)?;
         for target in &deployment.targets {
@@ -199,8 +197,8 @@ impl State {
 
     /// The direct subgroups of `group`.
     pub fn subgroups(&self, group: &GroupId) -> BTreeSet<GroupId> {
-        let of_apps = self.apps_in(group).map(|app| GroupId::of_app(&app.id));
-        let groups = self.groups_in(group).map(|group| group.id.clone()).chain(of_apps);
+        let app_groups = self.apps_in(group).map(|app| GroupId::of_app(&app.id));
+        let groups = self.groups_in(group).map(|group| group.id.clone()).chain(app_groups);
         groups.filter_map(|inner| group.child_containing(inner.as_str())).collect()
     }
 

@@ -13,16 +13,16 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let known = InstanceId::of_task(&update.task_id)
+        let tracked = InstanceId::of_task(&update.task_id)
             .and_then(|(id, app)| self.state.instance(&app, &id).cloned());
-        if let Some(instance) = &known {
+        if let Some(instance) = &tracked {
             let connection_changed = task_exists(update.state)
                 && self.set_agent_disconnected(&instance.id, update.reason.as_deref());
             if connection_changed || instance.state != update.state {
                 self.report_status(instance, update, now);
             }
         }
-        match known {
+        match tracked {
             Some(instance) if task_exists(update.state) => {
                 self.update_existing_task(&instance, update, now, output)
             }
@@ -88,7 +88,7 @@ impl Core {
         self.update_health(&changed, update, now);
     }
 
-    /// Health is not recorded, since the master knows it and reports it to a new leader.
+    /// Health is not stored in the quorum, since the master knows it and reports it to a new leader.
     fn update_health(&mut self, instance: &Instance, update: &StatusUpdate, now: Now) {
         if let Some(healthy) = update.healthy.filter(|_| instance.is_running()) {
             self.handle_reported_health(instance, healthy, &update.message, now);

@@ -1,6 +1,6 @@
 use super::{Effect, Input};
 
-/// Numbers since the core was created, for metrics.
+/// Counters since the core was created, for metrics.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Totals {
     pub deployments: usize,

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Times since the agent became unreachable, in seconds; `None`: never.
+/// Seconds after the agent became unreachable; `None`: never.
 struct UnreachableTimeouts {
     /// When the instance is replaced.
     inactive_after: Option<u64>,
@@ -31,14 +31,14 @@ struct UnreachableInstance {
 pub struct UnreachableInstances {
     all: BTreeMap<InstanceId, UnreachableInstance>,
     due: Deadlines<InstanceId>,
-    /// The instances that the master has reported as unreachable in the present subscription. The agents of all others
+    /// The instances that the master has reported as unreachable in the current subscription. The agents of all others
     /// may have returned in the meantime, or may still register with a new master. So these instances are neither
     /// replaced nor removed before the master answers the reconciliation.
     reported: BTreeSet<InstanceId>,
 }
 
 impl UnreachableInstances {
-    /// When the next time-out must be handled.
+    /// When the next timeout must be handled.
     pub fn next(&self) -> Option<Duration> {
         self.due.next()
     }
@@ -62,7 +62,7 @@ impl UnreachableInstances {
         self.schedule(id);
     }
 
-    /// Sets when the next time-out of an instance is handled.
+    /// Sets when the next timeout of an instance is handled.
     fn schedule(&mut self, id: &InstanceId) {
         let Some(unreachable) = self.all.get(id) else { return };
         let next = unreachable.inactive_at.into_iter().chain(unreachable.expunge_at).min();
@@ -106,29 +106,29 @@ impl Core {
         true
     }
 
-    /// Starts the time-outs of an unreachable instance, also after an election.
+    /// Starts the timeouts of an unreachable instance, or resumes them after an election.
     pub(super) fn start_unreachable_timeouts(&mut self, instance: &Instance, now: Now) {
         let Some(since) = instance.unreachable_since else { return };
         if self.unreachable_instances.all.contains_key(&instance.id) {
             return;
         }
         let unreachable_timeouts = self.unreachable_timeouts(instance);
-        let passed = since.seconds_until(now.wall);
-        let end_of = |timeout_seconds: Option<u64>| {
-            let remaining = (timeout_seconds? as f64 - passed).max(0.0);
+        let elapsed_seconds = since.seconds_until(now.wall);
+        let deadline_for = |timeout_seconds: Option<u64>| {
+            let remaining = (timeout_seconds? as f64 - elapsed_seconds).max(0.0);
             let remaining = Duration::try_from_secs_f64(remaining).unwrap_or(Duration::MAX);
             Some(now.tick.saturating_add(remaining))
         };
         let unreachable = UnreachableInstance {
             app: instance.app.clone(),
-            inactive_at: end_of(unreachable_timeouts.inactive_after),
+            inactive_at: deadline_for(unreachable_timeouts.inactive_after),
             is_inactive: false,
-            expunge_at: end_of(unreachable_timeouts.expunge_after),
+            expunge_at: deadline_for(unreachable_timeouts.expunge_after),
         };
         self.unreachable_instances.insert(&instance.id, unreachable);
     }
 
-    /// The time-outs in the `unreachableStrategy` of the instance's app.
+    /// The timeouts in the `unreachableStrategy` of the instance's app.
     fn unreachable_timeouts(&self, instance: &Instance) -> UnreachableTimeouts {
         let app = self.state.apps.get(&instance.app);
         match app.map(|app| app.unreachable_strategy).unwrap_or_default() {
@@ -152,7 +152,7 @@ impl Core {
             .is_some_and(|unreachable| unreachable.is_inactive)
     }
 
-    /// Replaces and removes instances whose time-outs have expired.
+    /// Replaces and removes instances whose timeouts have expired.
     pub(super) fn expire_unreachable(&mut self, now: Now, output: &mut Output) {
         if !self.subscription.is_connected() {
             return;

@@ -13,7 +13,7 @@ impl Core {
         now.wall.max(self.latest_version.plus_millis(1))
     }
 
-    /// Makes `app` the present version, and deletes the oldest versions if there are too many.
+    /// Makes `app` the current version, and deletes the oldest versions if there are too many.
     pub(super) fn store_app(&mut self, app: Arc<AppDefinition>, output: &mut Output) {
         output.put_app(&app);
         self.state.put_version(&app);
@@ -33,7 +33,7 @@ impl Core {
         let max_versions = if self.state.apps.contains_key(app) { MAX_VERSIONS } else { 0 };
         let excess = versions.len().saturating_sub(max_versions);
         let oldest = versions.keys().take(excess).copied();
-        let unneeded: Vec<Timestamp> = oldest.filter(|v| !self.is_referred_to(app, *v)).collect();
+        let unneeded: Vec<Timestamp> = oldest.filter(|v| !self.is_referenced(app, *v)).collect();
         if unneeded.len() == versions.len() {
             output.delete_versions(app);
             self.state.versions.remove(app);
@@ -46,7 +46,7 @@ impl Core {
         }
     }
 
-    fn is_referred_to(&self, app: &AppId, version: Timestamp) -> bool {
+    fn is_referenced(&self, app: &AppId, version: Timestamp) -> bool {
         self.state.locks(app).any(|lock| lock.original.is_some_and(|o| o.version == Some(version)))
             || self.state.group_versions.values().any(|group| group.apps.get(app) == Some(&version))
     }

@@ -52,7 +52,7 @@ impl View {
 
     /// The apps of `deployment` that wait for their dependencies.
     fn waiting_for_dependencies(&self, deployment: &Deployment) -> Vec<Waiting> {
-        // Deletions have the order 0, and no app waits for them.
+        // Deletions are in step 0, and no app waits for them.
         let unfinished = deployment.targets.iter().filter(|target| {
             (1..=deployment.reached).contains(&target.order)
                 && self.unfinished.contains_key(&target.app)

@@ -1,4 +1,4 @@
-//! Combines outputs into few transactions, within the limits of the quorum.
+//! Combines the core's outputs into few transactions, within the limits of the quorum.
 
 use crate::core::{Effect, Op, Output};
 use indexmap::IndexMap;
@@ -16,10 +16,10 @@ pub struct Batch {
     ops: IndexMap<String, Op>,
     bytes: usize,
     pub effects: Vec<Effect>,
-    /// Operations that do not fit one transaction, but must take effect together. They are written
+    /// Operations that do not fit in one transaction, but must take effect together. They are written
     /// as described in `journal.rs`. Such a batch has no transaction.
     pub journaled: Vec<Op>,
-    /// The commands that these operations belong to, by id. Other batches may have further operations of the same ones.
+    /// The commands that these operations belong to, by id. A command may span several batches.
     pub commands: BTreeSet<u64>,
 }
 
@@ -42,7 +42,7 @@ impl Batch {
         self.ops.insert(op.key().to_owned(), op);
     }
 
-    fn add_of(&mut self, command: Option<u64>, op: Op) {
+    fn add_for_command(&mut self, command: Option<u64>, op: Op) {
         self.commands.extend(command);
         self.add(op);
     }
@@ -55,21 +55,21 @@ impl Batch {
             && !ops.iter().any(|op| self.collides(op))
     }
 
-    /// Whether `op` cannot be in the same transaction as the present operations.
+    /// Whether `op` cannot be in the same transaction as the existing operations.
     fn collides(&self, op: &Op) -> bool {
-        self.ops.values().any(|present| is_below(present, op) || is_below(op, present))
+        self.ops.values().any(|existing| deletes_key_of(existing, op) || deletes_key_of(op, existing))
     }
 }
 
 /// Whether `prefix` is a [`Op::DeletePrefix`] that also deletes the key of `op`. The quorum refuses to do both in one
 /// transaction. The same deletion twice is allowed, since [`Batch::add`] keeps only one.
-fn is_below(prefix: &Op, op: &Op) -> bool {
+fn deletes_key_of(prefix: &Op, op: &Op) -> bool {
     matches!(prefix, Op::DeletePrefix { .. })
         && prefix.key() != op.key()
         && op.key().starts_with(prefix.key())
 }
 
-/// Combines `outputs` in order. An output is only split if it does not fit one transaction. Such
+/// Combines `outputs` in order. An output is only split if it does not fit in one transaction. Such
 /// outputs contain hundreds of launches or kills with independent records. Operations that must be
 /// atomic come first in an output, and are [`Batch::journaled`] if they do not fit.
 pub fn pack(outputs: Vec<Output>) -> Vec<Batch> {
@@ -93,13 +93,13 @@ pub fn pack(outputs: Vec<Output>) -> Vec<Batch> {
             batches.push(Batch::default());
         }
         for op in atomic {
-            last(&mut batches).add_of(command, op);
+            last(&mut batches).add_for_command(command, op);
         }
         for op in rest {
             if !last(&mut batches).has_room(std::slice::from_ref(&op)) {
                 batches.push(Batch::default());
             }
-            last(&mut batches).add_of(command, op);
+            last(&mut batches).add_for_command(command, op);
         }
         last(&mut batches).effects.extend(output.effects);
     }
@@ -119,7 +119,7 @@ pub fn split(ops: Vec<Op>) -> Vec<Vec<Op>> {
     batches.iter_mut().map(Batch::take_ops).collect()
 }
 
-/// Whether `ops` can be one transaction.
+/// Whether `ops` fit in one transaction.
 fn fits(ops: &[Op]) -> bool {
     // A single record cannot be split.
     ops.len() <= 1
@@ -128,12 +128,12 @@ fn fits(ops: &[Op]) -> bool {
             && !writes_below_deleted_prefix(ops)
 }
 
-/// Whether `ops` delete a prefix, and then change a key below it. The other order is possible, since [`Batch::add`]
-/// leaves the change out.
+/// Whether `ops` delete a prefix, and then change a key below it. The opposite order is fine, since [`Batch::add`]
+/// then drops the change.
 fn writes_below_deleted_prefix(ops: &[Op]) -> bool {
     let mut later = ops;
     while let [op, rest @ ..] = later {
-        if rest.iter().any(|other| is_below(op, other)) {
+        if rest.iter().any(|other| deletes_key_of(op, other)) {
             return true;
         }
         later = rest;

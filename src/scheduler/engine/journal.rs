@@ -1,8 +1,8 @@
 //! Atomic changes that are too large for a transaction.
 //!
-//! All operations are first written to the journal, and a marker then makes them valid in one
-//! transaction. After that they are carried out, and the journal is deleted. A new leader completes
-//! a valid journal before it reads the records, and deletes an invalid one. The marker is stored
+//! All operations are first written to the journal, and then committed by writing a marker in one
+//! transaction. After that they are applied, and the journal is deleted. A new leader replays
+//! a committed journal before it reads the records, and deletes an uncommitted one. The marker is stored
 //! among the deployments, in its own format: a version of mesoform without a journal refuses to
 //! lead with an incomplete change.
 
@@ -18,12 +18,12 @@ use thiserror::Error;
 /// quotes are escaped in the entry, which may double the size.
 const ENTRY_BYTES: usize = 256 * 1024;
 
-/// The key of the marker, which no deployment has.
+/// The key of the marker. No deployment can have this key.
 fn marker_key() -> String {
     format!("{DEPLOYMENTS}~journal")
 }
 
-/// Keys sort by number.
+/// Zero-padded, so that keys sort numerically.
 fn entry_key(number: usize) -> String {
     format!("{JOURNAL}{number:06}")
 }
@@ -34,7 +34,7 @@ struct Entry(Vec<Op>);
 
 impl Record for Entry {}
 
-/// Makes the journal valid.
+/// The commit marker of the journal.
 #[derive(Debug, Serialize, Deserialize)]
 struct Marker {
     /// The number of entries in the journal.
@@ -59,7 +59,7 @@ pub enum JournalError {
     Incomplete { missing: usize },
 }
 
-/// Carries out all of `ops` or none.
+/// Applies all of `ops` or none.
 /// # Errors
 /// As for [`Store::write`]. Errors after the marker is written become [`WriteError::Unknown`], since
 /// the next leader completes the change.
@@ -90,7 +90,7 @@ pub async fn write<S: Store>(store: &S, ops: Vec<Op>) -> Result<(), WriteError> 
     finish(store, ops).await.map_err(|error| WriteError::Unknown { cause: error.to_string() })
 }
 
-/// Carries out the operations of a valid journal, and deletes the journal.
+/// Applies the operations of a committed journal, and deletes the journal.
 async fn finish<S: Store>(store: &S, ops: Vec<Op>) -> Result<(), WriteError> {
     for part in split(ops) {
         store.write(part).await?;

@@ -36,12 +36,12 @@ pub enum StopCause {
 pub struct Engine<S> {
     core: Core,
     store: S,
-    began: Instant,
+    started_at: Instant,
     inbox: Inbox,
     calls: mpsc::Sender<Effect>,
     probes: mpsc::Sender<Probe>,
     view: watch::Sender<Arc<View>>,
-    /// The callers that wait for an answer, by the id of their command.
+    /// The callers that wait for a result, by the id of their command.
     waiting: HashMap<u64, Caller>,
     /// The id of the last command.
     last_command: u64,
@@ -65,11 +65,11 @@ impl<S: Store> Engine<S> {
         probes: mpsc::Sender<Probe>,
         view: watch::Sender<Arc<View>>,
     ) -> Self {
-        let began = Instant::now();
-        let core = core(now(began));
-        view.send_replace(Arc::new(core.view(now(began))));
+        let started_at = Instant::now();
+        let core = core(now(started_at));
+        view.send_replace(Arc::new(core.view(now(started_at))));
         let waiting = HashMap::new();
-        Self { core, store, began, inbox, calls, probes, view, waiting, last_command: 0 }
+        Self { core, store, started_at, inbox, calls, probes, view, waiting, last_command: 0 }
     }
 
     /// Runs until `stop`, until a write fails, or until the leadership has expired. All waiting
@@ -93,7 +93,7 @@ impl<S: Store> Engine<S> {
 
     /// Waits for the next command, input or timer. `None`: the engine must stop.
     async fn next(&mut self, stop: &CancellationToken) -> Option<Received> {
-        let wake = self.core.next_wake().map(|tick| self.began + tick);
+        let wake = self.core.next_wake().map(|tick| self.started_at + tick);
         let wake = async {
             match wake {
                 Some(at) => tokio::time::sleep_until(at).await,
@@ -116,7 +116,7 @@ impl<S: Store> Engine<S> {
     }
 
     fn handle(&mut self, received: Received) -> Output {
-        let now = now(self.began);
+        let now = now(self.started_at);
         let CommandRequest { command, source, reply } = match received {
             Received::Input(input) => return self.core.handle(input, now),
             Received::CommandRequest(request) => request,
@@ -133,8 +133,8 @@ impl<S: Store> Engine<S> {
     /// contains the changes.
     async fn carry_out(&mut self, batches: Vec<Batch>) -> Result<(), StopCause> {
         let mut answers = Vec::new();
-        // The commands of which at least a part is committed.
-        let mut begun = BTreeSet::new();
+        // The commands that are at least partly committed.
+        let mut partly_committed = BTreeSet::new();
         for mut batch in batches {
             let (journaled, ops) = (std::mem::take(&mut batch.journaled), batch.take_ops());
             if let Err(cause) = self.commit(journaled, ops).await {
@@ -145,10 +145,10 @@ impl<S: Store> Engine<S> {
                     self.view.send_replace(caller.view.clone());
                 }
                 self.answer(answers);
-                self.fail_all(&cause, &begun);
+                self.fail_all(&cause, &partly_committed);
                 return Err(cause);
             }
-            begun.append(&mut batch.commands);
+            partly_committed.append(&mut batch.commands);
             for effect in batch.effects {
                 match effect {
                     Effect::Reply { id, answer } => answers.push((id, answer)),
@@ -157,12 +157,12 @@ impl<S: Store> Engine<S> {
                 }
             }
         }
-        self.view.send_replace(Arc::new(self.core.view(now(self.began))));
+        self.view.send_replace(Arc::new(self.core.view(now(self.started_at))));
         self.answer(answers);
         Ok(())
     }
 
-    /// Writes `journaled` with the help of the journal, or `ops` in one transaction.
+    /// Writes `journaled` through the journal, or `ops` in one transaction.
     async fn commit(&self, journaled: Vec<Op>, ops: Vec<Op>) -> Result<(), StopCause> {
         if !journaled.is_empty() {
             return journal::write(&self.store, journaled).await.map_err(StopCause::WriteFailed);
@@ -191,8 +191,8 @@ impl<S: Store> Engine<S> {
         }
     }
 
-    /// Sends an error to all waiting callers. `begun`: the commands of which a part is committed.
-    fn fail_all(&mut self, stop_cause: &StopCause, begun: &BTreeSet<u64>) {
+    /// Sends an error to all waiting callers. `partly_committed` holds the ids of commands that are partly committed.
+    fn fail_all(&mut self, stop_cause: &StopCause, partly_committed: &BTreeSet<u64>) {
         for (id, caller) in self.waiting.drain() {
             let failure = match stop_cause {
                 StopCause::WriteFailed(WriteError::Unknown { cause }) => {
@@ -206,7 +206,7 @@ impl<S: Store> Engine<S> {
                 }
             };
             let failure = match failure {
-                CommandError::NotCommitted(cause) if begun.contains(&id) => CommandError::Unknown(
+                CommandError::NotCommitted(cause) if partly_committed.contains(&id) => CommandError::Unknown(
                     format!("a part of it was written before an error: {cause}"),
                 ),
                 other => other,
@@ -232,7 +232,7 @@ enum Received {
     Input(Input),
 }
 
-fn now(began: Instant) -> Now {
-    let tick: Duration = began.elapsed();
+fn now(started_at: Instant) -> Now {
+    let tick: Duration = started_at.elapsed();
     Now { wall: Timestamp::now(), tick }
 }

@@ -51,7 +51,7 @@ pub fn call(
         }),
         Effect::ReconcileAll => CallBody::Reconcile(Reconcile { tasks: Vec::new() }),
         Effect::Reconcile(tasks) => {
-            CallBody::Reconcile(Reconcile { tasks: tasks.into_iter().map(reconciled).collect() })
+            CallBody::Reconcile(Reconcile { tasks: tasks.into_iter().map(reconcile_task).collect() })
         }
     };
     Some(body)
@@ -71,7 +71,7 @@ fn not_launched(launch: &Launch, cause: String) -> StatusUpdate {
     }
 }
 
-fn reconciled(task: TaskRef) -> ReconcileTask {
+fn reconcile_task(task: TaskRef) -> ReconcileTask {
     ReconcileTask { task_id: TaskId::new(task.task_id), agent_id: task.agent_id.map(AgentId::new) }
 }
 

@@ -14,11 +14,11 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Pause before the first attempt to subscribe again. It doubles with each further one.
-const FIRST_PAUSE: Duration = Duration::from_millis(100);
-const MAX_PAUSE: Duration = Duration::from_millis(500);
+/// Delay before the first attempt to resubscribe. It doubles with each further attempt.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(100);
+const MAX_BACKOFF: Duration = Duration::from_millis(500);
 /// Maximum number of concurrent acknowledgements. All other calls are sent in order.
-const MAX_ACKNOWLEDGEMENTS: usize = 16;
+const MAX_CONCURRENT_ACKS: usize = 16;
 
 /// Returns the framework's description for a subscription, with its id if it has one.
 pub type DescribeFramework = Box<dyn Fn(Option<FrameworkId>) -> FrameworkInfo + Send + Sync>;
@@ -47,7 +47,7 @@ struct MasterRecord {
 struct CallQueue {
     secrets: SecretFiles,
     inputs: mpsc::Sender<Input>,
-    /// Sends calls for the present subscription. Without one, calls are dropped.
+    /// Sends calls for the current subscription. Without one, calls are dropped.
     caller: watch::Sender<Option<CallSender>>,
     /// Notified when a call has failed. Only a new subscription ensures that the master and the
     /// core have the same state.
@@ -78,7 +78,7 @@ impl FrameworkConnection {
             let mut running = FuturesUnordered::new();
             loop {
                 tokio::select! {
-                    effect = ack_queue.recv(), if running.len() < MAX_ACKNOWLEDGEMENTS => match effect {
+                    effect = ack_queue.recv(), if running.len() < MAX_CONCURRENT_ACKS => match effect {
                         Some(effect) => running.push(call_queue.send(effect)),
                         None => break,
                     },
@@ -95,7 +95,7 @@ impl FrameworkConnection {
 
     /// Subscribes again whenever the subscription ends. Returns when the core has stopped.
     async fn keep_subscribed(&self, call_queue: &CallQueue) {
-        let (mut pause, mut failures) = (FIRST_PAUSE, 0);
+        let (mut backoff, mut failures) = (INITIAL_BACKOFF, 0);
         loop {
             let id = self.view.borrow().state.framework_id.clone();
             let framework = (self.describe_framework)(id.map(FrameworkId::new));
@@ -104,7 +104,7 @@ impl FrameworkConnection {
                     if failures > 0 {
                         tracing::info!(failures, "a master accepts the subscription again");
                     }
-                    (pause, failures) = (FIRST_PAUSE, 0);
+                    (backoff, failures) = (INITIAL_BACKOFF, 0);
                     if self.follow(subscription, call_queue).await.is_none() {
                         return;
                     }
@@ -122,8 +122,8 @@ impl FrameworkConnection {
                     failures += 1;
                 }
             }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(MAX_PAUSE);
+            tokio::time::sleep(backoff).await;
+            backoff = (backoff * 2).min(MAX_BACKOFF);
         }
     }
 
@@ -194,7 +194,7 @@ impl FrameworkConnection {
             Event::Failure(failure) if failure.executor_id.is_none() => {
                 Some(Input::AgentLost(failure.agent_id?.value))
             }
-            // Offers are handled at once, so a rescinded one is no longer in use.
+            // Rescinds need no handling, since the core accepts or declines each offer immediately.
             _ => None,
         }
     }
@@ -216,8 +216,7 @@ impl CallQueue {
                 cause = update.message,
                 "a task cannot be launched"
             );
-            // The core may be waiting until this queue takes the next call, so this must not wait until the core takes
-            // the update.
+            // A blocking send could deadlock, since the core may be blocked on sending its next call to this queue.
             if self.inputs.try_send(Input::Update(update)).is_err() {
                 self.broken.notify_one();
             }
@@ -227,7 +226,7 @@ impl CallQueue {
         let sent = tokio::select! {
             biased;
             // The subscription has ended. A call to a master that does not answer would delay the calls of the next
-            // subscription, and then end that one.
+            // subscription, and its failure would then end that subscription.
             _ = current_caller.changed() => return,
             sent = caller.call(body) => sent,
         };

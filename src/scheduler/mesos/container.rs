@@ -43,14 +43,14 @@ fn docker(
     let mut parameters: Vec<Parameter> = image.parameters.iter().map(pair).collect();
     let label = format!("MESOS_TASK_ID={task_id}");
     parameters.push(Parameter { key: "label".to_owned(), value: label });
-    let named = app.networks.iter().find_map(|network| network.name.clone());
+    let network_name = app.networks.iter().find_map(|network| network.name.clone());
     let network = match app.networks.first().map(|network| network.mode) {
         Some(NetworkMode::Bridge) => DockerNetwork::Bridge,
-        Some(NetworkMode::Container) if named.as_deref() == Some(NO_NETWORK) => DockerNetwork::None,
+        Some(NetworkMode::Container) if network_name.as_deref() == Some(NO_NETWORK) => DockerNetwork::None,
         Some(NetworkMode::Container) => DockerNetwork::User,
         Some(NetworkMode::Host) | None => DockerNetwork::Host,
     };
-    let named = named.filter(|_| network == DockerNetwork::User);
+    let network_name = network_name.filter(|_| network == DockerNetwork::User);
     let docker = DockerInfo {
         image: image.image.clone(),
         network: Some(network),
@@ -62,7 +62,7 @@ fn docker(
     };
     ContainerInfo {
         docker: Some(docker),
-        network_infos: named
+        network_infos: network_name
             .map(|name| NetworkInfo { name: Some(name), ..NetworkInfo::default() })
             .into_iter()
             .collect(),

@@ -48,7 +48,7 @@ fn convert(check: &HealthCheck, ports: &[AssignedPort<'_>]) -> Option<mesoform_m
     Some(info)
 }
 
-/// The port in the task's own network, where the executor checks.
+/// The port in the task's own network, where the executor runs the check.
 fn port(check: &HealthCheck, ports: &[AssignedPort<'_>]) -> Option<u32> {
     let by_index = || ports.get(usize::from(check.port_index?))?.container;
     check.port.or_else(by_index).map(u32::from)

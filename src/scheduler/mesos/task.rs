@@ -88,7 +88,7 @@ fn limits(app: &AppDefinition) -> BTreeMap<String, Limit> {
 fn discovery(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> DiscoveryInfo {
     let discovery_ports = ports.iter().flat_map(|assigned| {
         let protocols = assigned.port.protocol.names();
-        protocols.iter().flat_map(move |protocol| discovered(app, assigned, protocol))
+        protocols.iter().flat_map(move |protocol| discovery_entries(app, assigned, protocol))
     });
     DiscoveryInfo {
         visibility: Visibility::Framework,
@@ -101,7 +101,7 @@ fn discovery(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> DiscoveryInfo {
 
 /// The entries of one port: one for each container network in which it is reachable, or one for the
 /// host.
-fn discovered(app: &AppDefinition, assigned: &AssignedPort<'_>, protocol: &str) -> Vec<Port> {
+fn discovery_entries(app: &AppDefinition, assigned: &AssignedPort<'_>, protocol: &str) -> Vec<Port> {
     let Some(number) = assigned.client_port() else { return Vec::new() };
     let port = |scope: &[(&str, &str)]| {
         let mut all = assigned.port.labels.clone();

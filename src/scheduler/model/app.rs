@@ -42,7 +42,7 @@ pub struct AppDefinition {
     pub tty: Option<bool>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub env: BTreeMap<String, EnvValue>,
-    /// By the names that variables, volumes and images refer to.
+    /// Keyed by the names that variables, volumes and images refer to.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub secrets: BTreeMap<String, SecretSource>,
     #[serde(default)]
@@ -136,12 +136,12 @@ impl AppDefinition {
         comparable == *other
     }
 
-    /// All agents, since each has this role.
+    /// Matches all agents, since each has the role `*`.
     pub fn default_roles() -> Vec<String> {
         vec!["*".to_owned()]
     }
 
-    /// Whether the app has a container image, so that only agents with an engine can run it.
+    /// Whether the app has a container image, so that only agents with a container engine can run it.
     pub fn needs_image(&self) -> bool {
         self.container.as_ref().is_some_and(|container| container.docker.is_some())
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 /// An app's path must not end with these, since `/v2/apps/<path>/tasks` is a route of the API.
 /// `.` and `..` are resolved before the check, but Marathon's message names them, too.
 const RESERVED: [&str; 5] = ["restart", "tasks", "versions", ".", ".."];
-/// Task ids contain the app's path, and are file names on the agents.
+/// Limited because task ids contain the app's path, and are file names on the agents.
 const MAX_LENGTH: usize = 200;
 
 /// An app's absolute path, such as `/shop/web`.

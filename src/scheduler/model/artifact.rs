@@ -81,7 +81,7 @@ fn check_uri(uri: &str, path: &str, problems: &mut Problems) {
     }
 }
 
-/// Why agents cannot fetch `uri`. They take a text without `://` for a path on their host.
+/// Why agents cannot fetch `uri`. They treat a string without `://` as a path on their host.
 fn fetch_problem(uri: &str) -> Option<String> {
     let Some((scheme, _)) = uri.split_once("://") else {
         let message = "is neither a URL nor an absolute path; tasks will fail";

@@ -4,7 +4,7 @@ use super::unknown_fields::warn_unknown;
 use super::{PortMapping, Problems, Volume};
 use serde::{Deserialize, Serialize};
 
-/// The containerizer that the app names. Both run images in mesoform.
+/// The containerizer that the app requests. In mesoform, both can run images.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum ContainerKind {

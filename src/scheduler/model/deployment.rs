@@ -23,8 +23,7 @@ pub enum Action {
 pub struct Target {
     pub app: AppId,
     pub action: Action,
-    /// Apps change in ascending order of this number, each after its dependencies. 0: at once,
-    /// as for deletions.
+    /// The step in which the app changes, which is after those of its dependencies. 0: immediately, as for deletions.
     #[serde(default)]
     pub order: u32,
 }
@@ -59,7 +58,7 @@ pub struct Deployment {
     pub originals: Vec<Original>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<OriginalGroup>,
-    /// The highest order that has started. It never decreases: if an app fails later, the apps that
+    /// The latest step ([`Target::order`]) that has started. It never decreases: if an app fails later, the apps that
     /// depend on it are not changed back.
     #[serde(default)]
     pub reached: u32,

@@ -107,8 +107,7 @@ fn depth(path: &str) -> usize {
     })
 }
 
-/// A group with a record, since a request has named it. Other groups exist while they contain an
-/// app.
+/// A group that a request created explicitly, and that has a record. Other groups exist while they contain an app.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Group {

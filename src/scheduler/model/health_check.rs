@@ -66,7 +66,7 @@ pub struct HealthCheck {
     pub ignore_http_1xx: Option<bool>,
     #[serde(default)]
     pub ip_protocol: IpProtocol,
-    /// Time after the start in which failures do not count until the first success.
+    /// Failures are ignored for this long after the start, or until the first success.
     pub grace_period_seconds: u32,
     pub interval_seconds: u32,
     pub timeout_seconds: u32,
@@ -107,7 +107,7 @@ impl HealthCheck {
             {
                 let by_executor = |check: &Self| check.protocol.is_run_by_executor();
                 if by_executor(&check) && checks.iter().any(by_executor) {
-                    problems.warn(&path, MORE_THAN_ONE);
+                    problems.warn(&path, EXTRA_CHECK_WARNING);
                 }
                 checks.push(check);
             }
@@ -174,7 +174,7 @@ const FIELDS: [&str; 12] = [
 ];
 
 /// Mesos supports one check per task.
-const MORE_THAN_ONE: &str =
+const EXTRA_CHECK_WARNING: &str =
     "has no effect: agents run one check of each app, the first with COMMAND or MESOS_*";
 /// Marathon stores these numbers as 32-bit integers.
 const MAX_NUMBER: u64 = i32::MAX as u64;

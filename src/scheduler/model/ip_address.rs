@@ -15,7 +15,7 @@ pub fn read(
     let discovery = ip.object("discovery", problems);
     let ports = discovery.and_then(|discovery| discovery.objects("ports", problems));
     let ports: Vec<PortMapping> =
-        ports.unwrap_or_default().iter().map(|port| discovered(port, problems)).collect();
+        ports.unwrap_or_default().iter().map(|port| read_discovery_port(port, problems)).collect();
     if !ports.is_empty() {
         if container.kind == ContainerKind::Docker {
             problems.add("/ipAddress", "ipAddress/discovery is not allowed for Docker containers");
@@ -34,7 +34,7 @@ pub fn read(
 }
 
 /// These are ports of the task's own address, so no host ports are used.
-fn discovered(port: &Object<'_>, problems: &mut Problems) -> PortMapping {
+fn read_discovery_port(port: &Object<'_>, problems: &mut Problems) -> PortMapping {
     PortMapping {
         container_port: port.port("number", problems).unwrap_or_default(),
         name: port.required("name", problems),

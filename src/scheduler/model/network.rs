@@ -55,7 +55,7 @@ impl Network {
 
     fn read(object: &Object<'_>, problems: &mut Problems) -> Self {
         let name = object.string("name", problems);
-        if name.as_deref().is_some_and(|name| !is_name(name)) {
+        if name.as_deref().is_some_and(|name| !is_valid_name(name)) {
             let message = "must consist of at most 63 lower case letters, digits, dashes and \
                            underscores, and begin and end with a letter or a digit";
             problems.add(&object.path("name"), message);
@@ -68,12 +68,12 @@ impl Network {
     }
 }
 
-fn is_name(name: &str) -> bool {
-    let is_end = |c: Option<char>| c.is_some_and(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
+fn is_valid_name(name: &str) -> bool {
+    let is_lowercase_or_digit = |c: Option<char>| c.is_some_and(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
     name.len() <= 63
-        && is_end(name.chars().next())
-        && is_end(name.chars().last())
-        && name.chars().all(|c| is_end(Some(c)) || c == '-' || c == '_')
+        && is_lowercase_or_digit(name.chars().next())
+        && is_lowercase_or_digit(name.chars().last())
+        && name.chars().all(|c| is_lowercase_or_digit(Some(c)) || c == '-' || c == '_')
 }
 
 /// The field `container.docker.network`, used before Marathon 1.5.
@@ -100,11 +100,11 @@ pub fn requested(
     ip: Option<IpAddress>,
     problems: &mut Problems,
 ) -> Option<Vec<Network>> {
-    let names_networks = networks.as_ref().is_some_and(|networks| !networks.is_empty());
-    if names_networks && docker.is_some() {
+    let has_networks = networks.as_ref().is_some_and(|networks| !networks.is_empty());
+    if has_networks && docker.is_some() {
         problems.add("/", "must not specify both container.docker.network and networks");
     }
-    if names_networks && ip.is_some() {
+    if has_networks && ip.is_some() {
         problems.add("/", "must not specify both networks and ipAddress");
     }
     let (name, labels) = ip.clone().map(|ip| (ip.name, ip.labels)).unwrap_or_default();

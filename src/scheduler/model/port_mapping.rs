@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// Marks a mapping whose container port is one that the image exposes, since definitions for Marathon
 /// 0.6 contain no container ports. It is a label, so that clients can read an app and send it back.
-const EXPOSED: &str = "MESOFORM_EXPOSED_PORT";
+const EXPOSED_LABEL: &str = "MESOFORM_EXPOSED_PORT";
 
 /// Maps a port of the container.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -42,13 +42,13 @@ impl PortMapping {
 
     /// A free host port, mapped to the next port that the image exposes.
     pub(super) fn exposed(service_port: u16) -> Self {
-        let labels = BTreeMap::from([(EXPOSED.to_owned(), "true".to_owned())]);
+        let labels = BTreeMap::from([(EXPOSED_LABEL.to_owned(), "true".to_owned())]);
         Self { service_port, labels, host_port: Some(0), ..Self::default() }
     }
 
     /// Whether the container port is one that the image exposes.
     pub fn is_exposed(&self) -> bool {
-        self.container_port == 0 && self.labels.get(EXPOSED).is_some_and(|value| value == "true")
+        self.container_port == 0 && self.labels.get(EXPOSED_LABEL).is_some_and(|value| value == "true")
     }
 
     /// Reads the list `portMappings`.
@@ -60,7 +60,7 @@ impl PortMapping {
     fn read(object: &Object<'_>, problems: &mut Problems) -> Self {
         warn_unknown(object, &FIELDS, problems);
         let name = object.string("name", problems);
-        if name.as_deref().is_some_and(|name| !is_name(name)) {
+        if name.as_deref().is_some_and(|name| !is_valid_name(name)) {
             let message = "must consist of lower case letters, digits and dashes, and must not begin \
                            or end with a dash";
             problems.add(&object.path("name"), message);
@@ -80,7 +80,7 @@ impl PortMapping {
 const FIELDS: [&str; 7] =
     ["containerPort", "hostPort", "labels", "name", "protocol", "servicePort", "networkNames"];
 
-fn is_name(name: &str) -> bool {
+fn is_valid_name(name: &str) -> bool {
     let fits = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     !name.is_empty() && name.chars().all(fits) && !name.starts_with('-') && !name.ends_with('-')
 }

@@ -1,7 +1,7 @@
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// The problems of a definition, by JSON path. The response with status 422 contains all of them.
+/// The validation errors ("problems") of a definition, by JSON path. The response with status 422 contains all of them.
 /// Warnings are about fields without effect.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Problems {

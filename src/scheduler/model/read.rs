@@ -6,7 +6,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// Ten years. Longer times are typing errors.
+/// Ten years. Longer durations are assumed to be typos.
 pub const MAX_SECONDS: u64 = 315_360_000;
 /// Marathon's message for a missing field.
 pub const MISSING_FIELD: &str = "error.path.missing";

@@ -64,7 +64,7 @@ pub const APP: [&str; 53] = [
     "tasksUnhealthy",
 ];
 
-/// Fields that Marathon ignores, and the fields that have the effect. The Java client writes
+/// Fields that Marathon ignores, each with the field to use instead. The Java client writes
 /// `outputFile`.
 const REPLACED: [(&str, &str); 1] = [("outputFile", "destPath")];
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 /// Whether the value means the same as leaving the field out.
 type IsDefault = fn(&Value) -> bool;
 
-/// About fields that set another role.
+/// The warning for fields that set another role.
 pub const ONE_ROLE: &str = "has no effect: the role of each app is '*'";
 
 /// Fields that are rejected, except with their default: the name, the default, and the message.

@@ -155,8 +155,8 @@ impl AppUpdate {
         // Without new ports, the app keeps its ports, unless they are defaults or belong to another type of network.
         let keeps_ports =
             base.has_host_network() && base.port_definitions != PortDefinition::default_list();
-        let present = keeps_ports.then(|| base.port_definitions.clone());
-        let port_definitions = self.port_definitions.or(present);
+        let existing_ports = keeps_ports.then(|| base.port_definitions.clone());
+        let port_definitions = self.port_definitions.or(existing_ports);
         let app = AppDefinition {
             cmd: self.cmd.or(base.cmd),
             args: self.args.unwrap_or(base.args),

@@ -20,9 +20,9 @@ use uuid::Uuid;
 /// The election of schedulers.
 const ELECTION: &str = "scheduler";
 /// The election of masters.
-const MASTERS: &str = "master";
-/// Pause after a failed leadership or request, to avoid a busy loop.
-const RETRY_PAUSE: Duration = Duration::from_millis(500);
+const MASTER_ELECTION: &str = "master";
+/// Delay after a lost leadership or a failed request, to avoid a busy loop.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 /// Capacity of the channels between the engine, the API and the connection to the master.
 const CHANNEL_CAPACITY: usize = 1024;
 
@@ -45,7 +45,7 @@ impl LeaderLoop {
         loop {
             let elected = async {
                 if has_led {
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                     // If the quorum did not answer, the old candidacy still exists.
                     self.end_predecessor().await;
                 }
@@ -185,7 +185,7 @@ impl LeaderLoop {
                         tracing::info!(seconds, attempts, "the quorum accepts writes again");
                         return true;
                     }
-                    Err(error) if error.is_temporary() => tokio::time::sleep(RETRY_PAUSE).await,
+                    Err(error) if error.is_temporary() => tokio::time::sleep(RETRY_DELAY).await,
                     Err(_) => return false,
                 }
                 attempts += 1;
@@ -206,7 +206,7 @@ impl LeaderLoop {
                 Ok((entries, _)) => entries,
                 Err(error) => {
                     tracing::warn!(%error, "the records cannot be read; trying again");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }
             };
@@ -217,7 +217,7 @@ impl LeaderLoop {
                 Ok(false) => return Some(State::load(records).map_err(SchedulerError::from)),
                 Err(JournalError::Write(error)) if error.is_temporary() => {
                     tracing::warn!(%error, "a change of an earlier leader cannot be finished yet");
-                    tokio::time::sleep(RETRY_PAUSE).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
                 Err(JournalError::Write(error)) => {
                     tracing::warn!(%error, "a change of an earlier leader cannot be finished");
@@ -254,7 +254,7 @@ impl LeaderLoop {
             inputs,
             view: view.clone(),
             secrets: SecretFiles::new(self.settings.secrets.clone()),
-            masters: self.coordination.observe(MASTERS),
+            masters: self.coordination.observe(MASTER_ELECTION),
             stop: end.clone(),
         };
         let connection_task = tokio::spawn(connection.run(call_queue));

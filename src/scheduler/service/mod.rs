@@ -18,12 +18,12 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Pause between two checks whether the quorum has consensus.
+/// Interval between checks whether the quorum has consensus.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long requests wait for a leader. After a leader has resigned, the next one is elected in
 /// this time.
-const CHANGEOVER_TIME: Duration = Duration::from_secs(2);
-/// Time-out of the consensus check that explains why no scheduler leads.
+const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout of the consensus check that explains why no scheduler leads.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the scheduler until `shutdown`.
@@ -100,7 +100,7 @@ fn api_server(
         check_consensus: consensus_check(coordination.clone()),
         uses_external_etcd: settings.quorum.etcd.is_some(),
         failover_timeout: settings.failover_timeout_ms / 1000,
-        leader_wait: CHANGEOVER_TIME,
+        leader_wait: LEADER_WAIT_TIMEOUT,
         started: Instant::now(),
     })
 }

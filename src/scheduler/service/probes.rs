@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// Minimum time-out of a check, even if the definition has a shorter one.
+/// Minimum timeout of a check, even if the definition has a shorter one.
 const MIN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs all requested checks concurrently, and sends the results to the core. The core limits the

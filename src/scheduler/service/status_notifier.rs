@@ -39,7 +39,7 @@ impl StatusNotifier {
         }
     }
 
-    /// Reports the present role. For a leader, this includes the master, and continues until the
+    /// Reports the current role. For a leader, this includes the master, and continues until the
     /// role changes.
     async fn report_role(&self) {
         let role = self.roles.borrow().clone();

@@ -50,8 +50,8 @@ fn add(inventory: &mut Inventory, result: &Value) -> bool {
     added.unwrap().is_new
 }
 
-/// Same as what `oracle.py` returns.
-fn shown(inventory: &Inventory, changed: &[bool]) -> Value {
+/// Describes the inventory in the format that `oracle.py` returns.
+fn describe(inventory: &Inventory, changed: &[bool]) -> Value {
     let mut groups = BTreeMap::new();
     for group in inventory.groups() {
         let mut hosts: Vec<&str> = group.hosts().into_iter().map(Host::name).collect();
@@ -63,15 +63,15 @@ fn shown(inventory: &Inventory, changed: &[bool]) -> Value {
         let vars = host.vars().filter(|(name, _)| name.starts_with("v_"));
         vars.map(|(name, var)| (name.to_owned(), var.value.clone())).collect::<Map<_, _>>().into()
     };
-    let of_hosts = |of_host: &dyn Fn(&Host) -> Value| -> Value {
-        let hosts = inventory.hosts().map(|host| (host.name().to_owned(), of_host(host)));
+    let per_host = |value_of: &dyn Fn(&Host) -> Value| -> Value {
+        let hosts = inventory.hosts().map(|host| (host.name().to_owned(), value_of(host)));
         hosts.collect::<Map<_, _>>().into()
     };
     json!({
         "changed": changed,
         "groups": groups,
-        "group_names": of_hosts(&group_names),
-        "vars": of_hosts(&vars),
+        "group_names": per_host(&group_names),
+        "vars": per_host(&vars),
     })
 }
 
@@ -120,6 +120,6 @@ fn added_hosts_and_groups_are_identical() {
         if let Some(last) = count.checked_sub(1) {
             changed.push(add(&mut inventory, &results[last]));
         }
-        assert_eq!(&shown(&inventory, &changed), theirs, "after {:?}", texts[..count].last());
+        assert_eq!(&describe(&inventory, &changed), theirs, "after {:?}", texts[..count].last());
     }
 }

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 pub struct Ansible {
     /// The folder with Ansible's programs and their Python.
     programs: PathBuf,
-    /// Settings of Ansible, as variables of the environment.
+    /// Settings of Ansible, as environment variables.
     pub settings: Vec<(&'static str, &'static str)>,
 }
 

@@ -5,14 +5,14 @@ use mesoform_settings::PkiPaths;
 use std::time::Duration;
 use tokio::runtime::Handle;
 
-/// Time limit for the answer of each master.
+/// Request timeout per master.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// In bytes. Two certificates have about 2 KiB.
-const MAX_ANSWER: usize = 64 << 10;
+const MAX_RESPONSE_SIZE: usize = 64 << 10;
 
 /// The masters that can renew certificates.
 pub struct Masters {
-    /// `host:port`, in the order of the attempts.
+    /// `host:port`, in the order in which they are tried.
     addresses: Vec<String>,
     runtime: Handle,
 }
@@ -52,11 +52,11 @@ async fn request_from(
     body: String,
 ) -> anyhow::Result<String> {
     let url = format!("https://{address}{RENEW_PATH}");
-    let (status, bytes) = certificate_request::post(client, &url, body, MAX_ANSWER).await?;
+    let (status, bytes) = certificate_request::post(client, &url, body, MAX_RESPONSE_SIZE).await?;
     if !status.is_success() {
         let text = String::from_utf8_lossy(&bytes);
         bail!("{status}: {}", text.chars().take(300).collect::<String>());
     }
-    let answer: RenewAnswer = serde_json::from_slice(&bytes).context("the response is invalid")?;
-    Ok(answer.chain_pem)
+    let response: RenewAnswer = serde_json::from_slice(&bytes).context("the response is invalid")?;
+    Ok(response.chain_pem)
 }

@@ -55,8 +55,8 @@ fn print_results(renewed: &[RenewedCertificate]) -> std::io::Result<Vec<String>>
     let mut errors = Vec::new();
     for RenewedCertificate { role, result } in renewed {
         match result {
-            Ok(end) => {
-                let day = end.strftime("%Y-%m-%d");
+            Ok(expiry) => {
+                let day = expiry.strftime("%Y-%m-%d");
                 render::print_result(&format!(
                     "the certificate of the {role} was renewed until {day}\n"
                 ))?;

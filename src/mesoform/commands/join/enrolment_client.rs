@@ -5,10 +5,10 @@ use mesoform_identity::{JOIN_PATH, JoinAnswer, JoinRequest, Role, pinned_client_
 use reqwest::StatusCode;
 use std::time::Duration;
 
-/// Time limit for the answer of each server.
+/// Request timeout per server.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// In bytes. Five certificates and their CA have about 8 KiB.
-const MAX_ANSWER: usize = 256 << 10;
+const MAX_RESPONSE_SIZE: usize = 256 << 10;
 /// Maximum number of characters of an error message.
 const MAX_MESSAGE: usize = 400;
 
@@ -24,8 +24,8 @@ pub enum EnrolmentAnswer {
 }
 
 impl EnrolmentClient {
-    /// If the document lacks the host's settings, the server sends them, and with them decides what the host runs. Such a
-    /// host accepts only the operator's server (`mesoform serve`). Others also accept the masters.
+    /// If the boot document lacks the host's settings, the server sends them and thus decides what the host runs.
+    /// Such a host trusts only the operator's server (`mesoform serve`). Other hosts also trust the masters.
     pub fn new(host: &JoiningHost) -> anyhow::Result<Self> {
         let roles: &[Role] = match host.document_lacks_settings() {
             true => &[Role::Enroller],
@@ -36,7 +36,7 @@ impl EnrolmentClient {
         certificate_request::client((*tls).clone(), TIMEOUT).map(Self)
     }
 
-    /// Returns the first answer of one of the servers.
+    /// Tries the servers in order, and returns the first successful response.
     pub async fn join(
         &self,
         endpoints: &[String],
@@ -58,7 +58,7 @@ impl EnrolmentClient {
 
     async fn join_through(&self, endpoint: &str, body: String) -> anyhow::Result<EnrolmentAnswer> {
         let url = format!("{}{JOIN_PATH}", endpoint.trim_end_matches('/'));
-        let (status, bytes) = certificate_request::post(&self.0, &url, body, MAX_ANSWER).await?;
+        let (status, bytes) = certificate_request::post(&self.0, &url, body, MAX_RESPONSE_SIZE).await?;
         let text = || String::from_utf8_lossy(&bytes).chars().take(MAX_MESSAGE).collect::<String>();
         match status {
             StatusCode::ACCEPTED => Ok(EnrolmentAnswer::Wait(text())),

@@ -10,14 +10,14 @@ pub fn name_and_address(endpoints: &[String]) -> Result<(String, IpAddr)> {
     if matches!(name.as_str(), "" | "localhost" | "(none)") {
         return Err(Error::other("this machine has no host name yet"));
     }
-    let mut last = Error::other("cannot determine the local address: no join endpoint is set");
+    let mut last_error = Error::other("cannot determine the local address: no join endpoint is set");
     for endpoint in endpoints {
         match address_to(endpoint.trim_start_matches("https://").trim_end_matches('/')) {
             Ok(address) => return Ok((name, address)),
-            Err(error) => last = error,
+            Err(error) => last_error = error,
         }
     }
-    Err(last)
+    Err(last_error)
 }
 
 /// Connecting a UDP socket sends nothing, but selects the local address.

@@ -10,20 +10,19 @@ use mesoform_apply::{ApplyError, JoiningHost};
 use mesoform_identity::JoinAnswer;
 use std::time::Duration;
 
-/// The pause between attempts is doubled each time, up to [`MAX_PAUSE`].
-const INITIAL_PAUSE: Duration = Duration::from_secs(2);
-const MAX_PAUSE: Duration = Duration::from_secs(60);
-/// Same as [`MAX_PAUSE`] while other hosts have to join first, within the server's rate limit.
-const MAX_PAUSE_WHILE_WAITING: Duration = Duration::from_secs(10);
+/// The delay between attempts doubles each time, up to [`MAX_BACKOFF`].
+const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
+const MAX_BACKOFF: Duration = Duration::from_secs(60);
+/// Maximum delay while other hosts have to join first. Stays within the server's rate limit.
+const MAX_BACKOFF_WHILE_WAITING: Duration = Duration::from_secs(10);
 
-/// Repeats the request, since the server may start later than this host. Ends when no certificate is
-/// missing.
+/// Retries until this host has all its certificates, since the server may start later than this host.
 pub async fn run() -> anyhow::Result<Exit> {
     log::start();
-    let mut pause = INITIAL_PAUSE;
+    let mut backoff = INITIAL_BACKOFF;
     let mut last_message = String::new();
     loop {
-        let max_pause = match attempt().await {
+        let max_backoff = match attempt().await {
             Ok(Attempt::NoJoinFile) => {
                 render::print_result("nothing is missing\n")?;
                 return Ok(Exit::Success);
@@ -34,16 +33,16 @@ pub async fn run() -> anyhow::Result<Exit> {
             }
             Ok(Attempt::Waiting(message)) => {
                 print_once(&mut last_message, &message);
-                MAX_PAUSE_WHILE_WAITING
+                MAX_BACKOFF_WHILE_WAITING
             }
             Err(error) => {
                 print_once(&mut last_message, &format!("{error:#}"));
-                MAX_PAUSE
+                MAX_BACKOFF
             }
         };
-        pause = pause.min(max_pause);
-        tokio::time::sleep(pause).await;
-        pause *= 2;
+        backoff = backoff.min(max_backoff);
+        tokio::time::sleep(backoff).await;
+        backoff *= 2;
     }
 }
 

@@ -26,7 +26,7 @@ const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval at which the expiry of certificates is checked.
 const CERTIFICATE_CHECK_INTERVAL: Duration = Duration::from_secs(6 * 3600);
 
-/// Time limit for stopping the services after Ctrl-C.
+/// Timeout for stopping the services after Ctrl-C.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
@@ -152,7 +152,7 @@ async fn wait_until_ready(cluster: &LocalCluster, handle: &Handle) -> Result<(),
         if Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(report))])).is_healthy() {
             return Ok(());
         }
-        // No service reports when the scheduler accepts apps, so ask again.
+        // No service reports when the scheduler accepts apps, so poll.
         tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
     }
 }

@@ -6,7 +6,7 @@ use std::fmt::Display;
 const ROOT_WARNING: &str = "warning: tasks run as root, and the HTTP APIs need no authentication: every \
     user of this machine can run programs as root";
 
-/// The event with the addresses of the cluster. `is_root`: whether it runs as root.
+/// The JSON event with the addresses of the cluster. `is_root`: whether the cluster runs as root.
 pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
     let ports = cluster.spec.options.ports;
     json!({
@@ -21,7 +21,7 @@ pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
     })
 }
 
-/// Addresses of the cluster and an example of a request. `is_root`: whether it runs as root.
+/// Addresses of the cluster and an example request. `is_root`: whether the cluster runs as root.
 pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) -> String {
     let ports = cluster.spec.options.ports;
     let (up, took, data) =

@@ -9,14 +9,14 @@ use std::iter::once;
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Stack of the interpreter in bytes. Templates can refer to each other, and each level uses stack.
+/// Stack size of the interpreter thread in bytes. Templates that refer to each other are rendered recursively.
 const STACK_SIZE: usize = 256 * 1024 * 1024;
 
-/// A request to a host. The process that receives it belongs to root, so each request names the user of its tasks.
+/// A request to a host. The receiving process runs as root, so each request names the user who runs its tasks.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HostRequest {
-    /// Run a part of a play up to the first task that needs the operator's machine or another host.
+    /// Run a segment: the tasks of a play up to the first task that needs the operator's machine or another host.
     Segment {
         segment: Box<Segment>,
         /// The user who has logged in, for tasks without `become`.
@@ -28,13 +28,13 @@ pub enum HostRequest {
     Call { call: Box<Call>, with: Become },
 }
 
-/// A message of the host.
+/// A reply from the host.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum HostReply {
     /// The result of one module of a segment.
     Module(ModuleResult),
-    /// The host has ended the segment.
+    /// The host has finished the segment.
     End { predicted: Predicted },
     /// The result of a call.
     Result(Map<String, Value>),
@@ -144,7 +144,7 @@ mod tests {
         document(serde_json::to_string(&request).unwrap())
     }
 
-    /// Like a full disk, a socket in place of a file lets the flush fail.
+    /// Like a full disk, a socket in place of a file makes the flush fail.
     #[test]
     fn no_task_runs_after_a_failed_flush() {
         let folder = tempfile::tempdir().unwrap();

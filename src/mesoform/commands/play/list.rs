@@ -39,7 +39,7 @@ pub fn text(
         let keywords = PlayKeywords::before_run(play, inventory, options, Lookups::ReadOnly);
         let patterns = match keywords.patterns() {
             Err(cause) if args.list_hosts => return Err(cause),
-            // The list of tasks needs no hosts, so variables for them can be missing.
+            // The list of tasks needs no hosts, so undefined variables in the pattern are not an error.
             Err(_) => vec![text_of(&play.hosts)],
             Ok(patterns) => patterns,
         };

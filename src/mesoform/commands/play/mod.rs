@@ -44,12 +44,12 @@ pub async fn run(args: PlayArgs) -> anyhow::Result<Exit> {
     }
     let playbook = load(&args.playbooks, &options.load)?;
     if let Some(user) = playbook_run::remote_user(&playbook, &inventory, &options) {
-        // Keywords have priority over the command line.
+        // Playbook keywords have priority over the command line.
         load_options.settings.set("ansible_user", &user, "remote_user");
     }
     print_warnings(&args, &inventory, &playbook);
     if args.syntax_check {
-        // As in Ansible, the other options for lists have no effect then.
+        // As in Ansible, the `--list-…` options are ignored with `--syntax-check`.
         let titles: String = args.playbooks.iter().map(|path| list::title(path)).collect();
         render::print_result(&titles)?;
         return Ok(Exit::Success);
@@ -156,11 +156,11 @@ fn options(
         load_options.extra.iter().map(|(name, var)| (name.to_owned(), var.value.clone())).collect();
     let limit = args.limit.as_deref().map(pattern_with_files).transpose()?;
     if let Some(pattern) = &limit {
-        // Before the run, a pattern without a match is a mistake.
+        // Before the run, a pattern without a match is an error.
         inventory.select_for_play(pattern)?;
     }
-    let password = match only_lists(args) {
-        // As in Ansible, `-K` has no effect on lists.
+    let password = match runs_no_tasks(args) {
+        // As in Ansible, `-K` does not prompt if no task runs.
         true => None,
         false => passwords(args)?.root,
     };
@@ -223,8 +223,7 @@ fn options(
     })
 }
 
-/// Whether the command runs no task.
-fn only_lists(args: &PlayArgs) -> bool {
+fn runs_no_tasks(args: &PlayArgs) -> bool {
     args.list_tasks || args.list_tags || args.list_hosts || args.syntax_check
 }
 
@@ -236,13 +235,13 @@ fn passwords(args: &PlayArgs) -> anyhow::Result<Passwords> {
     login::passwords(&login, &root)
 }
 
-/// Asks for the password of an option.
+/// Prompts for the password that `option` requests.
 fn ask_password(option: &str, question: &str) -> anyhow::Result<String> {
     let missing = || format!("{option} asks for a password, and there is no terminal");
     prompt::secret(question).with_context(missing)
 }
 
-/// `DIR:DIR`
+/// Splits a colon-separated list of folders.
 fn split_paths(path: &str) -> Vec<PathBuf> {
     path.split(':').filter(|folder| !folder.is_empty()).map(PathBuf::from).collect()
 }
@@ -259,8 +258,7 @@ fn warnings_about_options(args: &PlayArgs) -> Vec<String> {
     used.map(|(_, option, reason)| format!("{option} has no effect: {reason}")).collect()
 }
 
-/// Prints the warnings about the options, those of the inventory, which other commands print, too, and those of the
-/// playbook.
+/// Prints the warnings about the options, the inventory and the playbook.
 fn print_warnings(args: &PlayArgs, inventory: &Inventory, playbook: &Playbook) {
     use std::io::Write as _;
     let inventory = inventory.notices().iter().map(ToString::to_string);

@@ -12,13 +12,13 @@ use std::time::Duration;
 
 /// The byte that the terminal sends for Ctrl-C during a hidden prompt.
 const CTRL_C: u8 = 3;
-/// Time for the handler of Ctrl-C to end the command.
+/// How long to wait for the Ctrl-C handler to end the command.
 const INTERRUPT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The terminal of a hidden prompt, and its settings before the prompt.
 static HIDDEN_PROMPT: Mutex<Option<(File, Termios)>> = Mutex::new(None);
 
-/// Whether there is a terminal for questions. Standard input and output can be others.
+/// Whether there is a controlling terminal for prompts. Stdin and stdout may be redirected.
 pub fn has_terminal() -> bool {
     open_terminal().is_ok()
 }
@@ -37,20 +37,20 @@ pub fn secret(text: &str) -> Option<String> {
     prompt(text, false)
 }
 
-fn prompt(text: &str, is_shown: bool) -> Option<String> {
+fn prompt(text: &str, echo: bool) -> Option<String> {
     let mut terminal = open_terminal().ok()?;
-    // Before the question, since the operator may answer at once.
-    if !is_shown {
+    // Disable echo before printing the question, since the operator may answer at once.
+    if !echo {
         hide_input(&terminal).ok()?;
     }
     let written = terminal.write_all(text.as_bytes());
     let read = written.and_then(|()| read_line(&terminal));
-    if !is_shown {
+    if !echo {
         show_input();
         drop(terminal.write_all(b"\n"));
     }
     let answer = read.ok()?;
-    if !is_shown && answer.last() == Some(&CTRL_C) {
+    if !echo && answer.last() == Some(&CTRL_C) {
         // Like the terminal, sends the signal to the whole process group.
         let _ = kill(Pid::from_raw(0), Signal::SIGINT);
         std::thread::sleep(INTERRUPT_TIMEOUT);
@@ -112,7 +112,7 @@ mod tests {
         show_input();
         let after = tcgetattr(&terminal).unwrap();
         assert_eq!(after.local_flags, original.local_flags);
-        // libc's array is longer than the kernel's, which leaves its end unset.
+        // libc's array is longer than the kernel's, so its last elements are not set.
         let end_of_line = SpecialCharacterIndices::VEOL as usize;
         assert_eq!(after.control_chars[end_of_line], original.control_chars[end_of_line]);
     }

@@ -27,9 +27,9 @@ use tokio::runtime::Handle;
 
 /// Maximum size of a request, which is one line of a session. In bytes.
 const MAX_REQUEST_SIZE: usize = 15 * 1024 * 1024;
-/// Replies of a host that this machine has not processed. Further ones wait in the connection.
+/// Maximum number of unprocessed replies per host. Further replies stay buffered in the connection.
 const MAX_PENDING_REPLIES: usize = 64;
-/// How often the replies to one request continue after a lost connection.
+/// Maximum number of reconnects while receiving the replies to one request.
 const MAX_RECONNECTS: u32 = 5;
 
 /// The connections of a run of playbooks.
@@ -40,7 +40,7 @@ pub struct HostSessions {
     /// `None`: the run has no remote hosts.
     connector: Option<Connector>,
     connections: Mutex<BTreeMap<String, ConnectionState>>,
-    /// The users who log in to the hosts, as far as the inventory or a connection has shown them.
+    /// The login user of each host, if known from the inventory or from a connection.
     logins: Mutex<BTreeMap<String, String>>,
     /// The files as earlier tasks would have left them, for check mode.
     predicted: Mutex<BTreeMap<String, Arc<Mutex<Predicted>>>>,
@@ -134,7 +134,7 @@ impl HostSessions {
         connection
     }
 
-    /// The connection to a host. A lost one is replaced.
+    /// Returns the connection to a host. Reconnects if the connection was lost.
     fn connection(&self, host: &str) -> Result<Arc<HostConnection>, Unreachable> {
         let mut connections = self.connections();
         if let Some(state) = connections.get_mut(host) {
@@ -216,7 +216,7 @@ impl HostSessions {
         Ok(Replies { replies, thread: Some(thread), reconnects: 0, cause: None })
     }
 
-    /// Waits for the next reply. After the last one, also waits until the host has ended the request.
+    /// Waits for the next reply. After the last one, also waits until the host has finished the request.
     fn receive(&self, host: &str, replies: &mut Replies) -> Result<HostReply, Unreachable> {
         loop {
             let reply = replies.replies.recv().ok();
@@ -260,7 +260,7 @@ enum Exchange {
 /// The replies to a request, and the thread that receives them.
 struct Replies {
     replies: Receiver<HostReply>,
-    /// `None` after its end was processed.
+    /// `None` after the thread was joined.
     thread: Option<JoinHandle<Result<(), DocumentError>>>,
     reconnects: u32,
     /// Why the first connection was lost.
@@ -312,7 +312,7 @@ impl Connector {
     }
 }
 
-/// The inventory with the login password of the options, for hosts whose variables set none.
+/// Loads the inventory, with the login password from the options as the default for all hosts.
 fn with_password(
     args: &PlayArgs,
     mut load_options: LoadOptions,
@@ -365,7 +365,7 @@ impl Hosts for HostSessions {
     }
 }
 
-/// Sends the segments of one host.
+/// Sends segments (consecutive tasks that a host can run on its own) to one host.
 struct Link<'a> {
     sessions: &'a HostSessions,
     host: String,
@@ -395,7 +395,7 @@ impl HostLink for Link<'_> {
     }
 }
 
-/// Task lines replace the events of the connections, except notices such as new host keys.
+/// Prints only notices, such as new host keys. Other connection events are dropped in favour of the task output.
 struct NoticePrinter;
 
 impl RunObserver for NoticePrinter {

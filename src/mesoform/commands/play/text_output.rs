@@ -37,7 +37,7 @@ impl TextOutput {
 
     pub fn print(&mut self, event: &Event<'_>) {
         // As in Ansible, there is one line for all hosts that include a file, after the task has ended on all hosts.
-        let included = match self.is_of_current_task(event) {
+        let included = match self.belongs_to_current_task(event) {
             true => String::new(),
             false => self.included_text(),
         };
@@ -46,12 +46,12 @@ impl TextOutput {
         }
         let text = included + &self.text(event);
         if !text.is_empty() {
-            // The reader of a pipe may have ended.
+            // Ignore errors such as a broken pipe.
             drop(print_result(&printable_with_colours(&text)));
         }
     }
 
-    fn is_of_current_task(&self, event: &Event<'_>) -> bool {
+    fn belongs_to_current_task(&self, event: &Event<'_>) -> bool {
         match event {
             Event::Report { report, .. } => self.task.as_ref() == Some(report.position()),
             _ => false,
@@ -152,14 +152,14 @@ impl TextOutput {
     ) -> String {
         let host = label_of(host, result);
         let item = label_text(label);
-        let verbose = self.verbose(status, result, is_shown);
+        let result_suffix = self.result_suffix(status, result, is_shown);
         let line = match status {
-            Status::Ok => self.style.good(&format!("ok: [{host}] => (item={item}){verbose}")),
+            Status::Ok => self.style.good(&format!("ok: [{host}] => (item={item}){result_suffix}")),
             Status::Changed => {
-                self.style.changed(&format!("changed: [{host}] => (item={item}){verbose}"))
+                self.style.changed(&format!("changed: [{host}] => (item={item}){result_suffix}"))
             }
             Status::Skipped => {
-                self.style.skipped(&format!("skipping: [{host}] => (item={item}) {verbose}"))
+                self.style.skipped(&format!("skipping: [{host}] => (item={item}) {result_suffix}"))
             }
             Status::Failed | Status::Unreachable => {
                 let result_json = self.result_json(result, false);
@@ -182,11 +182,11 @@ impl TextOutput {
             return String::new();
         }
         let host = label_of(host, result);
-        let verbose = self.verbose(status, result, is_shown);
+        let result_suffix = self.result_suffix(status, result, is_shown);
         let line = match status {
-            Status::Ok => self.style.good(&format!("ok: [{host}]{verbose}")),
-            Status::Changed => self.style.changed(&format!("changed: [{host}]{verbose}")),
-            Status::Skipped => self.style.skipped(&format!("skipping: [{host}]{verbose}")),
+            Status::Ok => self.style.good(&format!("ok: [{host}]{result_suffix}")),
+            Status::Changed => self.style.changed(&format!("changed: [{host}]{result_suffix}")),
+            Status::Skipped => self.style.skipped(&format!("skipping: [{host}]{result_suffix}")),
             Status::Failed => self.style.failed(&format!(
                 "fatal: [{host}]: FAILED! => {}",
                 self.result_json(result, is_shown)
@@ -199,8 +199,8 @@ impl TextOutput {
         format!("{}{line}\n", self.diffs(result))
     }
 
-    /// The result behind the line of a task: with `-v`, and for tasks such as `debug` that have run.
-    fn verbose(&self, status: Status, result: &Map<String, Value>, is_shown: bool) -> String {
+    /// The ` => {…}` suffix of a task's line. Printed with `-v`, and for tasks such as `debug` that were not skipped.
+    fn result_suffix(&self, status: Status, result: &Map<String, Value>, is_shown: bool) -> String {
         // As in Ansible, gathered facts are not printed.
         let is_verbose = self.verbosity > 0 && !result.contains_key("_ansible_verbose_override");
         match is_verbose || (is_shown && status != Status::Skipped) {
@@ -229,7 +229,7 @@ impl TextOutput {
     }
 
     fn diffs(&self, result: &Map<String, Value>) -> String {
-        // The users' own modules can return a single one.
+        // Custom modules can return a single diff instead of a list.
         let diffs = result.get("diff").filter(|_| self.diff);
         let diffs =
             diffs.map(|diffs| diffs.as_array().map_or(std::slice::from_ref(diffs), Vec::as_slice));
@@ -307,7 +307,7 @@ fn label_text(label: &Value) -> String {
     }
 }
 
-/// Results come as JSON, in which control characters are escaped; only colours are left.
+/// Like `printable`, but keeps ESC. Results are JSON with escaped control characters, so each ESC starts a colour.
 fn printable_with_colours(text: &str) -> String {
     text.split('\x1b')
         .enumerate()

@@ -106,7 +106,7 @@ impl DocumentRenderer<'_> {
     }
 }
 
-/// `mesoform up` creates these links when it installs the binary.
+/// `mesoform up` creates these symlinks when it installs the binary.
 fn remove_links_to_binary(plan: &mut Plan) {
     let binary = plan.steps.iter().find_map(|step| match step {
         Step::Binary { path, .. } => Some(path.clone()),

@@ -1,6 +1,5 @@
-//! Writes the files of a host to a folder. Replaces only files of earlier renderings: a list beside
-//! the folder contains their names, since the folder may be a real root file system with other
-//! files.
+//! Writes the files of a host to a folder. The folder may be a real root file system with other files, so only
+//! previously rendered files are replaced. A manifest next to the folder lists them.
 
 use anyhow::{Context as _, bail};
 use mesoform_render::{Entry, FileTree};
@@ -15,10 +14,10 @@ use std::path::{Component, Path, PathBuf};
 /// Another file is in the way, or the folder cannot be written to.
 pub fn write_tree(folder: &Path, host: &str, tree: &FileTree) -> anyhow::Result<()> {
     let root = folder.join(host);
-    let list = folder.join(format!(".{host}.rendered"));
+    let manifest = folder.join(format!(".{host}.rendered"));
     let entries: Vec<(PathBuf, &Entry)> =
         tree.0.iter().map(|(path, entry)| (relative(path), entry)).collect();
-    let previous = read_list(&list)?;
+    let previous = read_manifest(&manifest)?;
     match fs::symlink_metadata(&root) {
         Err(e) if e.kind() == ErrorKind::NotFound => {}
         Err(e) => return Err(e).with_context(|| format!("cannot read {}", root.display())),
@@ -30,13 +29,13 @@ pub fn write_tree(folder: &Path, host: &str, tree: &FileTree) -> anyhow::Result<
     }
     for (path, _) in &entries {
         let target = root.join(path);
-        if has_replaced_parent(&root, path) || fs::symlink_metadata(&target).is_ok() {
+        if has_non_directory_parent(&root, path) || fs::symlink_metadata(&target).is_ok() {
             bail!("{} exists and was not rendered; use another folder", target.display());
         }
     }
-    // Write the list first, so that files from before an error are known the next time.
+    // Write the manifest first, so that the next run can clean up after a partial failure.
     let lines: String = entries.iter().map(|(path, _)| format!("{}\n", path.display())).collect();
-    fs::write(&list, lines).with_context(|| format!("cannot write {}", list.display()))?;
+    fs::write(&manifest, lines).with_context(|| format!("cannot write {}", manifest.display()))?;
     for (path, entry) in &entries {
         let target = root.join(path);
         create(&target, entry).with_context(|| format!("cannot write {}", target.display()))?;
@@ -51,11 +50,11 @@ fn relative(path: &Path) -> PathBuf {
 }
 
 /// The files of the previous rendering, or `None` if there was none.
-fn read_list(list: &Path) -> anyhow::Result<Option<Vec<PathBuf>>> {
-    match fs::read_to_string(list) {
+fn read_manifest(manifest: &Path) -> anyhow::Result<Option<Vec<PathBuf>>> {
+    match fs::read_to_string(manifest) {
         Ok(text) => Ok(Some(text.lines().map(|line| relative(Path::new(line))).collect())),
         Err(e) if e.kind() == ErrorKind::NotFound => Ok(None),
-        Err(e) => Err(e).with_context(|| format!("cannot read {}", list.display())),
+        Err(e) => Err(e).with_context(|| format!("cannot read {}", manifest.display())),
     }
 }
 
@@ -65,15 +64,15 @@ fn folders<'p>(root: &'p Path, path: &'p Path) -> impl Iterator<Item = PathBuf> 
     above.map(|path| root.join(path))
 }
 
-/// Whether a parent of `path` is a link or a file.
-fn has_replaced_parent(root: &Path, path: &Path) -> bool {
+/// Whether a parent of `path` is a symlink or a file.
+fn has_non_directory_parent(root: &Path, path: &Path) -> bool {
     folders(root, path)
         .any(|folder| fs::symlink_metadata(folder).is_ok_and(|metadata| !metadata.is_dir()))
 }
 
-/// Removes a file or link, and empty parent folders.
+/// Removes a file or symlink, and empty parent folders.
 fn remove(root: &Path, path: &Path) -> std::io::Result<()> {
-    if path.as_os_str().is_empty() || has_replaced_parent(root, path) {
+    if path.as_os_str().is_empty() || has_non_directory_parent(root, path) {
         return Ok(());
     }
     let target = root.join(path);
@@ -172,7 +171,7 @@ mod tests {
         let error_text = error_text(write_tree(folder.path(), "h1", &tree(&["/etc/c"])));
         assert!(error_text.contains("was not rendered"), "{error_text}");
         assert!(other.join("a").exists() && other.join("b").exists() && !other.join("c").exists());
-        // Also if the list contains paths outside of the folder.
+        // Nothing outside the folder is removed either if the manifest points there.
         fs::write(folder.path().join(".h2.rendered"), "../other/a\n/\n\n").unwrap();
         fs::create_dir(folder.path().join("h2")).unwrap();
         write_tree(folder.path(), "h2", &tree(&["/etc/a"])).unwrap();

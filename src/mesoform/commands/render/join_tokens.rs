@@ -13,7 +13,7 @@ pub struct JoinTokens<'a> {
     server: JoinServer,
     /// `https://host:port`.
     endpoints: Vec<String>,
-    until: Timestamp,
+    expiry: Timestamp,
     /// Number of hosts that may use the same token, for documents of unknown machines.
     max_hosts: Option<u32>,
 }
@@ -21,7 +21,7 @@ pub struct JoinTokens<'a> {
 impl<'a> JoinTokens<'a> {
     /// Returns `None` if documents contain no tokens: with `--no-token`; if there is no server that
     /// accepts them; if hosts have no URL for the binary; for formats that are applied at every
-    /// boot, when the token has long been used; and for plans.
+    /// boot, where a single-use token would be stale; and for plans.
     pub fn of(
         args: &RenderArgs,
         format: Format,
@@ -43,9 +43,9 @@ impl<'a> JoinTokens<'a> {
         if !has_tokens || endpoints.is_empty() {
             return Ok(None);
         }
-        let until = Timestamp::now().checked_add(args.token_ttl)?;
+        let expiry = Timestamp::now().checked_add(args.token_ttl)?;
         let max_hosts = (!args.role.is_empty()).then_some(args.count);
-        Ok(Some(Self { operator_dir, server, endpoints, until, max_hosts }))
+        Ok(Some(Self { operator_dir, server, endpoints, expiry, max_hosts }))
     }
 
     /// The token for the host of `plan`. Returns `None` for a master if the masters of the cluster accept the tokens:
@@ -54,10 +54,10 @@ impl<'a> JoinTokens<'a> {
         if self.server == JoinServer::Masters && is_master(plan) {
             return Ok(None);
         }
-        let until = self.until.as_second();
+        let expiry = self.expiry.as_second();
         let claims = match self.max_hosts {
-            Some(max_hosts) => join_claims_for_new_hosts(plan, max_hosts, until)?,
-            None => join_claims(plan, self.server, until)?,
+            Some(max_hosts) => join_claims_for_new_hosts(plan, max_hosts, expiry)?,
+            None => join_claims(plan, self.server, expiry)?,
         };
         let token = self.operator_dir.authority.sign_join_token(&claims)?;
         let endpoints = self.endpoints.clone();
@@ -72,7 +72,7 @@ impl<'a> JoinTokens<'a> {
 
     /// A notice for the operator.
     pub fn description(&self) -> String {
-        let until = self.until.strftime("%Y-%m-%d %H:%M UTC");
+        let expiry = self.expiry.strftime("%Y-%m-%d %H:%M UTC");
         let server_hint = match self.server {
             JoinServer::Operator => "keep `mesoform serve` running until the hosts have joined",
             JoinServer::Masters => {
@@ -84,13 +84,13 @@ impl<'a> JoinTokens<'a> {
             Some(max_hosts) => {
                 let hosts = if max_hosts == 1 { "host" } else { "hosts" };
                 format!(
-                    "the document contains a token for {max_hosts} {hosts}, valid until {until}: \
+                    "the document contains a token for {max_hosts} {hosts}, valid until {expiry}: \
                     {server_hint}"
                 )
             }
             None => format!(
                 "each document contains a token for its host, valid once and until \
-                {until}: {server_hint}"
+                {expiry}: {server_hint}"
             ),
         }
     }

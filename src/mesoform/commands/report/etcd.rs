@@ -12,7 +12,7 @@ use mesoform_settings::{
 use std::path::Path;
 use std::time::Duration;
 
-/// Leaves time to report the answers of other members.
+/// Shorter than [`SERVICE_TIMEOUT`], so that the other members are still reported if one does not respond.
 const MEMBER_TIMEOUT: Duration = SERVICE_TIMEOUT.saturating_sub(Duration::from_millis(250));
 
 /// The state of etcd, with the settings in `etc`. `None` if the cluster has its own quorum.
@@ -65,7 +65,7 @@ async fn query_member(endpoint: &str, etcd: &EtcdSettings) -> EtcdMember {
     }
 }
 
-/// Makes a read that needs consensus. Uses the cluster's prefix, since other keys may not be
+/// Performs a linearizable read, which needs consensus. Uses the cluster's prefix, since other keys may not be
 /// readable.
 async fn read(endpoint: &str, etcd: &EtcdSettings) -> Result<(), String> {
     let key = format!("{}/mesoform/consensus", etcd.prefix).into();
@@ -81,7 +81,7 @@ async fn read(endpoint: &str, etcd: &EtcdSettings) -> Result<(), String> {
     .await
 }
 
-/// Ends a request after [`MEMBER_TIMEOUT`].
+/// Cancels a request after [`MEMBER_TIMEOUT`].
 async fn with_timeout<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, String> {
     let timeout_error = || Err(format!("no answer within {} ms", MEMBER_TIMEOUT.as_millis()));
     tokio::time::timeout(MEMBER_TIMEOUT, request).await.unwrap_or_else(|_| timeout_error())

@@ -1,7 +1,7 @@
 //! `GET /mesoform/status` of the services with an HTTP API.
 //!
 //! Always uses TLS and the service's certificate. Ports with `mesoform_http=plain` accept this,
-//! too. A password is not possible, since the host has only its hash.
+//! too. Password authentication is not possible, since the host has only the password's hash.
 
 use anyhow::Context as _;
 use mesoform_cluster::report::{AgentView, MasterView, SchedulerView};

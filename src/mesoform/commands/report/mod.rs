@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use systemd::UnitState;
 
-/// Time limit for the answer of a service, and of systemd.
+/// Timeout for querying a service, and for querying systemd.
 const SERVICE_TIMEOUT: Duration = Duration::from_secs(2);
 /// An agent's disk with fewer free bytes than this counts as full.
 const MIN_FREE_BYTES: u64 = 16 * 1024 * 1024;
@@ -59,14 +59,14 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
         let state = states.remove(service).unwrap_or_default();
         let outdated = is_outdated(&etc.join(format!("{service}.yml")), &state);
         let timed_out = matches!(&view, Err(error) if error.is::<TimedOut>());
-        let unreadable = matches!(&view, Err(error) if !is_without_answer(error));
+        let unreadable = matches!(&view, Err(error) if !is_connection_error(error));
         let full_disk = match service {
             Service::Agent => full_disk(&etc.join("agent.yml")),
             _ => None,
         };
         let (view, error, detail) = match view {
             Ok(view) => (Some(view), None, None),
-            Err(error) => (None, Some(cause(&error, state.started_at)), Some(all_causes(&error))),
+            Err(error) => (None, Some(describe_error(&error, state.started_at)), Some(all_causes(&error))),
         };
         let UnitState { active, status, .. } = state;
         let found = ServiceReport {
@@ -94,11 +94,11 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
     }
 }
 
-/// Why the state of a service is unknown, in plain words. For connection errors, this leaves out the
-/// messages of libraries, and adds when the service was started.
-fn cause(error: &anyhow::Error, started_at: Option<Timestamp>) -> String {
+/// Why the state of a service is unknown, in plain words. For connection errors, this omits the
+/// library messages, and adds when the service was started.
+fn describe_error(error: &anyhow::Error, started_at: Option<Timestamp>) -> String {
     let status = error.chain().find_map(|cause| cause.downcast_ref::<tonic::Status>());
-    if !is_without_answer(error) {
+    if !is_connection_error(error) {
         return status.map_or_else(|| all_causes(error), describe_status);
     }
     let io = error.chain().find_map(|cause| cause.downcast_ref::<io::Error>());
@@ -116,12 +116,11 @@ fn cause(error: &anyhow::Error, started_at: Option<Timestamp>) -> String {
     }
 }
 
-/// Whether the connection has failed, or the service did not answer in time. Other errors are about
-/// its answer, or about the settings for the query.
-fn is_without_answer(error: &anyhow::Error) -> bool {
+/// Whether the connection has failed, or the request timed out. Other errors are caused by the response, or by the
+/// settings for the query.
+fn is_connection_error(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| {
-        // A status shows that the service has answered. Those of tonic without a source come from
-        // the service.
+        // An HTTP error status means that the service responded. So does a gRPC status without a source error.
         let http_error = cause.downcast_ref::<reqwest::Error>();
         let status = cause.downcast_ref::<tonic::Status>();
         http_error.is_some_and(|error| !error.is_status())
@@ -177,7 +176,7 @@ fn full_disk(config: &Path) -> Option<PathBuf> {
 /// Prefix of old voter data that was moved aside when a new quorum started.
 const REPLACED_PREFIX: &str = ".replaced-";
 
-/// The folders with old data beside that of the voter.
+/// The folders with old voter data that was moved aside.
 fn replaced_data(config: &Path) -> Vec<PathBuf> {
     let Ok(settings) = load::<QuorumSettings>(config) else { return Vec::new() };
     let Ok(entries) = std::fs::read_dir(&settings.data_dir) else { return Vec::new() };
@@ -192,8 +191,8 @@ fn replaced_data(config: &Path) -> Vec<PathBuf> {
     kept
 }
 
-/// Whether the voter is stopped and has lost its data. It had data if `up` has started its unit, which `up` records in
-/// a file.
+/// Whether the voter is stopped and has lost its data. The voter must have had data if `up` ever started its unit,
+/// which `up` records in a file.
 fn voter_lost(config: &Path, state: &UnitState) -> bool {
     let runs = matches!(state.active.as_str(), "active" | "activating" | "reloading");
     let was_started = || inputs_file(&Service::Quorum.unit()).exists();
@@ -245,13 +244,13 @@ mod tests {
         let refused = io::Error::from(ErrorKind::ConnectionRefused);
         let status = tonic::Status::from_error(Box::new(refused));
         let error = anyhow::Error::from(status);
-        assert!(is_without_answer(&error));
-        assert_eq!(cause(&error, None), "nothing listens on its port");
+        assert!(is_connection_error(&error));
+        assert_eq!(describe_error(&error, None), "nothing listens on its port");
         let started_at = "2026-12-19T12:00:00Z".parse().unwrap();
         let expected = "no answer within 2 s; it was started at 2026-12-19 12:00:00 UTC";
-        assert_eq!(cause(&TimedOut.into(), Some(started_at)), expected);
+        assert_eq!(describe_error(&TimedOut.into(), Some(started_at)), expected);
         let settings = anyhow::anyhow!("no such file").context("/etc/mesoform/quorum.yml");
-        assert_eq!(cause(&settings, Some(started_at)), "/etc/mesoform/quorum.yml: no such file");
+        assert_eq!(describe_error(&settings, Some(started_at)), "/etc/mesoform/quorum.yml: no such file");
     }
 
     #[tokio::test]
@@ -263,13 +262,13 @@ mod tests {
         ] {
             let response = axum::http::Response::builder().status(status).body(body).unwrap();
             let error = http::parse::<serde_json::Value>(response.into()).await.unwrap_err();
-            assert!(!is_without_answer(&error), "{error:#}");
-            let cause = cause(&error, Some(started_at));
+            assert!(!is_connection_error(&error), "{error:#}");
+            let cause = describe_error(&error, Some(started_at));
             assert!(cause.starts_with(expected) && !cause.contains("started at"), "{cause}");
         }
         let refusal = tonic::Status::unauthenticated("not a certificate of this cluster");
         let refusal = anyhow::Error::from(refusal);
-        assert!(!is_without_answer(&refusal));
-        assert_eq!(cause(&refusal, Some(started_at)), "not a certificate of this cluster");
+        assert!(!is_connection_error(&refusal));
+        assert_eq!(describe_error(&refusal, Some(started_at)), "not a certificate of this cluster");
     }
 }

@@ -37,7 +37,7 @@ pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
         learner: status.is_learner,
         applied: status.raft_applied_index,
         cluster_id: header.cluster_id,
-        // Versions of the stored data and messages, which etcd does not report.
+        // Format versions of the stored data and messages. This is an extension of etcd's API.
         level: status.level,
         newest_level: status.newest_level,
         // All alarms of the quorum are about full disks.

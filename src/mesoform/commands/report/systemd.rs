@@ -18,7 +18,7 @@ pub struct UnitState {
 
 const PROPERTIES: &str =
     "Id,ActiveState,SubState,StatusText,ExecMainPID,ExecMainStartTimestamp,Job,After";
-/// All services start after it.
+/// The target that all services are ordered after.
 const NETWORK: &str = "network-online.target";
 
 /// The state of all services, from one call of `systemctl`. Empty without systemd.
@@ -50,8 +50,8 @@ fn parse(text: &str) -> BTreeMap<Service, UnitState> {
     let blocks = || text.split("\n\n");
     // Whether a mesoform unit is active. Units that are not in the output count as active.
     let is_up = |unit: &str| {
-        let is_of_unit = |block: &&str| value(block, "Id") == unit;
-        blocks().find(is_of_unit).is_none_or(|block| value(block, "ActiveState") == "active")
+        let describes_unit = |block: &&str| value(block, "Id") == unit;
+        blocks().find(describes_unit).is_none_or(|block| value(block, "ActiveState") == "active")
     };
     let has_job = |block: &str| !matches!(value(block, "Job").as_str(), "" | "0");
     let waits_for_network = blocks().any(|block| value(block, "Id") == NETWORK && has_job(block));

@@ -1,4 +1,4 @@
-//! The certificate that this server shows to joining hosts. The server renews it itself.
+//! The certificate that this server presents to joining hosts. The server renews it itself.
 
 use super::interfaces;
 use anyhow::Context as _;
@@ -13,8 +13,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Interval at which the expiry of the certificate is checked. A single timer until the renewal could end too late,
-/// since timers stop while the machine sleeps.
+/// Interval at which the expiry of the certificate is checked. A single timer until the renewal could fire too late,
+/// since timers stop while the machine is suspended.
 const CHECK_INTERVAL: Duration = Duration::from_secs(3600);
 
 pub struct Certificate {
@@ -97,12 +97,12 @@ mod tests {
     const DAY: SignedDuration = SignedDuration::from_hours(24);
 
     #[test]
-    fn certificate_is_renewed_before_its_end() {
+    fn certificate_is_renewed_before_it_expires() {
         let root = Arc::new(Authority::create("c").unwrap());
         let certificate = Certificate::of(root, vec!["ops".into()], Vec::new()).unwrap();
         let text = || std::fs::read_to_string(&certificate.paths.cert).unwrap();
         let (first, now) = (text(), Timestamp::now());
-        // It is valid for 90 days, and due 30 days before its end.
+        // It is valid for 90 days, and due 30 days before it expires.
         assert!(!certificate.renew(now + DAY * 59).unwrap() && text() == first);
         assert!(certificate.renew(now + DAY * 61).unwrap() && text() != first);
         let info = inspect_file(&certificate.paths.cert, &certificate.paths.ca).unwrap();

@@ -73,7 +73,7 @@ impl EnrolmentApi {
         if let Some(address) = request.address.filter(|address| is_unlisted && *address != from) {
             return Err(EnrolmentError::AddressMismatch { reported: address, from });
         }
-        // If the host gets a plan, the secrets in the plan replace these.
+        // If the host gets a plan, the secrets that the plan needs replace the requested ones.
         let secrets = request.secrets.clone();
         let mut answer = self.answer_with_secrets(secrets, &join)?;
         let is_new = tokens_file.tokens.record_use(&join, now)?;
@@ -226,7 +226,7 @@ async fn join(
     }
 }
 
-/// Shortens a name from a request for a message.
+/// Truncates a client-supplied name for use in a message.
 fn shorten(name: &str) -> String {
     name.chars().take(64).collect()
 }

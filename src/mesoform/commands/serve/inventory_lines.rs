@@ -23,7 +23,7 @@ pub fn append(path: &Path, lines: &str) -> Result<()> {
     file.sync_all()
 }
 
-/// Returns the text to append to `text`. It lacks the first header of `lines` if `text` ends with the same section.
+/// Returns the text to append to `text`. Omits the first header of `lines` if `text` ends with the same section.
 fn addition(text: &str, lines: &str) -> String {
     let header = |line: &&str| line.trim_start().starts_with('[');
     let last = text.lines().rfind(header).map(str::trim);

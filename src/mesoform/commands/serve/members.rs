@@ -16,8 +16,8 @@ use mesoform_plan::Plan;
 /// The inventory file, to which hosts are added when they have joined.
 pub struct InventoryFile {
     options: LoadOptions,
-    /// Lines that the file lacks, and that must not be added to it: `up` creates them itself, too. They are the hosts
-    /// of `mesoform_count`, and the addresses that cloud providers know.
+    /// Generated lines for the hosts of `mesoform_count` and the addresses from cloud providers. They must not be
+    /// written to the file, since `up` generates them, too.
     lines: String,
 }
 
@@ -36,7 +36,7 @@ impl InventoryFile {
         Ok(Self { options, lines: String::new() })
     }
 
-    /// Reads these lines at the end of the file.
+    /// Sets generated lines that are read as if they were at the end of the file.
     pub fn with_lines(self, lines: String) -> Self {
         Self { lines, ..self }
     }
@@ -146,7 +146,7 @@ fn new_host(joined: JoinedHost) -> NewHost {
     NewHost { name: host, address: address.to_string(), is_master, is_agent }
 }
 
-/// On one line, since it is sent to hosts and logged.
+/// Puts the message on one line, since it is sent to hosts and logged.
 fn inventory_error(error: &dyn std::fmt::Display) -> EnrolmentError {
     let message: Vec<String> = error.to_string().split_whitespace().map(str::to_owned).collect();
     EnrolmentError::Inventory(message.join(" "))

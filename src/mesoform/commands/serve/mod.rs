@@ -32,7 +32,7 @@ use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use used_tokens::UsedTokensFile;
 
-/// Simultaneous connections. Downloads of the binary take a while.
+/// Maximum number of concurrent connections. Downloads of the binary take a while.
 const MAX_CONNECTIONS: usize = 1024;
 
 /// Downloads of the binaries need no authentication: they are not secret, and hosts know their hashes. Hosts join over

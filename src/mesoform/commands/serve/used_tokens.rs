@@ -24,7 +24,7 @@ impl UsedTokensFile {
         let path = dir.join(FILE_NAME);
         let tokens = match read_secret_up_to(&path, UsedTokens::MAX_BYTES) {
             Ok(text) => serde_json::from_str(text.expose()).map_err(|e| malformed(&path, &e))?,
-            // With any other error, the file may exist.
+            // Only a missing file means that no token was used. With any other error, the file may exist.
             Err(IdentityError::Read { source, .. }) if source.kind() == ErrorKind::NotFound => {
                 UsedTokens::default()
             }

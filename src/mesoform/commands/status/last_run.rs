@@ -19,7 +19,7 @@ struct Line {
 pub fn failures(dir: &Path) -> Vec<String> {
     let Ok(entries) = std::fs::read_dir(dir) else { return Vec::new() };
     let logs = entries.filter_map(|entry| Some(entry.ok()?.path()));
-    let logs = logs.filter(|path| path.extension().is_some_and(|ending| ending == "jsonl"));
+    let logs = logs.filter(|path| path.extension().is_some_and(|ext| ext == "jsonl"));
     // File names start with the time.
     let Some(last) = logs.max() else { return Vec::new() };
     let text = std::fs::read_to_string(&last).unwrap_or_default();

@@ -26,7 +26,7 @@ fn leader_text(
 ) -> String {
     let queried = |host: &HostSpec| reports.contains_key(&host.name);
     let answered = |host: &HostSpec| matches!(reports.get(&host.name), Some(Ok(r)) if can_be_queried(r, service));
-    let leader = leader.clone().or_else(|| leader_by_others(spec, reports, service));
+    let leader = leader.clone().or_else(|| leader_reported_by_followers(spec, reports, service));
     match (&leading(reports, service)[..], leader) {
         (several @ [_, _, ..], _) => format!("{} lead", several.join(", ")),
         (_, Some(host)) => format!("{host} leads"),
@@ -45,8 +45,8 @@ fn leader_text(
     }
 }
 
-/// Whether the service answers queries if it runs. A service that still listens on the address from its old settings
-/// does not, and may be the leader.
+/// Whether the service can be reached at its configured address. A service that still listens on its old address
+/// cannot, and may be the leader.
 fn can_be_queried(report: &HostReport, service: Service) -> bool {
     report.services.get(&service).is_none_or(|found| !found.is_on_old_address())
 }
@@ -70,7 +70,7 @@ fn leading(reports: &Reports, service: Service) -> Vec<&str> {
 }
 
 /// The leader that other instances name, if the leader itself was not queried.
-fn leader_by_others(spec: &ClusterSpec, reports: &Reports, service: Service) -> Option<String> {
+fn leader_reported_by_followers(spec: &ClusterSpec, reports: &Reports, service: Service) -> Option<String> {
     let queried = |host: &str| reports.contains_key(host);
     let by_hostname = |hostname: &str| {
         let host = spec.hosts.iter().find(|host| host.hostname == hostname);
@@ -88,7 +88,7 @@ fn leader_by_others(spec: &ClusterSpec, reports: &Reports, service: Service) -> 
     views(reports, service).find_map(|(_, view)| known_leader(view).filter(|host| !queried(host)))
 }
 
-/// The text about agents if the leading master did not answer. Counts the agents that report to be registered.
+/// The text about agents if the leading master did not answer. Counts the agents that say they are registered.
 fn agents_without_master(reports: &Reports) -> String {
     let all = || views(reports, Service::Agent);
     let registered = |view: &View| matches!(view, View::Agent(view) if view.registered);

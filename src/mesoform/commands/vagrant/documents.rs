@@ -10,7 +10,7 @@ use tokio::process::Command;
 /// Usually, rendering takes less than a second.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Writes boot documents for new machines, and a link to the binary that applies them. The Vagrantfile uses both.
+/// Writes boot documents for new machines, and a symlink to the binary that applies them. The Vagrantfile uses both.
 pub async fn write(folder: &Folder, binary: &Path) -> anyhow::Result<()> {
     let documents = folder.path().join("documents");
     render(folder, &documents, binary).await?;

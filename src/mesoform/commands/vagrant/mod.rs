@@ -16,10 +16,10 @@ use std::pin::pin;
 use std::time::{Duration, Instant};
 use tokio::signal::ctrl_c;
 
-/// Time limit for Vagrant after Ctrl-C, in which it removes the machines that it is creating.
-const CLEANUP_LIMIT: Duration = Duration::from_secs(120);
-/// Ctrl-C reaches this process and the programs that it runs. A program may end before this process notices its own
-/// signal, but at most this time before.
+/// How long Vagrant may take after Ctrl-C to remove the machines that it was creating.
+const CLEANUP_TIMEOUT: Duration = Duration::from_secs(120);
+/// Ctrl-C reaches both this process and its children, and a child may exit first. This is how long to wait for our own
+/// SIGINT after a child has failed.
 const SIGNAL_DELAY: Duration = Duration::from_millis(200);
 
 pub async fn run(args: VagrantArgs) -> anyhow::Result<Exit> {
@@ -81,23 +81,23 @@ where
     let begin = Instant::now();
     observer.on_event(RunEvent::Phase { phase, title });
     let (mut work, mut interrupt) = (pin!(work), pin!(ctrl_c()));
-    let done = tokio::select! {
+    let result = tokio::select! {
         biased;
         interrupted = &mut interrupt => {
             interrupted.context("cannot wait for Ctrl-C")?;
             wait_for_cleanup(observer, work).await;
             bail!(interruption_error());
         }
-        done = &mut work => done,
+        result = &mut work => result,
     };
     // Ctrl-C may have ended a program that `work` runs before this process noticed the signal.
-    if done.is_err() && tokio::time::timeout(SIGNAL_DELAY, interrupt).await.is_ok() {
+    if result.is_err() && tokio::time::timeout(SIGNAL_DELAY, interrupt).await.is_ok() {
         bail!(interruption_error());
     }
-    let done = done?;
+    let result = result?;
     let millis = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
     observer.on_event(RunEvent::PhaseDone { phase, title, millis });
-    Ok(done)
+    Ok(result)
 }
 
 fn interruption_error() -> CommandError {
@@ -115,7 +115,7 @@ async fn wait_for_cleanup(observer: &dyn RunObserver, work: impl Future) {
     tokio::select! {
         _ = work => {}
         _ = ctrl_c() => {}
-        () = tokio::time::sleep(CLEANUP_LIMIT) => {}
+        () = tokio::time::sleep(CLEANUP_TIMEOUT) => {}
     }
 }
 

@@ -1,4 +1,4 @@
-use super::connection::{VoterConnection, wait_for_answer};
+use super::connection::{VoterConnection, await_response};
 use crate::exit::Exit;
 use anyhow::Context as _;
 use mesoform_etcd::client::{KvClient, MaintenanceClient};
@@ -6,14 +6,14 @@ use mesoform_etcd::pb::{RangeRequest, SnapshotRequest};
 use std::io::Write;
 use std::time::Duration;
 
-/// Time limit for the next part of the backup.
+/// Timeout for receiving each chunk of the backup.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes a backup of the voter's data to standard output.
 pub async fn run(connection: &VoterConnection) -> anyhow::Result<Exit> {
     wait_for_acknowledged_writes(connection).await;
     let mut client = MaintenanceClient::new(connection.channel.clone());
-    let mut stream = wait_for_answer(client.snapshot(SnapshotRequest {})).await?;
+    let mut stream = await_response(client.snapshot(SnapshotRequest {})).await?;
     let mut stdout = std::io::stdout().lock();
     loop {
         let next = tokio::time::timeout(CHUNK_TIMEOUT, stream.message()).await;
@@ -32,5 +32,5 @@ pub async fn run(connection: &VoterConnection) -> anyhow::Result<Exit> {
 async fn wait_for_acknowledged_writes(connection: &VoterConnection) {
     let mut client = KvClient::new(connection.channel.clone());
     let request = RangeRequest { key: "backup".into(), count_only: true, ..Default::default() };
-    let _ = wait_for_answer(client.range(request)).await;
+    let _ = await_response(client.range(request)).await;
 }

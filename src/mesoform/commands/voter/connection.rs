@@ -6,7 +6,7 @@ use mesoform_settings::QuorumSettings;
 use std::time::Duration;
 use tonic::transport::Channel;
 
-/// Time limit for requests. Membership changes take the longest.
+/// Long enough for membership changes, which are the slowest requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A connection to the local voter.
@@ -28,8 +28,8 @@ impl VoterConnection {
     }
 }
 
-/// Waits for the answer. An error has only the voter's message, without the details of gRPC.
-pub async fn wait_for_answer<T>(
+/// Awaits a gRPC call with a timeout. An error contains only the voter's message, without the gRPC details.
+pub async fn await_response<T>(
     call: impl Future<Output = Result<tonic::Response<T>, tonic::Status>>,
 ) -> anyhow::Result<T> {
     let result = tokio::time::timeout(REQUEST_TIMEOUT, call).await;

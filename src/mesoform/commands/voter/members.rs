@@ -1,4 +1,4 @@
-use super::connection::{VoterConnection, wait_for_answer};
+use super::connection::{VoterConnection, await_response};
 use crate::exit::Exit;
 use crate::render;
 use mesoform_cluster::membership::{Roster, RosterMember};
@@ -14,19 +14,19 @@ const ALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub async fn list(connection: &VoterConnection) -> anyhow::Result<Exit> {
     let request = MemberListRequest { linearizable: true };
-    let members = wait_for_answer(connection.cluster().member_list(request)).await?.members;
+    let members = await_response(connection.cluster().member_list(request)).await?.members;
     print_members(connection, members).await
 }
 
 pub async fn promote(connection: &VoterConnection, id: u64) -> anyhow::Result<Exit> {
     let request = MemberPromoteRequest { id };
-    let members = wait_for_answer(connection.cluster().member_promote(request)).await?.members;
+    let members = await_response(connection.cluster().member_promote(request)).await?.members;
     print_members(connection, members).await
 }
 
 pub async fn remove(connection: &VoterConnection, id: u64) -> anyhow::Result<Exit> {
     let request = MemberRemoveRequest { id };
-    let members = wait_for_answer(connection.cluster().member_remove(request)).await?.members;
+    let members = await_response(connection.cluster().member_remove(request)).await?.members;
     print_members(connection, members).await
 }
 

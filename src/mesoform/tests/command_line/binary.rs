@@ -74,7 +74,7 @@ fn documents_without_binary_are_possible() {
 
 /// As after `cargo install`: a program without other files.
 #[test]
-fn installed_program_is_for_hosts_if_it_is_static() {
+fn installed_static_program_is_used_for_hosts() {
     let folder = Folder::with(HOSTS);
     let program = folder.install_program();
     let mut command = Command::new(&program);
@@ -93,7 +93,7 @@ fn installed_program_is_for_hosts_if_it_is_static() {
     }
 }
 
-/// If the program is linked statically, it serves hosts of its own architecture, so the host has another one.
+/// A statically linked program is itself the binary for hosts of its own architecture, so the test uses another one.
 #[test]
 fn missing_binary_has_instructions() {
     let folder = Folder::with(HOSTS);

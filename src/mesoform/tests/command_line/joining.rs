@@ -31,7 +31,7 @@ impl Server {
         command.env("TMPDIR", folder.path().join("tmp"));
         let log = std::fs::File::create(folder.path().join("log")).unwrap();
         let child = command.stdout(Stdio::piped()).stderr(log).spawn().unwrap();
-        // Ends the server if the test fails from here on.
+        // Create the guard first, so that the server is killed if an assertion below fails.
         let mut server = Self { child, address: String::new() };
         let mut lines = BufReader::new(server.child.stdout.take().unwrap()).lines();
         let first = lines.next().unwrap().unwrap();
@@ -106,7 +106,7 @@ async fn token_is_accepted_once_over_tls() {
     assert!(info.ips.contains(&"10.0.0.2".parse().unwrap()));
     assert!(answer.secrets["credentials"].starts_with("admin:"));
 
-    // Also after a restart of the server.
+    // The token stays used after a restart of the server.
     drop(server);
     let server = Server::start(&folder);
     let https = format!("https://{}{JOIN_PATH}", server.address);
@@ -161,9 +161,9 @@ fn tokens_are_created_for_joining_hosts() {
     let has_token = |line: &str, host: &str| {
         let _ = std::fs::remove_dir_all(folder.path().join("docs"));
         folder.call_with_binaries(&format!("render {line} -i hosts.ini -o docs")).expect_code(0);
-        let kind =
-            ["yaml", "ign"].map(|ending| folder.path().join(format!("docs/{host}.{ending}")));
-        let path = kind.iter().find(|path| path.exists()).unwrap();
+        let candidates =
+            ["yaml", "ign"].map(|extension| folder.path().join(format!("docs/{host}.{extension}")));
+        let path = candidates.iter().find(|path| path.exists()).unwrap();
         let text = std::fs::read_to_string(path).unwrap();
         let secret = std::fs::metadata(path).unwrap().permissions().mode() & 0o077 == 0;
         let has_token = text.contains("mesoform-join.service");

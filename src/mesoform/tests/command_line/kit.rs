@@ -68,7 +68,7 @@ impl Folder {
     /// Puts `mesoform` into the folder, as `cargo install` would: outside of a checkout, and without other files.
     pub fn install_program(&self) -> PathBuf {
         let (built, installed) = (env!("CARGO_BIN_EXE_mesoform"), self.path().join("mesoform"));
-        // A new file cannot be started while a process of another test has inherited its descriptor.
+        // Prefer a hard link: a fresh copy fails with ETXTBSY if another test's child inherited its descriptor.
         if std::fs::hard_link(built, &installed).is_err() {
             std::fs::copy(built, &installed).unwrap();
         }
@@ -76,7 +76,7 @@ impl Folder {
     }
 
     /// Runs a command whose output pipe is closed, and returns the exit code.
-    pub fn call_unread(&self, line: &str) -> i32 {
+    pub fn call_with_closed_stdout(&self, line: &str) -> i32 {
         let (reader, writer) = std::io::pipe().unwrap();
         drop(reader);
         let mut command = command(self.0.path(), line);

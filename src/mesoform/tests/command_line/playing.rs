@@ -20,7 +20,7 @@ const PLAY: &str = "\
       debug: {msg: '{{ shown.stdout }}'}
 ";
 
-/// The lines without the stars that fill them.
+/// The non-empty lines, without the asterisks that pad banners.
 fn lines(text: &str) -> Vec<&str> {
     let lines = text.lines().map(|line| line.trim_end_matches('*').trim_end());
     lines.filter(|line| !line.is_empty()).collect()
@@ -62,7 +62,7 @@ fn second_play_changes_nothing() {
 }
 
 #[test]
-fn included_files_have_one_line_and_secrets_none() {
+fn includes_are_listed_once_and_secrets_are_censored() {
     let folder = Folder::with("a\nb\n");
     let play = "- hosts: all\n  gather_facts: false\n  tasks:\n  - include_tasks: more.yml\n\
         \x20 - {debug: {msg: x}, no_log: true, loop: [{password: s3cret}]}\n";
@@ -120,7 +120,7 @@ fn results_have_the_colours_of_ansible() {
 }
 
 #[test]
-fn tasks_run_in_the_background_or_end_in_time() {
+fn async_tasks_run_in_the_background_and_time_out() {
     let folder = Folder::with("");
     let play = "\
 - hosts: localhost
@@ -208,14 +208,13 @@ fn public_playbooks_list_their_tasks() {
     ] {
         assert!(all.lines().any(|known| known == line), "{line:?} is not in\n{all}");
     }
-    let of_role = list("roles/ansible-mesos/tests/playbook.yml");
-    assert!(of_role.contains("      ../../ : Add mesosphere repo\tTAGS: []\n"), "{of_role}");
+    let role_tasks = list("roles/ansible-mesos/tests/playbook.yml");
+    assert!(role_tasks.contains("      ../../ : Add mesosphere repo\tTAGS: []\n"), "{role_tasks}");
 }
 
-/// As in Ansible, the titles of plays have no templates. Their folder is known also if the path on the command line is
-/// relative.
+/// As in Ansible, templates in play titles are rendered. `playbook_dir` also works with a relative playbook path.
 #[test]
-fn lists_show_names_and_hosts_of_plays_without_templates() {
+fn lists_show_rendered_play_names_and_hosts() {
     let folder = Folder::with("[web]\na\nb\n");
     std::fs::create_dir(folder.path().join("books")).unwrap();
     folder.write("books/site.yml", b"- import_playbook: '{{ playbook_dir }}/web.yml'\n");
@@ -264,7 +263,7 @@ fn configured_inventory_can_be_missing() {
 }
 
 #[test]
-fn old_playbooks_are_announced() {
+fn legacy_syntax_is_reported() {
     let folder = Folder::with("a\n[all:vars]\nwords=['one', 'two']\n");
     let play =
         b"- hosts: all\n  gather_facts: false\n  tasks: [{debug: {msg: x}, with_items: words}]\n";
@@ -317,7 +316,7 @@ fn missing_vault_password_matters_only_for_encrypted_values() {
     assert!(refused.stderr.contains("missing: No such file"), "{refused:?}");
 }
 
-/// As for `ssh` without a terminal.
+/// `ssh` does the same when there is no terminal.
 #[test]
 fn passwords_come_from_the_program_in_ssh_askpass() {
     let folder = Folder::with("");

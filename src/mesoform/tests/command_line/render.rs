@@ -21,7 +21,7 @@ fn names(folder: &Path) -> Vec<String> {
 #[test]
 fn formats_are_written_to_stdout_or_files() {
     let folder = Folder::with_binaries(HOSTS);
-    for (format, begins, files) in [
+    for (format, prefix, files) in [
         ("cloud-config", "#cloud-config\n# m1 of the cluster hosts", ["a1.yaml", "m1.yaml"]),
         ("coreos", "#cloud-config\n# m1 of the cluster hosts", ["a1.yaml", "m1.yaml"]),
         ("ignition", "{\n\"ignition\": {\n\"version\": \"3.3.0\"", ["a1.ign", "m1.ign"]),
@@ -34,21 +34,21 @@ fn formats_are_written_to_stdout_or_files() {
                 .expect_code(0)
         };
         let one = render("--host m1").stdout;
-        assert!(one.starts_with(begins), "{one}");
+        assert!(one.starts_with(prefix), "{one}");
         render("-o documents");
-        let made = folder.path().join("documents");
-        assert_eq!(names(&made), files);
+        let output_dir = folder.path().join("documents");
+        assert_eq!(names(&output_dir), files);
         if format != "units" {
-            assert_eq!(fs::read_to_string(made.join(files[1])).unwrap(), one);
+            assert_eq!(fs::read_to_string(output_dir.join(files[1])).unwrap(), one);
         }
         // Rendering again replaces the previous files only.
-        let stray = made.join("m1/etc/stray");
+        let stray = output_dir.join("m1/etc/stray");
         if format == "units" {
             fs::write(&stray, "").unwrap();
         }
         render("-o documents");
         assert_eq!(stray.exists(), format == "units");
-        fs::remove_dir_all(made).unwrap();
+        fs::remove_dir_all(output_dir).unwrap();
     }
 }
 

@@ -30,11 +30,11 @@ fn send(address: &str, method: &str, path: &str, headers: &str) -> (String, Vec<
         "{method} {path} HTTP/1.1\r\nHost: {address}\r\n{headers}Connection: close\r\n\r\n"
     )
     .unwrap();
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).unwrap();
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n").unwrap() + 4;
-    let head = String::from_utf8(answer[..end].to_vec()).unwrap();
-    (head.lines().next().unwrap().to_owned(), answer[end..].to_vec())
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    let end = response.windows(4).position(|four| four == b"\r\n\r\n").unwrap() + 4;
+    let head = String::from_utf8(response[..end].to_vec()).unwrap();
+    (head.lines().next().unwrap().to_owned(), response[end..].to_vec())
 }
 
 #[test]

@@ -59,6 +59,6 @@ fn completions_and_manual_are_printed() {
 fn closed_output_is_not_an_error() {
     let folder = Folder::with("[masters]\na\n");
     for line in ["completions bash", "man", "inventory -i hosts.ini", "--help"] {
-        assert_eq!(folder.call_unread(line), 0, "{line}");
+        assert_eq!(folder.call_with_closed_stdout(line), 0, "{line}");
     }
 }

@@ -1,4 +1,4 @@
-//! `mesoform vagrant` with a program in the place of Vagrant that prints what Vagrant 2.3.4 with libvirt printed.
+//! `mesoform vagrant` with a fake `vagrant` that replays the output of Vagrant 2.3.4 with libvirt.
 
 use crate::kit::{CommandOutput, Folder, REFUSED, UNREACHABLE};
 use crate::port::Port;
@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// A folder with this program as `bin/vagrant`. Nothing listens on the SSH port of its machines.
+/// A folder with the fake as `bin/vagrant`. Nothing listens on the SSH port of its machines.
 struct VagrantFolder {
     folder: Folder,
     port: Port,
@@ -91,7 +91,7 @@ fn machines_are_written_to_an_inventory() {
     assert!(!folder.project().join("vagrant").exists());
 }
 
-/// Without the size limits of cloud providers, and for the architecture of this computer.
+/// The documents are not subject to the size limits of cloud providers, and use the architecture of this computer.
 #[test]
 fn new_machines_have_boot_documents() {
     let folder = VagrantFolder::new();
@@ -102,7 +102,7 @@ fn new_machines_have_boot_documents() {
     folder.folder.write(&name, &[&head, VERSION_MARKER.as_bytes()].concat());
     let variables = folder.project().join("vagrant/group_vars");
     std::fs::create_dir_all(&variables).unwrap();
-    // Random, so that the text would exceed the default limit also if it were compressed.
+    // Random, so that the text would exceed the default limit even if it were compressed.
     let random = (0..9000_u32).map(|n| format!("{:08x}", n.wrapping_mul(2_654_435_761)));
     let file = format!("{{path: /etc/large, content: '{}'}}", random.collect::<String>());
     std::fs::write(variables.join("all.yml"), format!("mesoform_extra_files: [{file}]\n")).unwrap();
@@ -188,7 +188,7 @@ fn vagrant_cleans_up_after_ctrl_c() {
         folder.read("calls").contains("waiting")
     };
     assert!((0..6000).any(|_| is_waiting()), "Vagrant was not called");
-    // A terminal sends it to all processes of the foreground.
+    // Like a terminal, send SIGINT to the whole foreground process group.
     killpg(Pid::from_raw(up.id().try_into().unwrap()), Signal::SIGINT).unwrap();
     let output = up.wait_with_output().unwrap();
     let stderr = String::from_utf8(output.stderr).unwrap();

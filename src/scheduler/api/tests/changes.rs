@@ -71,13 +71,13 @@ async fn port_mappings_in_an_update_belong_to_the_apps_networks() {
 async fn many_apps_are_one_deployment() {
     let scheduler = scheduler();
     let apps = json!([{ "id": "/a", "cmd": "x" }, { "id": "/b", "cmd": "x" }]);
-    let answer = scheduler.send("PUT", "/v2/apps", apps).await;
-    assert_eq!(answer.status, StatusCode::OK);
+    let response = scheduler.send("PUT", "/v2/apps", apps).await;
+    assert_eq!(response.status, StatusCode::OK);
     scheduler.await_deployments().await;
     assert_eq!(scheduler.get("/v2/apps").await.json()["apps"].as_array().unwrap().len(), 2);
 }
 
-/// The records of 200 apps do not fit one transaction.
+/// The records of 200 apps do not fit in one transaction.
 #[tokio::test]
 async fn a_saved_list_can_be_sent_back() {
     let scheduler = scheduler();
@@ -123,7 +123,7 @@ async fn a_saved_list_can_be_sent_back() {
 }
 
 #[tokio::test]
-async fn mistakes_in_a_list_are_reported_with_the_number_of_the_app() {
+async fn errors_in_a_list_are_reported_with_the_index_of_the_app() {
     let scheduler = scheduler();
     // The missing command of `/b` is only found if all values have valid types.
     let apps = json!([{ "id": "/a", "cmd": "x" }, { "id": "/b" }, { "id": "/c", "cpus": "much" }]);
@@ -138,7 +138,7 @@ async fn mistakes_in_a_list_are_reported_with_the_number_of_the_app() {
         paths.iter().all(|path| path.starts_with("(1)") || path.starts_with("(2)")),
         "{paths:?}"
     );
-    // Only the framework may have a record.
+    // Nothing is stored, except perhaps the framework id.
     assert!(scheduler.memory.records().len() <= 1);
 }
 
@@ -155,7 +155,7 @@ async fn invalid_definitions_are_refused_with_all_their_mistakes() {
     );
     let no_id = scheduler.send("POST", "/v2/apps", json!({ "cmd": "x" })).await;
     assert_eq!(no_id.status, StatusCode::UNPROCESSABLE_ENTITY);
-    // Only the framework may have a record.
+    // Nothing is stored, except perhaps the framework id.
     assert!(scheduler.memory.records().len() <= 1);
 }
 

@@ -262,7 +262,7 @@ async fn health_is_shown_with_apps_and_tasks() {
 }
 
 /// marathon-lb sends no requests to tasks with an empty list. Without a list, it keeps the last state of a task, which
-/// matters after each change of the leader.
+/// matters after each leader change.
 #[tokio::test]
 async fn before_the_first_result_a_task_has_no_list_of_results() {
     let scheduler = scheduler();

@@ -70,8 +70,7 @@ async fn standbys_forward_requests_to_the_leader() {
     assert_eq!(get(&router, "/v2/info").await.json()["elected"], false);
 }
 
-/// A server at the leader's address gets no requests without a scheduler's
-/// certificate of this cluster.
+/// A server at the leader's address gets requests only if it has a scheduler certificate of this cluster.
 #[tokio::test]
 async fn requests_are_forwarded_only_to_schedulers() {
     let (scheduler, cluster) = (scheduler(), Cluster::new());

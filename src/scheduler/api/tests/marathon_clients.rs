@@ -45,7 +45,7 @@ async fn flags_are_read_as_the_python_client_writes_them() {
     }
 }
 
-/// Python's client with `minimal=False` sends all fields that it has read, and `null` for missing
+/// The Python client with `minimal=False` sends all fields that it has read, and `null` for missing
 /// ones.
 #[tokio::test]
 async fn an_app_may_be_sent_back_as_it_was_read() {
@@ -104,7 +104,7 @@ async fn tasks_are_embedded_with_the_prefix_app_or_apps() {
     }
 }
 
-/// Exporters for Prometheus read these.
+/// Prometheus exporters read these statistics.
 #[tokio::test]
 async fn statistics_about_tasks_are_embedded_on_request() {
     let scheduler = scheduler_with_one_app().await;

@@ -105,7 +105,7 @@ async fn the_queue_shows_missing_instances() {
     );
     assert_eq!(queue["queue"][0]["delay"], json!({ "timeLeftSeconds": 0, "overdue": true }));
     let fields: Vec<&String> = queue["queue"][0].as_object().unwrap().keys().collect();
-    // The client for Python rejects further fields.
+    // The Python client rejects unknown fields.
     let known_to_python = ["app", "count", "delay", "since", "processedOffersSummary"];
     assert_eq!(fields, known_to_python);
     assert_eq!(

@@ -66,18 +66,18 @@ pub fn candidate(http: &str) -> Candidate {
     Candidate { host: "h1".to_owned(), http: http.to_owned(), scheme: Some("http".to_owned()) }
 }
 
-/// An API whose check for consensus finds `quorum` in this state.
+/// An API server whose consensus check reports the state `quorum`.
 pub fn api_server(
     role: watch::Receiver<Role>,
     own_candidate: Candidate,
     quorum: QuorumState,
 ) -> ApiServer {
     let check_consensus = move || {
-        let answer = match quorum {
+        let result = match quorum {
             QuorumState::NoMajority => Err("2 of 3 voters do not answer".to_owned()),
             _ => Ok(()),
         };
-        Box::pin(std::future::ready(answer)) as futures::future::BoxFuture<'static, _>
+        Box::pin(std::future::ready(result)) as futures::future::BoxFuture<'static, _>
     };
     ApiServer {
         own_candidate,

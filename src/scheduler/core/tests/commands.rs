@@ -12,7 +12,7 @@ fn an_app_exists_only_once() {
 }
 
 #[test]
-fn an_app_cannot_lie_within_an_app() {
+fn an_app_cannot_be_nested_in_an_app() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/shop/web", 1);
     for path in ["/shop", "/shop/web/a/b"] {
@@ -100,7 +100,7 @@ fn an_app_can_return_to_an_older_version() {
 }
 
 #[test]
-fn service_ports_are_unique_and_stay() {
+fn service_ports_are_unique_and_stable() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/a", 1).app("/b", 1);
     let port = |simulation: &Simulation, app: &str| {

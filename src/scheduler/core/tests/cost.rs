@@ -82,10 +82,10 @@ fn core_with_apps(count: usize) -> Core {
 /// The average number of allocations of 100 changes.
 fn allocations_per_change(core: &mut Core, change: impl Fn(usize) -> Command) -> usize {
     let commands: Vec<Command> = (0..100).map(change).collect();
-    let (before, begun) = (ALLOCATIONS.get(), Instant::now());
+    let (before, start) = (ALLOCATIONS.get(), Instant::now());
     commands.into_iter().for_each(|command| handle_command(core, command));
     let cost = (ALLOCATIONS.get() - before) / 100;
-    println!("{cost} allocations, {:?}", begun.elapsed() / 100);
+    println!("{cost} allocations, {:?}", start.elapsed() / 100);
     cost
 }
 

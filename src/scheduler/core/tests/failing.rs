@@ -126,7 +126,7 @@ fn a_task_without_a_record_is_killed_when_its_agent_returns() {
     assert_eq!(simulation.task_count("/later"), 0);
 }
 
-/// After the election, the requests are more frequent.
+/// Right after an election, the requests are more frequent.
 #[test]
 fn all_tasks_are_requested_from_the_master_every_five_minutes() {
     let mut simulation = Simulation::with_agents(1);

@@ -8,12 +8,12 @@ fn group(path: &str) -> GroupId {
 }
 
 impl Simulation {
-    /// As `POST`.
+    /// Like `POST /v2/groups`.
     fn create_group(&mut self, path: &str, body: Value) -> Result<CommandResult, Refusal> {
         self.send_group(path, &body, GroupOptions { create: true, force: true, dry_run: false })
     }
 
-    /// As `PUT`.
+    /// Like `PUT /v2/groups`.
     fn change_group(&mut self, path: &str, body: Value) -> Result<CommandResult, Refusal> {
         self.send_group(path, &body, GroupOptions { create: false, force: true, dry_run: false })
     }
@@ -91,7 +91,7 @@ fn the_order_also_holds_with_health_checks_for_updates_and_after_a_failover() {
     simulation.put_group("/", checked("b"));
     simulation.offers().run_all_tasks().expect_launches(4);
     assert_eq!(simulation.task_count("/shop/api"), 1, "its step has not started");
-    // An instance that ends before the app's turn is replaced by one of the old definition.
+    // An instance that ends before the app's deployment step is replaced by one of the old definition.
     let old = simulation.tasks_where(|t| t.app == "/shop/api").remove(0);
     simulation.set_task_state(&old, mesoform_mesos::TaskState::Failed);
     simulation

@@ -175,7 +175,7 @@ fn probes_are_spread_and_their_number_is_bounded() {
     }
     simulation.run_all_tasks();
     // The results of the running checks.
-    let mut open: Vec<ProbeResult> = Vec::new();
+    let mut in_flight: Vec<ProbeResult> = Vec::new();
     let mut max_effects = 0;
     // Every 0.1 s, a tenth of the running checks ends, so that a check takes about a second.
     for _ in 0..100 {
@@ -185,12 +185,12 @@ fn probes_are_spread_and_their_number_is_bounded() {
         for effect in output.effects {
             if let crate::core::Effect::Probe(probe) = effect {
                 let (instance, index) = (probe.instance, probe.index);
-                open.push(ProbeResult { instance, index, result: Some(Ok(())) });
+                in_flight.push(ProbeResult { instance, index, result: Some(Ok(())) });
             }
         }
-        assert!(open.len() <= MAX_PROBES, "{}", open.len());
-        let done = open.len() / 10;
-        for probed in open.drain(..done) {
+        assert!(in_flight.len() <= MAX_PROBES, "{}", in_flight.len());
+        let done = in_flight.len() / 10;
+        for probed in in_flight.drain(..done) {
             let output = simulation.core.handle(Input::Probed(probed), now);
             let recorded = output.ops.iter().any(|op| !op.key().contains("/deployments/"));
             assert!(!recorded, "results are not recorded");

@@ -8,7 +8,7 @@ use serde_json::json;
 
 const APPS: [&str; 3] = ["/a", "/b/c", "/d"];
 
-/// Numbers without a name are indexes of apps, tasks or agents, except for `Wait`, which is in seconds.
+/// Unnamed fields are indexes of apps, tasks or agents, except for `Wait`, which is in seconds.
 #[derive(Debug, Clone)]
 enum Step {
     Put {
@@ -184,7 +184,7 @@ fn check_records(simulation: &Simulation) {
     let records = simulation.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
     let mut loaded = crate::core::State::load(records).unwrap();
     let state = simulation.state();
-    // There are no records of failures.
+    // Task failures are not stored in the quorum.
     loaded.failures.clone_from(&state.failures);
     assert_eq!(loaded, state);
 }
@@ -209,8 +209,8 @@ const REGRESSIONS: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/core/tests/random_faults.regressions");
 
 fn config() -> ProptestConfig {
-    let kept = FileFailurePersistence::Direct(REGRESSIONS);
-    let failure_persistence = Some(Box::new(kept) as _);
+    let regressions_file = FileFailurePersistence::Direct(REGRESSIONS);
+    let failure_persistence = Some(Box::new(regressions_file) as _);
     ProptestConfig { failure_persistence, ..ProptestConfig::default() }
 }
 

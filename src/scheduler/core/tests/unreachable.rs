@@ -107,8 +107,8 @@ fn an_instance_that_returned_while_the_scheduler_was_disconnected_stays() {
     simulation.connect().offers().expect_launches(1).expect_running("/web", 1);
 }
 
-/// After an election, the time-outs may have passed before the master knows whether the agent returns. The time that it
-/// gives the agents can be set.
+/// After an election, the timeouts may expire before the master knows whether the agent returns, since the master's
+/// reregistration timeout is configurable.
 #[test]
 fn a_new_leader_waits_until_the_master_reports_an_agent_as_unreachable() {
     let mut simulation = with_unreachable_instance(

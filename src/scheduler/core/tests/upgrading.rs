@@ -52,7 +52,7 @@ fn without_over_capacity_one_more_instance_may_run() {
 }
 
 #[test]
-fn scaling_touches_no_instance_that_stays() {
+fn scaling_does_not_restart_remaining_instances() {
     let mut simulation = Simulation::with_agents(2);
     simulation.app("/web", 2).offers().run_all_tasks();
     simulation

@@ -61,8 +61,7 @@ async fn entries_of_an_earlier_failed_change_are_not_carried_out() {
     memory.fail_after(2);
     let failed = journal::write(&memory, (0..3).map(large).collect()).await;
     assert!(matches!(failed, Err(WriteError::Unavailable { .. })));
-    // These two writes are the only entry, and the marker that makes the journal valid. The change
-    // is not carried out yet.
+    // These two writes are the only entry, and the commit marker. The change is not applied yet.
     memory.fail_after(2);
     let unfinished = journal::write(&memory, large_change()).await;
     assert!(matches!(unfinished, Err(WriteError::Unknown { .. })));

@@ -110,7 +110,7 @@ async fn without_a_majority_nothing_changes_and_the_engine_stops() {
 async fn confirmed_changes_are_visible_if_a_later_write_fails() {
     let harness = harness();
     harness.memory.fail_after(1);
-    // All commands are handled together, but do not fit one transaction.
+    // All commands are handled together, but do not fit in one transaction.
     let answers: Vec<_> = (0..60).map(|n| harness.create(&format!("/a{n}"), 1)).collect();
     let mut confirmed = 0;
     for answer in answers {
@@ -222,14 +222,14 @@ fn a_deleted_prefix_with_a_new_key_below_it_is_journaled() {
     assert_eq!(journaled, ops);
 }
 
-/// Otherwise, it would be unknown which of the two has failed.
+/// If a batch had both journaled and plain operations, it would be unknown which of them has failed.
 #[test]
 fn journaled_operations_have_their_own_batch() {
     let ops = (0..131).map(|i| put(&i.to_string())).collect();
     let effects = vec![Effect::Reply { id: 7, answer: Ok(CommandResult::Done) }];
     let batches = pack(vec![Output { ops, effects, atomic_ops: 130 }]);
-    let of_command = batches.into_iter().filter(|batch| batch.commands.contains(&7));
-    let sizes = of_command.map(|mut batch| (batch.journaled.len(), batch.take_ops().len()));
+    let command_batches = batches.into_iter().filter(|batch| batch.commands.contains(&7));
+    let sizes = command_batches.map(|mut batch| (batch.journaled.len(), batch.take_ops().len()));
     assert_eq!(sizes.collect::<Vec<_>>(), [(130, 0), (0, 1)]);
 }
 

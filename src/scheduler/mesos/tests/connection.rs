@@ -66,7 +66,7 @@ struct Harness {
     _stop: DropGuard,
 }
 
-/// The leader of the election with this revision. It has no address, so it counts as another master than the one of
+/// The leader of the election with this revision. It has no address, so it counts as different from the master of
 /// these tests.
 fn elected(revision: i64) -> Option<Leader> {
     Some(Leader { revision, value: Vec::new() })

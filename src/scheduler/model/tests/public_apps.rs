@@ -10,28 +10,28 @@ use serde_json::Value;
 #[tokio::test]
 async fn guides_are_accepted() {
     for (name, text) in files("guides") {
-        let answer = post(&text).await;
-        assert!(answer.status.is_success(), "{name}: {} {}", answer.status, answer.body);
+        let response = post(&text).await;
+        assert!(response.status.is_success(), "{name}: {} {}", response.status, response.body);
     }
 }
 
 #[tokio::test]
 async fn public_definitions_are_accepted_or_refused_with_the_fields_name() {
     for (name, text) in files("public") {
-        let answer = post(&text).await;
+        let response = post(&text).await;
         let Ok(definition) = serde_json::from_str::<Value>(&text) else {
-            assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{name}");
+            assert_eq!(response.status, StatusCode::BAD_REQUEST, "{name}");
             continue;
         };
         let refused = refusals(&definition);
         if refused.is_empty() {
-            assert!(answer.status.is_success(), "{name}: {} {}", answer.status, answer.body);
-            expect_same_values(&name, &definition, &answer.json());
+            assert!(response.status.is_success(), "{name}: {} {}", response.status, response.body);
+            expect_same_values(&name, &definition, &response.json());
             continue;
         }
-        assert_eq!(answer.status, StatusCode::UNPROCESSABLE_ENTITY, "{name}: {}", answer.body);
+        assert_eq!(response.status, StatusCode::UNPROCESSABLE_ENTITY, "{name}: {}", response.body);
         for field in refused {
-            assert!(answer.body.contains(field), "{name} does not name {field}: {}", answer.body);
+            assert!(response.body.contains(field), "{name} does not name {field}: {}", response.body);
         }
     }
 }
@@ -57,7 +57,7 @@ fn expect_same_values(name: &str, posted: &Value, shown: &Value) {
     }
 }
 
-/// Numbers may be texts, and empty values may be missing.
+/// Numbers may be strings, and empty values may be missing.
 fn is_same(posted: &Value, shown: &Value) -> bool {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let number = |value: &Value| text(value).parse::<f64>().ok();

@@ -192,7 +192,7 @@ fn agent_is_added_to_inventory_once() {
 fn hosts_join_if_the_inventory_cannot_be_written() {
     let fixture = Fixture::new("");
     std::fs::remove_file(fixture.path()).unwrap();
-    // An inventory without a file. Permissions would not help, since root can write to any file.
+    // Use a host list instead of a file. A read-only file would not do, since root can write to any file.
     let list = "m1,";
     let mut api = api(&fixture.folder);
     api.inventory = InventoryFile::new(&ServeArgs {
@@ -215,7 +215,7 @@ fn hosts_join_if_the_inventory_cannot_be_written() {
 fn log_names_only_hosts_that_the_server_has_added() {
     let before = "[mesos_masters]\nm1 ansible_host=10.0.0.1\n[mesos_slaves]\n";
     let (a1, a2) = ("a1 ansible_host=10.0.0.9\n", "a2 ansible_host=10.0.0.8\n");
-    for (lines_of_operator, added) in [(a1.to_owned(), Some("a2")), (format!("{a1}{a2}"), None)] {
+    for (operator_lines, added) in [(a1.to_owned(), Some("a2")), (format!("{a1}{a2}"), None)] {
         let fixture = Fixture::new(before);
         // The server does not change files in UTF-16.
         let text = format!("\u{feff}{before}");
@@ -224,7 +224,7 @@ fn log_names_only_hosts_that_the_server_has_added() {
         fixture.join(&fixture.request(&fixture.agents, "a1", "10.0.0.9")).unwrap();
         let second = fixture.request(&fixture.agents, "a2", "10.0.0.8");
         fixture.join(&second).unwrap();
-        std::fs::write(fixture.path(), format!("{before}{lines_of_operator}")).unwrap();
+        std::fs::write(fixture.path(), format!("{before}{operator_lines}")).unwrap();
 
         let log = fixture.folder.path().join("log");
         let writer = std::sync::Mutex::new(std::fs::File::create(&log).unwrap());

@@ -41,7 +41,7 @@ impl Simulation {
         }
     }
 
-    /// From now on, the health checks of all present tasks of `app` fail.
+    /// From now on, the health checks of all existing tasks of `app` fail.
     pub fn fail_health_checks(&mut self, app: &str) -> &mut Self {
         let tasks = self.tasks_where(|t| t.app == app);
         self.unhealthy.extend(tasks);
@@ -72,7 +72,7 @@ impl Simulation {
         }
     }
 
-    /// All starting tasks run.
+    /// Moves all staging tasks to `TASK_RUNNING`.
     pub fn run_all_tasks(&mut self) -> &mut Self {
         let staging = |t: &Task| t.state == TaskState::Staging;
         for task in self.tasks_where(staging) {
@@ -81,8 +81,8 @@ impl Simulation {
         self
     }
 
-    pub fn tasks_where(&self, which: impl Fn(&Task) -> bool) -> Vec<String> {
-        self.tasks.iter().filter(|(_, t)| which(t)).map(|(id, _)| id.clone()).collect()
+    pub fn tasks_where(&self, predicate: impl Fn(&Task) -> bool) -> Vec<String> {
+        self.tasks.iter().filter(|(_, t)| predicate(t)).map(|(id, _)| id.clone()).collect()
     }
 
     /// Changes the state of a task. Its agent reports this if it is reachable.

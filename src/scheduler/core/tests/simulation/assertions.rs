@@ -61,7 +61,7 @@ impl Simulation {
         self
     }
 
-    /// Checks that one deployment has not ended.
+    /// Checks that exactly one deployment is in progress.
     pub fn expect_deploying(&mut self) -> &mut Self {
         assert_eq!(self.state().deployments().len(), 1);
         self

@@ -32,8 +32,8 @@ impl Simulation {
         self.now = Now { wall, tick: time };
     }
 
-    /// Passes `input` to the core, commits the records, and carries out the effects, including all
-    /// following inputs.
+    /// Passes `input` to the core, commits the records, and performs the effects. Also processes the inputs that these
+    /// effects cause.
     pub fn input(&mut self, input: Input) -> &mut Self {
         self.advance_to(self.now.tick + Duration::from_millis(1));
         let output = self.core.handle(input, self.now);

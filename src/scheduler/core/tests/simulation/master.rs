@@ -59,8 +59,8 @@ impl Simulation {
     pub(super) fn check_capacity(&self, app: &AppId) {
         let state = self.core.view(self.now).state;
         let Some(definition) = state.wanted(app) else { return };
-        let present = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
-        let active = present.filter(|i| i.goal != Goal::Decommissioned).count();
+        let reachable = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
+        let active = reachable.filter(|i| i.goal != Goal::Decommissioned).count();
         let wanted = definition.instances as usize;
         let capacity = definition.upgrade_strategy.max_capacity(wanted);
         assert!(active <= capacity, "{app} has {active} instances, {capacity} are allowed");

@@ -49,9 +49,9 @@ pub struct Simulation {
     offered: BTreeMap<String, usize>,
     /// The number of launches since the beginning.
     pub launched: usize,
-    /// The types of the core's calls to the master, except those that other fields count.
+    /// The types of the core's calls to the master, except for launches, acknowledgements and implicit reconciliations.
     pub calls: Vec<&'static str>,
-    /// Number of requests for all tasks.
+    /// The number of implicit reconciliations.
     pub full_reconciliations: usize,
     /// The number of acknowledged status updates.
     pub acknowledged: usize,
