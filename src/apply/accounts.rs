@@ -5,11 +5,11 @@ use nix::unistd::{Gid, Group, Uid, User};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Bytes. `/etc/passwd` of a host with very many users has some hundred KiB.
+/// Size limit in bytes. Even with very many users, `/etc/passwd` is only a few hundred KiB.
 const MAX_FILE: u64 = 16 * 1024 * 1024;
 
-/// Names and numbers of users and groups, from `/etc/passwd` and `/etc/group`. On this machine also
-/// from the other sources of the name service switch.
+/// Maps user and group names to ids and back, using `/etc/passwd` and `/etc/group`. On the real root
+/// file system, falls back to the name service switch (NSS).
 pub struct Accounts {
     users: Table,
     groups: Table,
@@ -28,28 +28,28 @@ impl Accounts {
 
     /// Looks in `/etc/passwd`, as `useradd` and `userdel` do.
     pub fn has_user(&self, name: &str) -> bool {
-        self.users.numbers.contains_key(name)
+        self.users.ids_by_name.contains_key(name)
     }
 
     pub fn has_group(&self, name: &str) -> bool {
-        self.groups.numbers.contains_key(name)
+        self.groups.ids_by_name.contains_key(name)
     }
 
-    /// The name, or the number of a user without a name.
+    /// Returns the user name, or the numeric uid if the user has no name.
     pub fn user_name(&self, uid: u32) -> String {
         let from_nss = || Some(User::from_uid(Uid::from_raw(uid)).ok()??.name);
-        let known = self.users.names.get(&uid).cloned();
-        known.or_else(|| self.ask_nss(from_nss)).unwrap_or_else(|| uid.to_string())
+        let from_file = self.users.names_by_id.get(&uid).cloned();
+        from_file.or_else(|| self.nss_lookup(from_nss)).unwrap_or_else(|| uid.to_string())
     }
 
     pub fn group_name(&self, gid: u32) -> String {
         let from_nss = || Some(Group::from_gid(Gid::from_raw(gid)).ok()??.name);
-        let known = self.groups.names.get(&gid).cloned();
-        known.or_else(|| self.ask_nss(from_nss)).unwrap_or_else(|| gid.to_string())
+        let from_file = self.groups.names_by_id.get(&gid).cloned();
+        from_file.or_else(|| self.nss_lookup(from_nss)).unwrap_or_else(|| gid.to_string())
     }
 
-    /// The result of a look-up with the name service switch, or `None` for the accounts of another root folder.
-    fn ask_nss<T>(&self, look_up: impl FnOnce() -> Option<T>) -> Option<T> {
+    /// Runs an NSS lookup. Returns `None` if the accounts come from a root folder other than `/`.
+    fn nss_lookup<T>(&self, look_up: impl FnOnce() -> Option<T>) -> Option<T> {
         if self.uses_nss { look_up() } else { None }
     }
 
@@ -69,18 +69,18 @@ impl Accounts {
 
     fn uid(&self, name: &str) -> Result<u32> {
         let from_nss = || Some(User::from_name(name).ok()??.uid.as_raw());
-        let known = self.users.numbers.get(name).copied();
-        known
-            .or_else(|| self.ask_nss(from_nss))
+        let from_file = self.users.ids_by_name.get(name).copied();
+        from_file
+            .or_else(|| self.nss_lookup(from_nss))
             .or_else(|| name.parse().ok())
             .ok_or_else(|| ApplyError::UnknownAccount { kind: "user", name: name.to_owned() })
     }
 
     fn gid(&self, name: &str) -> Result<u32> {
         let from_nss = || Some(Group::from_name(name).ok()??.gid.as_raw());
-        let known = self.groups.numbers.get(name).copied();
-        known
-            .or_else(|| self.ask_nss(from_nss))
+        let from_file = self.groups.ids_by_name.get(name).copied();
+        from_file
+            .or_else(|| self.nss_lookup(from_nss))
             .or_else(|| name.parse().ok())
             .ok_or_else(|| ApplyError::UnknownAccount { kind: "group", name: name.to_owned() })
     }
@@ -90,24 +90,24 @@ fn non_empty(name: &str) -> Option<&str> {
     Some(name).filter(|name| !name.is_empty())
 }
 
-/// The names and numbers in one file. If one occurs several times, its first line counts, as for the C library: `toor`
-/// may have the same number as `root`.
+/// The names and ids in one file. For duplicates the first line wins, as in libc: `toor` may have the same uid as
+/// `root`.
 #[derive(Default)]
 struct Table {
-    numbers: BTreeMap<String, u32>,
-    names: BTreeMap<u32, String>,
+    ids_by_name: BTreeMap<String, u32>,
+    names_by_id: BTreeMap<u32, String>,
 }
 
 impl Table {
-    /// Both files have lines of the form `name:password:number:…`.
+    /// Both files have lines of the form `name:password:id:…`.
     fn parse(text: &str) -> Self {
         let mut table = Self::default();
         for line in text.lines() {
             let mut fields = line.split(':');
             let (Some(name), Some(number)) = (fields.next(), fields.nth(1)) else { continue };
             let Ok(number) = number.parse::<u32>() else { continue };
-            table.numbers.entry(name.to_owned()).or_insert(number);
-            table.names.entry(number).or_insert_with(|| name.to_owned());
+            table.ids_by_name.entry(name.to_owned()).or_insert(number);
+            table.names_by_id.entry(number).or_insert_with(|| name.to_owned());
         }
         table
     }

@@ -14,7 +14,7 @@ pub enum ApplyError {
         path: PathBuf,
         source: io::Error,
     },
-    /// A parent folder is a link that a user other than root may have created.
+    /// A parent folder is a symlink that a user other than root may have created.
     UntrustedLink {
         path: PathBuf,
         link: PathBuf,
@@ -27,7 +27,7 @@ pub enum ApplyError {
     NoCommand {
         program: String,
     },
-    /// A command failed, or did not end in time.
+    /// A command failed or timed out.
     Command {
         command: String,
         cause: String,
@@ -116,7 +116,7 @@ pub enum ApplyError {
     Protocol {
         cause: String,
     },
-    /// A failure that already has its place, cause and remedy.
+    /// A failure that already has its location, cause and suggested fix.
     Step {
         failure: Failure,
     },

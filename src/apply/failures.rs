@@ -1,4 +1,4 @@
-//! Texts of the errors: place, cause and remedy.
+//! Error messages: the location, cause and suggested fix of each error.
 
 use crate::ApplyError;
 use mesoform_plan::{Failure, paths};
@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 impl ApplyError {
-    /// The failure with its place, cause and remedy, as sent to the operator.
+    /// Converts the error to the form that is sent to the operator: location, cause and suggested fix.
     pub fn failure(&self) -> Failure {
         failure(self)
     }

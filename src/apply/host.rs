@@ -5,7 +5,7 @@ use crate::systemd::Systemd;
 use std::path::Path;
 use std::time::Duration;
 
-/// A host: this machine, or, in tests, a folder with the files of a host, and simulated commands.
+/// The host to change: this machine or, in tests, a root folder with a fake command runner.
 pub struct Host {
     pub(crate) tree: RootFs,
     pub(crate) commands: Box<dyn CommandRunner>,

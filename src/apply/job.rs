@@ -9,7 +9,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Other processes hold this lock only for a moment, to check whether a job runs.
+/// How long a job waits for its run's lock. Other processes take it only briefly, to check whether the job is running.
 const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Executes the run in the folder `dir`, independent of any connection: `mesoform apply --job`.

@@ -22,7 +22,7 @@ use std::path::Path;
 
 /// Owner of the host's lock while it joins.
 const OWNER: &str = "the first boot";
-/// Bytes. The file has a few KiB.
+/// Size limit in bytes. The join file is a few KiB.
 const MAX_FILE: u64 = 1 << 20;
 
 /// A host that has not joined its cluster yet.
@@ -39,8 +39,8 @@ pub struct JoiningHost {
 
 impl JoiningHost {
     /// Reads the join file of this machine. Returns `None` if there is none, for example because the
-    /// host has joined already. `identify` returns the host's name and its address towards the given
-    /// servers; it is called if the document has placeholders.
+    /// host has joined already. `identify` returns the host's name and the address from which it
+    /// reaches the given servers; it is called if the document has placeholders.
     ///
     /// # Errors
     /// The join file is malformed, or does not match the CA certificate on the host.
@@ -86,7 +86,7 @@ impl JoiningHost {
     }
 
     /// The fingerprint of the root CA in the document, so that the host trusts no other CA: SHA-256
-    /// of the certificate's DER in hexadecimal digits.
+    /// of the DER-encoded certificate, in hex.
     pub fn pin(&self) -> &str {
         certificates(&self.plan).next().map_or("", |certificate| certificate.pin)
     }
@@ -146,7 +146,7 @@ impl JoiningHost {
         Ok(self.config.missing_settings.iter().all(|path| observed.paths.contains_key(path)))
     }
 
-    /// Takes over the settings in `plan`. The sender has proved with a certificate that it is the
+    /// Adopts the settings in `plan`. The sender has proved with a certificate that it is the
     /// operator. Steps that a joining host must not receive are dropped.
     fn use_plan(&mut self, plan: &str) -> Result<()> {
         let plan = Plan::parse_join_part(plan)?;

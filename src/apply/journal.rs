@@ -5,8 +5,8 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// Bytes, as for the lines of a session. An event of an Ansible play can have all variables of a
-/// host.
+/// Maximum line length in bytes, the same as in a session. An event of an Ansible play can contain
+/// all variables of a host.
 const MAX_LINE: usize = 16 * 1024 * 1024;
 
 /// The log of a job: one event per line.
@@ -18,11 +18,11 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Opens an existing journal, to add events at its end.
+    /// Opens an existing journal for appending.
     pub fn open(path: &Path, run_id: &str) -> Result<Self> {
         let file = OpenOptions::new().read(true).append(true).open(path);
         let file = file.map_err(ApplyError::io("open", path))?;
-        let has_partial_line = ends_within_line(&file).map_err(ApplyError::io("read", path))?;
+        let has_partial_line = ends_with_partial_line(&file).map_err(ApplyError::io("read", path))?;
         Ok(Self { file, run_id: run_id.to_owned(), has_partial_line })
     }
 
@@ -30,7 +30,7 @@ impl Journal {
     pub fn write(&mut self, event: &Event) {
         if let Ok(mut line) = serde_json::to_vec(event) {
             line.push(b'\n');
-            // End a partial line, since readers would skip this event with it.
+            // Terminate the partial line first, or readers would skip this event as part of it.
             if self.has_partial_line {
                 line.insert(0, b'\n');
             }
@@ -45,7 +45,7 @@ impl Journal {
     }
 }
 
-fn ends_within_line(file: &File) -> io::Result<bool> {
+fn ends_with_partial_line(file: &File) -> io::Result<bool> {
     let length = file.metadata()?.len();
     let mut last = [b'\n'];
     if length > 0 {
@@ -58,34 +58,33 @@ fn ends_within_line(file: &File) -> io::Result<bool> {
 /// removed.
 pub struct JournalReader {
     file: BufReader<File>,
-    /// An incomplete line.
-    part: Vec<u8>,
-    /// Counts each line, also one that was cut off.
+    partial_line: Vec<u8>,
+    /// Number of lines read, including truncated ones.
     pub events_read: u64,
 }
 
 impl JournalReader {
     pub fn open(path: &Path) -> Result<Self> {
         let file = File::open(path).map_err(ApplyError::io("open", path))?;
-        Ok(Self { file: BufReader::new(file), part: Vec::new(), events_read: 0 })
+        Ok(Self { file: BufReader::new(file), partial_line: Vec::new(), events_read: 0 })
     }
 
     /// The next event, or `None` if there is no new one yet.
     pub fn next(&mut self) -> Result<Option<Event>> {
         loop {
-            let limit = u64::try_from(MAX_LINE - self.part.len()).unwrap_or(0);
-            let read = self.file.by_ref().take(limit).read_until(b'\n', &mut self.part);
+            let limit = u64::try_from(MAX_LINE - self.partial_line.len()).unwrap_or(0);
+            let read = self.file.by_ref().take(limit).read_until(b'\n', &mut self.partial_line);
             read.map_err(ApplyError::io("read", "journal.jsonl"))?;
-            if self.part.last() != Some(&b'\n') {
-                // Drop the start of a line that is too long. Its rest is skipped as a line that was cut off.
-                if self.part.len() >= MAX_LINE {
-                    self.part.clear();
+            if self.partial_line.last() != Some(&b'\n') {
+                // Drop the start of a line that is too long. The remainder is skipped like a truncated line.
+                if self.partial_line.len() >= MAX_LINE {
+                    self.partial_line.clear();
                 }
                 return Ok(None);
             }
-            let line = std::mem::take(&mut self.part);
+            let line = std::mem::take(&mut self.partial_line);
             self.events_read += 1;
-            // Skip a line that was cut off.
+            // Skip a truncated line.
             if let Ok(event) = serde_json::from_slice(&line) {
                 return Ok(Some(event));
             }
@@ -98,7 +97,7 @@ pub fn count_done_changes(path: &Path) -> usize {
     let Ok(file) = File::open(path) else { return 0 };
     let is_done =
         |line: &Vec<u8>| matches!(serde_json::from_slice(line), Ok(Event::ChangeDone { .. }));
-    // A line that was cut off may not be valid UTF-8.
+    // A truncated line may not be valid UTF-8.
     BufReader::new(file).split(b'\n').map_while(|line| line.ok()).filter(is_done).count()
 }
 
@@ -115,7 +114,7 @@ mod tests {
         File::create(&path).unwrap();
         write(&events[0]);
         write(&events[1]);
-        // A crash within the letter ü.
+        // Simulate a crash in the middle of the two-byte character ü.
         let written = std::fs::read(&path).unwrap();
         let cut = written.iter().position(|byte| !byte.is_ascii()).unwrap() + 1;
         std::fs::write(&path, &written[..cut]).unwrap();

@@ -14,8 +14,8 @@
 //! - `job`: a process that executes a run. `runs`, `journal`: the folder and the events of a run.
 //! - `documents`: the interface to the crates that apply `#cloud-config` documents and playbooks.
 //! - `join`, `renewal`: install new certificates without a session.
-//! - `commands`: runs other programs. `rootfs`: accesses files, and follows no unsafe links.
-//! - `failures`: the texts of all errors.
+//! - `commands`: runs other programs. `rootfs`: accesses files, and follows no untrusted symlinks.
+//! - `failures`: the error messages.
 
 mod accounts;
 mod commands;

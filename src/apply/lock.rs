@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 /// Processes hold the `flock` only while they read and replace the lock file.
 const FLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Clock of the host, in milliseconds since 1970.
+/// Returns the host's time as a Unix timestamp in milliseconds.
 pub fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
@@ -36,23 +36,23 @@ pub fn take(state: &StateDir, owner: &str, run_id: &str, idle_time: Duration) ->
         run_id: run_id.into(),
         session: uuid::Uuid::new_v4().to_string(),
         since_ms,
-        // `renewed` sets both times.
+        // `with_new_expiry` sets both times.
         expires_ms: now_ms,
         last_message_ms: None,
     };
-    store(state, renewed(lock, now_ms, idle_time))
+    store(state, with_new_expiry(lock, now_ms, idle_time))
 }
 
 pub fn renew(state: &StateDir, own: &Lock, idle_time: Duration) -> Result<Lock> {
     let _flock = flock_folder(state)?;
     match read(state)? {
-        Some(lock) if is_same_lock(&lock, own) => store(state, renewed(lock, now_ms(), idle_time)),
+        Some(lock) if is_same_lock(&lock, own) => store(state, with_new_expiry(lock, now_ms(), idle_time)),
         other => Err(ApplyError::LockLost { by: other }),
     }
 }
 
-/// Releases the lock. Does nothing if another session holds it, or if it was removed with all of
-/// mesoform.
+/// Releases the lock. Does nothing if another session holds it, or if uninstalling mesoform has
+/// removed the lock file.
 pub fn release(state: &StateDir, own: &Lock) -> Result<()> {
     if !state.lock_file().exists() {
         return Ok(());
@@ -69,7 +69,7 @@ fn is_same_lock(one: &Lock, other: &Lock) -> bool {
     (&one.owner, &one.run_id, &one.session) == (&other.owner, &other.run_id, &other.session)
 }
 
-fn renewed(lock: Lock, now_ms: i64, idle_time: Duration) -> Lock {
+fn with_new_expiry(lock: Lock, now_ms: i64, idle_time: Duration) -> Lock {
     let idle_ms = i64::try_from(idle_time.as_millis()).unwrap_or(i64::MAX);
     let last_message_ms = Some(now_ms.saturating_sub(idle_ms));
     Lock { expires_ms: now_ms + Lock::TTL_MS, last_message_ms, ..lock }
@@ -102,7 +102,7 @@ fn read(state: &StateDir) -> Result<Option<Lock>> {
     }
 }
 
-/// Does not wait for the disk: after a crash of the host, no session and no job is left that needs the lock.
+/// Does not fsync: after a crash of the host, no session and no job is left that needs the lock.
 fn store(state: &StateDir, lock: Lock) -> Result<Lock> {
     let text = serde_json::to_string(&lock)
         .map_err(|error| ApplyError::io("write", state.lock_file())(error.into()))?;

@@ -11,7 +11,7 @@ pub trait Machine {
     /// Returns the state that `query` asks for.
     ///
     /// # Errors
-    /// A path leads through an unsafe link, or systemd does not answer.
+    /// A path leads through an untrusted symlink, or systemd does not answer.
     fn observe(&self, query: &StateQuery) -> Result<HostState>;
 
     /// Makes one change that [`mesoform_plan::changes`] returned, except `Start` and `Restart`.
@@ -75,11 +75,11 @@ pub enum UnitCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct UnitStatus {
     pub state: UnitState,
-    /// `running`, `auto-restart`, …
+    /// `SubState`: `running`, `auto-restart`, …
     pub sub: String,
     /// `StatusText`, which the service sets itself.
     pub status: String,
-    /// A different id for each start of the unit.
+    /// systemd's `InvocationID`, which changes with each start of the unit.
     pub invocation: String,
     /// Whether systemd has a pending job for the unit.
     pub pending: bool,

@@ -9,7 +9,7 @@ use mesoform_plan::{
 };
 use std::path::Path;
 
-/// Bytes; longer texts are neither compared line by line nor sent.
+/// Size limit in bytes. The content of larger files is neither diffed nor sent.
 const MAX_TEXT: u64 = 64 * 1024;
 
 /// Collects the state that `query` asks for. A file that cannot be read has no hash, and so

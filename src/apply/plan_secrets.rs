@@ -23,7 +23,7 @@ pub struct PlanSecrets {
 }
 
 impl PlanSecrets {
-    /// The secret `name`, after its hash was checked.
+    /// Returns the secret `name` after verifying its hash.
     pub(crate) fn secret(&self, name: &str, sha256: &str) -> Result<&str> {
         let Some(secret) = self.secrets.get(name) else {
             return Err(ApplyError::NoSecret { name: name.to_owned() });

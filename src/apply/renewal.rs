@@ -36,7 +36,7 @@ pub struct RenewedCertificate {
 /// Result for all certificates of a host.
 #[derive(Debug, Default)]
 pub struct RenewalResult {
-    /// The certificates that were due, also those that could not be renewed.
+    /// The certificates that were due, including those that could not be renewed.
     pub renewed: Vec<RenewedCertificate>,
     /// The next due date among the other certificates.
     pub next: Option<(Timestamp, Role)>,
@@ -88,8 +88,8 @@ impl<'a> CertificateRenewal<'a> {
                     let next = (due, role);
                     result.next = Some(result.next.map_or(next, |first| first.min(next)));
                 }
-                Ok(CertificateState::Renewed(end)) => {
-                    result.renewed.push(RenewedCertificate { role, result: Ok(end) })
+                Ok(CertificateState::Renewed(expires_at)) => {
+                    result.renewed.push(RenewedCertificate { role, result: Ok(expires_at) })
                 }
                 Err(error) => result.renewed.push(RenewedCertificate { role, result: Err(error) }),
             }
@@ -129,7 +129,7 @@ impl<'a> CertificateRenewal<'a> {
             sign(&request, &installed.paths).map_err(|e| signing_error(e.to_string()))?;
         let pair = CertifiedKey { key_pem, chain_pem };
         chains::check(&self.state, &plan, request.step, &pair)?;
-        let end = installed.verified_expiry(&pair.chain_pem).map_err(signing_error)?;
+        let expires_at = installed.verified_expiry(&pair.chain_pem).map_err(signing_error)?;
         let keys = [(request.step, pair)].into();
         let plan_secrets = PlanSecrets { keys, ..PlanSecrets::default() };
         self.change_locked(role, &observed, |host| {
@@ -138,10 +138,10 @@ impl<'a> CertificateRenewal<'a> {
                 _ => Ok(()),
             }
         })?;
-        Ok(CertificateState::Renewed(end))
+        Ok(CertificateState::Renewed(expires_at))
     }
 
-    /// Makes a change under the lock of the host, unless the state has changed since it was read.
+    /// Makes a change while holding the host's lock. Fails if the state differs from `observed`.
     fn change_locked(
         &mut self,
         role: Role,
@@ -169,10 +169,10 @@ impl<'a> CertificateRenewal<'a> {
     }
 
     fn query(&self, role: Role) -> StateQuery {
-        let [key, certificate, unfinished] = Step::certificate_paths(self.pki, role.as_str());
+        let [key, certificate, staged_cert] = Step::certificate_paths(self.pki, role.as_str());
         let mut query = StateQuery::default();
         query.add_path(&key, PathDetail::Hash);
-        for path in [certificate, unfinished, self.pki.join("ca.crt")] {
+        for path in [certificate, staged_cert, self.pki.join("ca.crt")] {
             query.add_path(&path, PathDetail::Certificate);
         }
         query
@@ -181,7 +181,7 @@ impl<'a> CertificateRenewal<'a> {
     /// The certificate that identifies this host: the installed one, or one whose installation was
     /// interrupted.
     fn installed(&self, role: Role, observed: &HostState) -> Result<Option<InstalledCertificate>> {
-        let [key, certificate, unfinished] = Step::certificate_paths(self.pki, role.as_str());
+        let [key, certificate, staged_cert] = Step::certificate_paths(self.pki, role.as_str());
         let Some(owner) = observed.paths.get(&key).map(|state| state.user.clone()) else {
             return Ok(None);
         };
@@ -193,9 +193,9 @@ impl<'a> CertificateRenewal<'a> {
         };
         let ca_ownership =
             Ownership::new(ca_state.user.clone(), ca_state.group.clone(), ca_state.mode);
-        let interrupted = observed.paths.contains_key(&unfinished);
+        let interrupted = observed.paths.contains_key(&staged_cert);
         let mut cause = None;
-        for (cert, key_is_new) in [(certificate, false), (unfinished, true)] {
+        for (cert, key_is_new) in [(certificate, false), (staged_cert, true)] {
             let Some(pem) = observed.certificates.get(&cert) else { continue };
             let paths = self.paths(&ca, cert, &key);
             match Identity::load(&paths) {
@@ -218,7 +218,7 @@ impl<'a> CertificateRenewal<'a> {
         cause.map_or(Ok(None), |error| Err(error.into()))
     }
 
-    /// The paths as this process reaches them.
+    /// Resolves the host's paths against the root folder, so that this process can open them.
     fn paths(&self, ca: &Path, cert: PathBuf, key: &Path) -> PkiPaths {
         let at = |path: &Path| self.state.at_root(path);
         PkiPaths { ca: at(ca), cert: at(&cert), key: at(key) }
@@ -234,8 +234,8 @@ struct InstalledCertificate {
     owner: String,
     ca_pem: String,
     ca_ownership: Ownership,
-    /// Set if an earlier renewal was interrupted. `true`: after it had replaced the key, so this is
-    /// the new certificate.
+    /// Set if an earlier renewal was interrupted. `true` if it had already replaced the key, in
+    /// which case this is the new certificate.
     interrupted: Option<bool>,
 }
 

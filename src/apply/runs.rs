@@ -256,10 +256,10 @@ fn overwrite(path: &Path) -> io::Result<()> {
     file.sync_all()
 }
 
-/// The id is the name of a folder and part of a unit name. The folder of all runs also has a file with the name `last`.
+/// The id is the name of a folder and part of a unit name. `last` is reserved for a file in the runs folder.
 fn check_id(id: &str) -> Result<()> {
-    let plain = id.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-    if id.is_empty() || id.len() > 64 || !plain || id.starts_with(['.', '-']) || id == "last" {
+    let has_valid_chars = id.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    if id.is_empty() || id.len() > 64 || !has_valid_chars || id.starts_with(['.', '-']) || id == "last" {
         return Err(ApplyError::InvalidRunId { id: id.to_owned() });
     }
     Ok(())
@@ -273,7 +273,7 @@ pub fn delete_play_journals(state: &StateDir) {
         .for_each(|run| run.delete_journal());
 }
 
-/// Removes the oldest runs, so that [`MAX_RUNS`] remain with the next one. Errors only cost disk space.
+/// Removes the oldest runs, keeping [`MAX_RUNS`] including the next run. Ignores errors, which only cost disk space.
 fn prune(state: &StateDir) {
     let Ok(folder) = fs::read_dir(state.runs_folder()) else { return };
     let mut runs: Vec<(SystemTime, PathBuf)> = folder

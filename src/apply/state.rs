@@ -40,7 +40,7 @@ impl StateDir {
         make_folder(&self.at(paths::UNIT_INPUTS_DIR), 0o755)
     }
 
-    /// Converts a path of the host to the path for this process.
+    /// Resolves an absolute path of the host against the root folder.
     pub fn at_root(&self, path: &Path) -> PathBuf {
         self.root.join(path.strip_prefix("/").unwrap_or(path))
     }

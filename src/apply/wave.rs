@@ -9,10 +9,10 @@ const MAX_RESTARTS: u32 = 3;
 
 type UnitStatuses = BTreeMap<String, UnitStatus>;
 
-/// The command that a unit needs to run with its current input files.
+/// The action needed to get a unit running with its current input files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StartAction {
-    /// The unit already runs or starts with the current input files.
+    /// Only wait: the unit is already running or starting with the current input files.
     Await,
     Start,
     Restart,
@@ -92,8 +92,8 @@ impl Wave {
     /// Stores the current state of the units, and returns what has changed.
     pub fn update(&mut self, statuses: &UnitStatuses) -> Vec<UnitProgress> {
         let no_status = UnitStatus::default();
-        let each = self.units.iter_mut().filter(|unit| !unit.is_up);
-        each.flat_map(|unit| unit.update(statuses.get(&unit.unit).unwrap_or(&no_status))).collect()
+        let waiting = self.units.iter_mut().filter(|unit| !unit.is_up);
+        waiting.flat_map(|unit| unit.update(statuses.get(&unit.unit).unwrap_or(&no_status))).collect()
     }
 
     /// The first unit that is not active yet. `None` if all are.

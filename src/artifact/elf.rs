@@ -11,8 +11,8 @@ pub(crate) enum UnsuitableBinary {
     Dynamic,
 }
 
-/// Returns the architecture of a static ELF executable, which has no interpreter. `file` is its content, or a cache that
-/// reads only the headers.
+/// Returns the architecture of a static ELF executable, meaning one without `PT_INTERP`. `file` is its content, or a
+/// `ReadCache` that reads only the headers.
 pub(crate) fn static_arch<'a>(file: impl ReadRef<'a>) -> Result<&'static str, UnsuitableBinary> {
     let elf = ElfFile64::<object::Endianness, _>::parse(file);
     let elf = elf.map_err(|_| UnsuitableBinary::Unsupported)?;

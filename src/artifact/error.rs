@@ -20,7 +20,7 @@ pub enum ArtifactError {
         path.display()
     )]
     NotInDist { arch: String, path: PathBuf },
-    /// Each file with the reason.
+    /// `files` holds each path with the reason why it is unusable.
     #[error("--binary: these files do not run on hosts: {}", list(files, |(path, cause)| format!("{}: {cause}", path.display()), "\n"))]
     Unusable { files: Vec<(PathBuf, String)> },
     #[error(

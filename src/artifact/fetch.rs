@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// Name of the checksum file in a release.
 pub(crate) const CHECKSUMS: &str = "SHA256SUMS";
-/// Time limit for the connection, and between two parts of the response.
+/// The connect timeout and read timeout.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum sizes of the files, in bytes.
 const MAX_BINARY: u64 = 1 << 30;

@@ -91,15 +91,15 @@ async fn build(
         return Artifact::load(target.arch, &path).await;
     }
     let path = checkout.binary_path(target, Profile::Release);
-    let why = match path.exists() {
+    let reason = match path.exists() {
         true => "the source has changed since the last build",
         false => "hosts need a static binary",
     };
-    checkout.build(&[target], Profile::Release, tools.linker, why, on_event).await?;
+    checkout.build(&[target], Profile::Release, tools.linker, reason, on_event).await?;
     Artifact::load(target.arch, &path).await
 }
 
-/// The last build, if it is up to date, for a machine without the tools for another one.
+/// Falls back to the last build when build tools are missing. Fails unless that build is up to date.
 fn last_build(
     checkout: &Checkout,
     target: Target,

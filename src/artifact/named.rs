@@ -1,18 +1,18 @@
 use crate::{Artifact, ArtifactError, elf, version_marker};
 use std::path::{Path, PathBuf};
 
-/// The binaries that are known before any search.
+/// Binaries that were given explicitly. They take precedence over the search.
 #[derive(Debug, Clone, Default)]
 pub struct NamedBinaries {
-    /// Those of the option `--binary`. If there are any, no others are searched.
+    /// The binaries passed with `--binary`. If there are any, the search is skipped.
     named: Vec<Artifact>,
-    /// The binary that was on the disks of new machines before their first boot.
+    /// The binary that was preinstalled on the disks of new machines.
     installed: Option<Artifact>,
 }
 
 impl NamedBinaries {
     /// # Errors
-    /// All files that are not static binaries of this version, with the reasons.
+    /// A file is not a static binary of this version. The error lists all such files, with the reasons.
     pub async fn load(files: &[PathBuf]) -> Result<Self, ArtifactError> {
         let (mut named, mut unusable) = (Vec::new(), Vec::new());
         for file in files {
@@ -27,7 +27,7 @@ impl NamedBinaries {
         Ok(Self { named, installed: None })
     }
 
-    /// For hosts that were created with `artifact`: the binary does not have to be found and compressed again.
+    /// Records that hosts were created with `artifact` preinstalled, which avoids finding and compressing it again.
     #[must_use]
     pub fn with_installed(self, artifact: Artifact) -> Self {
         Self { installed: Some(artifact), ..self }
@@ -38,7 +38,7 @@ impl NamedBinaries {
         self.installed.as_ref().is_some_and(|artifact| artifact.arch == arch)
     }
 
-    /// The binary for hosts of `arch`. `None` if it has to be searched.
+    /// The binary for hosts of `arch`. `None` if the caller has to search for it.
     pub(crate) fn get(&self, arch: &str) -> Option<Result<Artifact, ArtifactError>> {
         if self.is_installed(arch) {
             return self.installed.clone().map(Ok);

@@ -24,7 +24,7 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// A problem and its remedy.
+/// A problem and its suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HealthProblem {
     /// Set if the problem affects one host.
@@ -44,7 +44,7 @@ pub struct HealthProblem {
 }
 
 impl HealthProblem {
-    /// A problem of the whole cluster, which waiting may solve. The methods below change this.
+    /// Creates a transient, cluster-wide problem. The builder methods below narrow it or make it permanent.
     fn new(message: impl Into<String>, cure: &str) -> Self {
         let (message, cure) = (message.into(), cure.into());
         Self { host: None, service: None, message, cure, permanent: false, stopped: false }
@@ -66,8 +66,8 @@ impl HealthProblem {
 /// Error of a host on which mesoform is not installed.
 pub(crate) const NOT_INSTALLED: &str = "mesoform is not installed there";
 
-/// The remedy if the voters have no leader, although enough of them can run.
-/// `zookeeper-equivalent` is another name of the quorum, for operators who know ZooKeeper.
+/// The suggested fix if the quorum has no leader, although enough voters (its Raft members) can run.
+/// `zookeeper-equivalent` is an alias of the quorum service, for operators who know ZooKeeper.
 const RESTART_QUORUM: &str = "restart it with `mesoform restart zookeeper-equivalent`";
 
 fn is_not_installed(report: &Result<HostReport, RunError>) -> bool {
@@ -285,7 +285,7 @@ struct Views<'a> {
     queried: Vec<&'a str>,
     /// Hosts that answered.
     answered: Vec<&'a str>,
-    /// Hosts that may have mesoform, but did not answer.
+    /// Hosts that did not answer. Excludes hosts where mesoform is known not to be installed.
     unreachable: Vec<&'a str>,
     /// Services with an instance whose state is unknown, since it still listens on its old address.
     with_unknown_state: BTreeSet<Service>,
@@ -298,8 +298,8 @@ struct Views<'a> {
 }
 
 impl<'a> Views<'a> {
-    /// The host of the quorum's leader. If the leader itself has not answered, the other voters name
-    /// it.
+    /// The host of the quorum's leader. Falls back to the leader that the other voters report, if the
+    /// leader itself has not answered.
     fn quorum_leader(&self) -> Option<&'a str> {
         let all = || self.quorum.iter().map(|(_, view)| *view);
         let leads = |(_, view): &&(&str, &QuorumView)| {

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 /// Paths of mesoform's files on a host.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HostPaths {
-    /// Versions of the binary, and the links of the services.
+    /// Versions of the binary, and the services' symlinks to them.
     pub opt: PathBuf,
-    /// Links: `<bin>/mesoform-quorum` points to the version that the quorum runs.
+    /// Symlinks: `<bin>/mesoform-quorum` points to the version that the quorum runs.
     pub bin: PathBuf,
     /// Settings and certificates.
     pub etc: PathBuf,

@@ -32,8 +32,8 @@ pub fn join_claims_for_new_hosts(
     })
 }
 
-/// Permissions of a join token for the host of `plan`: it may get exactly the certificates in the
-/// plan, until `until` (seconds since 1970).
+/// Returns the claims of a join token for the host of `plan`. They allow exactly the certificates in
+/// the plan, and expire at `until` (a Unix timestamp in seconds).
 ///
 /// # Errors
 /// The plan has no certificates, or the system's random number generator fails.
@@ -59,7 +59,7 @@ pub fn join_claims(
         let role: Role = role.parse()?;
         claims.roles.push(role);
         claims.host.clone_from(host);
-        // The certificate of a master's CA has no names.
+        // The certificate of a master's CA has no subject alternative names.
         if role != Role::Issuer {
             claims.dns.clone_from(dns);
             claims.ips.clone_from(ips);

@@ -21,7 +21,7 @@ pub enum LocalClusterError {
     #[error(transparent)]
     Inventory(#[from] InventoryErrors),
     #[error(transparent)]
-    Mistakes(#[from] SpecErrors),
+    Spec(#[from] SpecErrors),
     #[error(transparent)]
     Plan(#[from] HostPlanError),
     #[error("the local cluster has no host")]
@@ -52,7 +52,7 @@ pub struct LocalService {
 }
 
 impl LocalCluster {
-    /// Creates a cluster with its data in `root`. Variables of `-e` set ports and resources as in
+    /// Creates a cluster with its data in `root`. Extra variables (`-e`) set ports and resources as in
     /// other clusters.
     ///
     /// # Errors
@@ -113,7 +113,7 @@ impl LocalCluster {
     }
 
     /// The ports on which the services listen, each with its service and its variable. Masters sign
-    /// no certificates in such a cluster, so they do not use the port for this.
+    /// no certificates in a local cluster, so the enrolment port is omitted.
     pub fn ports(&self) -> impl Iterator<Item = (u16, Service, &'static str)> {
         let all = self.spec.options.ports.all().into_iter();
         all.filter(|(_, _, variable)| *variable != crate::spec::ENROLMENT_PORT)

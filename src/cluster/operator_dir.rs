@@ -88,7 +88,7 @@ impl OperatorDir {
     /// Placeholders for a run of `mesoform adopt`, which fills the folder later.
     ///
     /// # Errors
-    /// The system has no random numbers.
+    /// The system's random number generator failed.
     pub fn placeholder(dir: &Path, cluster: &str) -> Result<Self, OperatorDirError> {
         let (authority, credential) =
             (Arc::new(Authority::create(cluster)?), AdminCredential::generate());
@@ -110,7 +110,7 @@ impl OperatorDir {
         if self.is_new { PLACEHOLDER.to_owned() } else { self.authority.fingerprint() }
     }
 
-    /// The operator's certificate and the one of the root CA, as far as they exist.
+    /// Returns the operator's certificate and the root CA's certificate, omitting any that is missing.
     pub fn certificates(&self) -> Vec<CertificateView> {
         let operator = CertificateView::of_role(&self.dir, Role::Operator);
         let both = [operator, CertificateView::of_ca(&self.dir)];
@@ -149,31 +149,31 @@ mod tests {
     #[test]
     fn created_folder_can_be_read() {
         let dir = tempfile::tempdir().unwrap();
-        let made = OperatorDir::open_or_create(dir.path(), "c").unwrap();
+        let created = OperatorDir::open_or_create(dir.path(), "c").unwrap();
         for found in
             [OperatorDir::read(dir.path(), "c"), OperatorDir::open_or_create(dir.path(), "c")]
         {
             let found = found.unwrap();
-            assert_eq!(found.fingerprint(), made.authority.fingerprint());
-            assert_eq!(found.certificate_pem(), made.authority.certificate_pem());
-            assert_eq!(found.credential.line(), made.credential.line());
+            assert_eq!(found.fingerprint(), created.authority.fingerprint());
+            assert_eq!(found.certificate_pem(), created.authority.certificate_pem());
+            assert_eq!(found.credential.line(), created.credential.line());
         }
-        let roles: Vec<String> = made.certificates().into_iter().map(|view| view.role).collect();
+        let roles: Vec<String> = created.certificates().into_iter().map(|view| view.role).collect();
         assert_eq!(roles, ["operator", "ca"]);
         assert!(OperatorDir::read(dir.path(), "other").is_err());
-        assert!(!format!("{made:?}").contains(made.credential.password.as_ref().unwrap().expose()));
+        assert!(!format!("{created:?}").contains(created.credential.password.as_ref().unwrap().expose()));
     }
 
     #[test]
     fn concurrent_first_runs_create_one_ca() {
         let dir = tempfile::tempdir().unwrap();
         let first_run = || OperatorDir::open_or_create(dir.path(), "c").unwrap();
-        let made: Vec<OperatorDir> = std::thread::scope(|scope| {
+        let created: Vec<OperatorDir> = std::thread::scope(|scope| {
             let runs: Vec<_> = (0..8).map(|_| scope.spawn(first_run)).collect();
             runs.into_iter().map(|run| run.join().unwrap()).collect()
         });
         let kept = OperatorDir::read(dir.path(), "c").unwrap();
-        for operator_dir in made {
+        for operator_dir in created {
             assert_eq!(operator_dir.credential.line(), kept.credential.line());
             assert_eq!(operator_dir.authority.fingerprint(), kept.authority.fingerprint());
         }

@@ -16,14 +16,14 @@ const SYSTEMD_MIN: u32 = 243;
 /// certificates are valid from five minutes before their creation, and a host whose clock is further
 /// behind refuses them.
 const SKEW_MAX_MS: u64 = 60_000;
-/// The remedy for a wrong clock.
+/// The suggested fix for clock skew.
 pub(crate) const CLOCK_CURE: &str = "start an NTP client there (`timedatectl set-ntp true`; if \
     the host has none, install chrony first), or correct this machine's clock if all hosts differ";
 
 /// Required free space for the initial data of the quorum, logs and sandboxes.
 const VAR_FREE_MIN_MIB: u64 = 512;
 
-/// An unmet requirement and its remedy.
+/// An unmet requirement and its suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum PreflightProblem {
     #[error(
@@ -113,7 +113,7 @@ pub(crate) struct ExpectedHost<'a> {
     pub task_user: &'a str,
     /// Size of the binary to upload in bytes; 0 if the host has it.
     pub upload_size: u64,
-    /// Clock of this machine when the facts were collected, in milliseconds since 1970.
+    /// This machine's time when the facts were collected, as a Unix timestamp in milliseconds.
     pub now_ms: i64,
 }
 
@@ -142,8 +142,8 @@ pub(crate) fn check(
     problems
 }
 
-/// The seconds by which the host's clock is ahead, if that is too much. `now_ms` is the time of
-/// this machine when the facts were collected.
+/// Returns the host's clock skew in seconds (positive if ahead), if it exceeds [`SKEW_MAX_MS`].
+/// `now_ms` is this machine's time when the facts were collected.
 pub(crate) fn clock_skew(facts: &Facts, now_ms: i64) -> Option<i64> {
     let skew = facts.epoch_ms.saturating_sub(now_ms);
     (skew.unsigned_abs() > SKEW_MAX_MS).then_some(skew / 1000)

@@ -22,7 +22,7 @@ pub enum RunEvent {
         #[serde(skip_serializing_if = "Option::is_none")]
         diff: Option<String>,
     },
-    /// An error on a host, with its remedy.
+    /// An error on a host, with its suggested fix.
     Failure { host: String, message: String },
     /// Information that does not affect the result.
     Notice { message: String },

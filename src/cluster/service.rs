@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 use thiserror::Error;
 
-/// A service of the cluster. The order is the order of starts.
+/// A service of the cluster. The variants are in start order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Service {
@@ -18,7 +18,7 @@ pub enum Service {
     Agent,
 }
 
-/// Other names in command lines, for operators who know Mesos and Marathon.
+/// Aliases on the command line, for operators who know Mesos and Marathon.
 const ALIASES: &[(&str, Service)] = &[
     ("zookeeper", Service::Quorum),
     ("zookeeper-equivalent", Service::Quorum),

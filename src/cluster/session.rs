@@ -17,13 +17,13 @@ use tokio::sync::Mutex;
 use tokio::time::MissedTickBehavior;
 use tokio_util::task::AbortOnDropHandle;
 
-/// In bytes; limit for a line in both directions. The longest lines contain all files.
+/// Maximum line length in bytes, in both directions. A single line can contain all files of a plan.
 const LINE_MAX: u64 = 16 * 1024 * 1024;
-/// Time limit without any output of the host, which repeats its current change every 30 s.
+/// Idle timeout for the host's output. A working host repeats its current change every 30 s.
 const HOST_TIMEOUT: Duration = Duration::from_secs(180);
-/// Same for documents, whose commands may run for a long time without output.
+/// Idle timeout for documents, whose commands may run for a long time without output.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
-/// Time limit for the exit status after the end of the output.
+/// How long to wait for the exit status after EOF.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Interval of heartbeats to the host.
@@ -62,7 +62,7 @@ impl From<SessionError> for RunError {
     }
 }
 
-/// Seconds between two times of the host's clock in milliseconds.
+/// Returns the seconds between two millisecond timestamps of the host, or 0 if the difference is negative.
 fn seconds(from_ms: i64, to_ms: i64) -> i64 {
     to_ms.saturating_sub(from_ms).max(0) / 1000
 }
@@ -114,7 +114,7 @@ struct Replies {
     /// Whether a request has no answer yet. If the session stopped waiting for the answer, the next
     /// request would receive it as its own.
     is_answer_missing: bool,
-    /// The number of the last event that the current request has received.
+    /// The offset of the last event that the current request has received.
     last_event: u64,
 }
 
@@ -127,7 +127,7 @@ impl Session {
         Self::open_with_heartbeats(channel, HEARTBEAT_INTERVAL).await
     }
 
-    async fn open_with_heartbeats(channel: Channel, every: Duration) -> Result<Self, SessionError> {
+    async fn open_with_heartbeats(channel: Channel, interval: Duration) -> Result<Self, SessionError> {
         let Channel { stdin, stdout, end } = channel;
         let requests = Arc::new(Mutex::new(stdin));
         let lines = BufReader::new(stdout);
@@ -138,7 +138,7 @@ impl Session {
             other => return Err(unexpected(&other)),
         }
         if session.protocol >= HEARTBEATS_SINCE {
-            let heartbeats = tokio::spawn(send_heartbeats(Arc::clone(&session.requests), every));
+            let heartbeats = tokio::spawn(send_heartbeats(Arc::clone(&session.requests), interval));
             session.heartbeats = Some(AbortOnDropHandle::new(heartbeats));
         }
         Ok(session)
@@ -206,7 +206,7 @@ impl Session {
         self.document_outcome(&request, on_event).await
     }
 
-    /// Receives the events of a document that an earlier session has sent, without the first `offset` ones.
+    /// Receives the events of a document that an earlier session has sent, skipping the first `offset` events.
     pub async fn follow_document(
         &mut self,
         run_id: &str,
@@ -217,7 +217,7 @@ impl Session {
         self.document_outcome(&request, on_event).await
     }
 
-    /// The number of the last event that the last request has received.
+    /// The offset of the last event that the last request has received.
     pub async fn last_event(&self) -> u64 {
         self.replies.lock().await.last_event
     }
@@ -325,7 +325,7 @@ impl Replies {
         loop {
             match self.next(limit).await? {
                 Reply::Event { offset, event } => {
-                    // Events that belong to no run have the number 0.
+                    // Events that belong to no run have the offset 0.
                     self.last_event = self.last_event.max(offset);
                     on_event(&event);
                 }
@@ -368,13 +368,13 @@ impl Replies {
 }
 
 /// Sends heartbeats until the connection fails. The current or next request reports the failure.
-async fn send_heartbeats(requests: Arc<Mutex<ChannelWriter>>, every: Duration) {
+async fn send_heartbeats(requests: Arc<Mutex<ChannelWriter>>, interval: Duration) {
     let Ok(mut line) = serde_json::to_vec(&Request::Heartbeat) else { return };
     line.push(b'\n');
-    let mut times = tokio::time::interval(every);
-    times.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut ticker = tokio::time::interval(interval);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        times.tick().await;
+        ticker.tick().await;
         let mut requests = requests.lock().await;
         if requests.write_all(&line).await.is_err() || requests.flush().await.is_err() {
             return;

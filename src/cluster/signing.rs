@@ -2,7 +2,7 @@ use mesoform_identity::{Authority, Grant, Role};
 use mesoform_plan::{Failure, Plan, SigningRequest, Step};
 use std::collections::BTreeMap;
 
-/// The contents of the certificates in a host's plan: host, names and lifetime, by role.
+/// The parameters of the certificates in a host's plan: host, names and lifetime, by role.
 pub fn certificate_grants(plan: &Plan) -> BTreeMap<Role, Grant> {
     let certificates = plan.steps.iter().filter_map(|step| match step {
         Step::Certificate { role, host, dns, ips, .. } => {

@@ -106,7 +106,7 @@ pub struct Change {
     pub resource: ResourceKind,
     /// A path, a unit name or a user name.
     pub subject: String,
-    /// Reasons in words, for example `mode 0644 → 0640` or `content`.
+    /// Human-readable reasons, for example `mode 0644 → 0640` or `content`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reasons: Vec<String>,
     /// Set for files with known old content, never for secrets.

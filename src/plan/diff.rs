@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 use similar::TextDiff;
 
-/// Lines; longer diffs are cut.
+/// Longer diffs are truncated.
 const MAX_LINES: usize = 400;
 
 /// The old and the new content of a file.
@@ -12,7 +12,7 @@ pub struct Diff {
 }
 
 impl Diff {
-    /// A unified diff with three lines of context and `name` in its header, cut after [`MAX_LINES`]
+    /// A unified diff with three lines of context and `name` in its header, truncated to [`MAX_LINES`]
     /// lines.
     pub fn unified(&self, name: &str) -> String {
         let text = TextDiff::from_lines(&self.old, &self.new)

@@ -19,7 +19,7 @@ pub enum ContainerEngine {
     Snap,
 }
 
-/// Programs that identify an engine. If a host has several, the first one in this list counts.
+/// Programs that identify an engine. If a host has several, the first match in this list wins.
 const PROGRAMS: [(&str, ContainerEngine); 6] = [
     ("/usr/bin/dockerd", ContainerEngine::Docker),
     // Debian's path.
@@ -133,7 +133,7 @@ impl ContainerEngine {
         [Self::Docker, Self::Podman].into_iter().filter_map(Self::settings_file)
     }
 
-    /// Folders above a settings file that may be missing, from the outermost.
+    /// The ancestors of a settings file that may have to be created, outermost first.
     pub fn parent_folders(settings_file: &Path) -> Vec<PathBuf> {
         let above = settings_file.ancestors().skip(1);
         let mut folders: Vec<PathBuf> =
@@ -200,9 +200,9 @@ fn merge_settings(
         }
     }
     if is_new && current.is_none() {
-        // Containers keep running while the daemon restarts. An existing Docker is not changed,
-        // since a swarm does not support this setting, and neither is an existing file: the operator
-        // may provide it, and the next run would remove the setting again.
+        // `live-restore` keeps containers running while the daemon restarts. It is not added to an
+        // existing Docker, since swarm mode does not support it. Nor is it added to an existing
+        // file: the operator may manage that file, and the next run would remove the setting again.
         settings.insert("live-restore".to_owned(), Value::Bool(true));
     }
     if settings == before && current.is_some() {

@@ -17,9 +17,9 @@ pub struct Facts {
     /// `uname -r`.
     pub kernel: String,
     pub hostname: String,
-    /// Version of systemd, if systemd is process 1.
+    /// Version of systemd, if systemd is PID 1.
     pub systemd: Option<u32>,
-    /// Clock of the host, in milliseconds since 1970.
+    /// The host's time as a Unix timestamp in milliseconds.
     pub epoch_ms: i64,
     /// TCP ports in state LISTEN, on any address.
     pub listening: BTreeSet<u16>,
@@ -29,7 +29,7 @@ pub struct Facts {
     pub port_listeners: BTreeMap<u16, Vec<PortListener>>,
     /// Addresses of global scope.
     pub addresses: Vec<IpAddr>,
-    /// Names of the query that do not resolve on the host.
+    /// The queried host names that do not resolve on the host.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub unresolved: BTreeSet<String>,
     /// Free MiB for unprivileged users below `/opt` and `/var/lib`.
@@ -48,7 +48,7 @@ pub struct Facts {
 /// A process that listens on a port.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PortListener {
-    /// The short name that the kernel shows for the process.
+    /// The process name, as in `/proc/PID/comm`.
     pub name: String,
     pub pid: u32,
     /// The systemd service that the process belongs to.
@@ -90,12 +90,12 @@ pub struct Lock {
     /// for the same run. The old session must not release the lock of the new one.
     #[serde(default)]
     pub session: String,
-    /// Clock of the host, in milliseconds since 1970.
+    /// When the lock was taken: a Unix timestamp in milliseconds, by the host's clock.
     pub since_ms: i64,
-    /// Clock of the host. The lock is invalid after this time.
+    /// When the lock expires, by the host's clock.
     pub expires_ms: i64,
-    /// Clock of the host when the session last received something from its operator, as of the last
-    /// renewal.
+    /// When the session last received a message from its operator, by the host's clock. Updated at
+    /// each renewal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "heard_ms")]
     pub last_message_ms: Option<i64>,
@@ -112,8 +112,8 @@ impl Lock {
     /// Interval at which a session renews its lock, in milliseconds.
     pub const RENEWAL_MS: i64 = 5_000;
 
-    /// A lock that ends later than two lifetimes from now was written before the clock was set back,
-    /// and is invalid.
+    /// A lock that expires more than two TTLs from now was written before the clock was set back, and
+    /// is invalid.
     pub fn is_valid_at(&self, now_ms: i64) -> bool {
         now_ms < self.expires_ms && self.expires_ms <= now_ms + 2 * Self::TTL_MS
     }

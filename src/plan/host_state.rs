@@ -3,7 +3,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-/// Type of a path. Links are not followed.
+/// The file type of a path. Symlinks are not followed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileKind {
@@ -18,7 +18,7 @@ pub enum FileKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PathState {
     pub kind: FileKind,
-    /// The name, or the number of a user without a name.
+    /// The user name, or the numeric uid if the user has no name.
     pub user: String,
     pub group: String,
     /// Permission bits only.
@@ -26,7 +26,7 @@ pub struct PathState {
     /// Hash of a file's content. `None` if the query did not ask for it or the file cannot be read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sha256: Option<String>,
-    /// Target of a link.
+    /// Target of a symlink.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<PathBuf>,
     /// Content for diffs, or a certificate: at most 64 KiB of UTF-8, never a secret.
@@ -82,10 +82,10 @@ pub struct HostState {
 /// The versions of the mesoform binary on a host.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BinaryVersions {
-    /// Folder names, with the times of installation in seconds since 1970.
+    /// The installation time (Unix timestamp in seconds) of each version, by folder name.
     #[serde(rename = "there")]
     pub installed: BTreeMap<String, i64>,
-    /// Targets of the links that services start from.
+    /// Targets of the symlinks that services start from.
     pub links: BTreeMap<PathBuf, PathBuf>,
     /// Versions with running processes.
     pub running: BTreeSet<String>,
@@ -94,7 +94,7 @@ pub struct BinaryVersions {
 impl BinaryVersions {
     /// Whether `name` can be the folder name of a version.
     pub fn is_valid_name(name: &str) -> bool {
-        let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
-        !name.is_empty() && !name.starts_with('.') && name.chars().all(plain)
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');
+        !name.is_empty() && !name.starts_with('.') && name.chars().all(is_allowed)
     }
 }

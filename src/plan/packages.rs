@@ -23,7 +23,7 @@ impl PackageManager {
     /// In the order of detection.
     pub const ALL: [Self; 4] = [Self::Apt, Self::Dnf, Self::Yum, Self::Apk];
 
-    /// An environment variable that keeps apt from asking questions, and its value.
+    /// An environment variable that disables apt's prompts, and its value.
     pub const ENVIRONMENT: (&'static str, &'static str) = ("DEBIAN_FRONTEND", "noninteractive");
 
     /// The program to run. Its presence identifies the package manager.
@@ -160,12 +160,12 @@ impl PackageNames {
 
     /// Adds the packages of `other` that are missing here.
     pub(crate) fn add(&mut self, other: &Self) {
-        for (known, additional) in
+        for (existing, additional) in
             [(&mut self.apt, &other.apt), (&mut self.dnf, &other.dnf), (&mut self.apk, &other.apk)]
         {
             for name in additional {
-                if !known.contains(name) {
-                    known.push(name.clone());
+                if !existing.contains(name) {
+                    existing.push(name.clone());
                 }
             }
         }

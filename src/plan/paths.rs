@@ -26,7 +26,7 @@ pub const PACKAGES_UNIT: &str = "mesoform-packages.service";
 pub const JOIN_FILE: &str = "/etc/mesoform/join.json";
 /// Keys that have no certificates yet (mode 0600).
 pub const JOIN_KEYS_FILE: &str = "/var/lib/mesoform/join-keys.json";
-/// Link to the installed binary.
+/// Symlink to the installed binary.
 pub const BINARY_LINK: &str = "/opt/mesoform/bin/mesoform";
 
 /// File with the fingerprint of the input files that `unit` was last started with.
@@ -34,7 +34,7 @@ pub fn inputs_file(unit: &str) -> PathBuf {
     Path::new(UNIT_INPUTS_DIR).join(format!("{unit}.inputs"))
 }
 
-/// Link that starts `unit` at boot.
+/// Symlink that starts `unit` at boot.
 pub fn wants_link(unit: &str) -> PathBuf {
     Path::new(SYSTEMD_UNIT_DIR).join("multi-user.target.wants").join(unit)
 }

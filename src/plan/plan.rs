@@ -50,7 +50,7 @@ impl Plan {
     /// and users, removal of a top-level folder; and newer formats.
     ///
     /// # Errors
-    /// The first such step, with its index from 0 and the remedy.
+    /// The first such step, with its zero-based index.
     pub fn validate(&self) -> Result<(), PlanError> {
         check_format(self.format)?;
         validate::steps(&self.steps)

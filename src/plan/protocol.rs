@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 /// The newest session protocol that this version supports.
 ///
-/// Protocol 2 added [`Request::Heartbeat`], without which sessions end, and [`Request::Report`].
+/// Protocol 2 added [`Request::Heartbeat`] (a session times out without heartbeats) and [`Request::Report`].
 /// Protocol 3 added [`Request::Document`]. Protocol 4 added [`DocumentRequest::language`] and [`Event::Report`].
 pub const PROTOCOL: u32 = 4;
 

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "look", rename_all = "kebab-case")]
 pub enum PathDetail {
-    /// Type, owner, mode and link target.
+    /// Type, owner, mode and symlink target.
     Stat,
     /// Hash of the content.
     Hash,
@@ -39,7 +39,7 @@ pub struct StateQuery {
     pub checksums: BTreeMap<PathBuf, Checksum>,
 }
 
-/// A file with this CRC and size has this hash, unless somebody forged it.
+/// A shortcut for hashing: a file with this CRC and size is assumed to have this SHA-256. Does not detect forgery.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checksum {
     pub sha256: String,
@@ -49,7 +49,7 @@ pub struct Checksum {
     pub size: u64,
 }
 
-/// The folder with the versions of the binary, and the folder with the links to them.
+/// The folder with the versions of the binary, and the folder with the symlinks to them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VersionPaths {
     pub dir: PathBuf,
@@ -66,18 +66,18 @@ pub fn state_query(plan: &Plan) -> StateQuery {
 }
 
 impl StateQuery {
-    /// Adds `path`. If the query has the path already, the higher level of detail counts.
+    /// Adds `path`. If the query has the path already, the higher level of detail wins.
     pub fn add_path(&mut self, path: &Path, detail: PathDetail) {
-        let known = self.paths.entry(path.to_owned()).or_insert(PathDetail::Stat);
+        let existing = self.paths.entry(path.to_owned()).or_insert(PathDetail::Stat);
         if let (PathDetail::Text { wanted: first }, PathDetail::Text { wanted }) =
-            (&mut *known, &detail)
+            (&mut *existing, &detail)
         {
             // Two steps want different content. No file matches an empty hash, so the content is always sent.
             if *first != *wanted {
                 first.clear();
             }
-        } else if detail > *known {
-            *known = detail;
+        } else if detail > *existing {
+            *existing = detail;
         }
     }
 

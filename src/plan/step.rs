@@ -63,7 +63,7 @@ pub enum Step {
     /// A secret file. Its content is sent separately under `name` and never shown.
     Credential { path: PathBuf, ownership: Ownership, name: String, sha256: String },
     /// A systemd unit with a unit file from a `File` step. An enabled unit also runs. It restarts
-    /// when one of its `inputs` (files and links) changes.
+    /// when one of its `inputs` (files and symlinks) changes.
     Unit { name: String, enabled: bool, inputs: Vec<PathBuf> },
     /// The unit does not run and has no file in `/etc/systemd/system`.
     UnitAbsent { name: String },
@@ -71,8 +71,8 @@ pub enum Step {
     Absent { path: PathBuf, recursive: bool },
     /// Neither a user nor a group of this name exists.
     UserAbsent { name: String },
-    /// Removes old versions from `dir`, which has one folder per version. Versions that a link in
-    /// `links` points to, that a process runs, and the `spare` newest others stay.
+    /// Removes old versions from `dir`, which has one folder per version. Keeps the versions that a
+    /// symlink in `links` points to or that are running, and the `spare` newest of the rest.
     Versions { dir: PathBuf, links: PathBuf, spare: usize },
     /// Packages of the distribution. If one of the files in `unless` exists, the host has an
     /// alternative, and no package is installed. Packages may start services during their
@@ -97,6 +97,6 @@ impl Step {
 
     /// Paths of a certificate step: key, certificate, and the marker of an unfinished renewal.
     pub fn certificate_paths(dir: &std::path::Path, role: &str) -> [PathBuf; 3] {
-        ["key", "crt", "crt.new"].map(|ending| dir.join(format!("{role}.{ending}")))
+        ["key", "crt", "crt.new"].map(|extension| dir.join(format!("{role}.{extension}")))
     }
 }

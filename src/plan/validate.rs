@@ -98,15 +98,15 @@ impl StepValidator<'_> {
     }
 
     fn check_path(&self, path: &Path) -> Result<(), PlanError> {
-        let wrong = |cause| Err(PlanError::Path { step: self.number, path: path.into(), cause });
+        let invalid = |cause| Err(PlanError::Path { step: self.number, path: path.into(), cause });
         if !path.is_absolute() {
-            return wrong("is not absolute");
+            return invalid("is not absolute");
         }
         if path.components().any(|part| part == Component::ParentDir) {
-            return wrong("contains '..'");
+            return invalid("contains '..'");
         }
         if path.parent().is_none() {
-            return wrong("is the root folder");
+            return invalid("is the root folder");
         }
         self.check_text(path)
     }
@@ -116,12 +116,12 @@ impl StepValidator<'_> {
     }
 
     fn check_text(&self, path: &Path) -> Result<(), PlanError> {
-        let wrong = |cause| Err(PlanError::Path { step: self.number, path: path.into(), cause });
+        let invalid = |cause| Err(PlanError::Path { step: self.number, path: path.into(), cause });
         match path.to_str() {
-            None => wrong("is not UTF-8"),
-            Some("") => wrong("is empty"),
+            None => invalid("is not UTF-8"),
+            Some("") => invalid("is empty"),
             Some(text) if text.chars().any(char::is_control) => {
-                wrong("contains a control character")
+                invalid("contains a control character")
             }
             Some(_) => Ok(()),
         }

@@ -17,13 +17,13 @@ use crate::{Result, TransportError, ssh};
 use mesoform_secret::Secret;
 
 /// Time limit for commands run by [`Connection::exec`].
-const EXEC_LIMIT: Duration = Duration::from_secs(60);
+const EXEC_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An open, authenticated connection to a host.
 pub struct Connection {
     target: Target,
     transport: Box<dyn Transport>,
-    /// The root shell while no command uses it, if one was started.
+    /// The idle root shell. `None` if none was started, or while a command is using it.
     root_shell: Mutex<Option<RootShell>>,
     /// The error of sudo, su or doas after it refused the user or the password. Further commands get the same error,
     /// since hosts lock accounts after several wrong passwords.
@@ -79,15 +79,15 @@ impl Connection {
     }
 
     async fn exec_in_root_shell(&self, command: &str, input: &str) -> Result<Output> {
-        let mut kept = self.root_shell.lock().await;
-        let mut shell = match kept.take() {
+        let mut idle_shell = self.root_shell.lock().await;
+        let mut shell = match idle_shell.take() {
             Some(shell) => shell,
             None => self.start_root_shell().await?,
         };
         let timed_out = |_| self.timeout_error(command);
-        let ran = tokio::time::timeout(EXEC_LIMIT, shell.run(command, input)).await;
+        let ran = tokio::time::timeout(EXEC_TIMEOUT, shell.run(command, input)).await;
         let output = ran.map_err(timed_out)??;
-        *kept = Some(shell);
+        *idle_shell = Some(shell);
         Ok(output)
     }
 
@@ -103,8 +103,8 @@ impl Connection {
             let (host, command) = (self.target.name.clone(), shorten(command));
             return Err(TransportError::InvalidCommand { host, command });
         };
-        let kept = self.root_shell.lock().await.take();
-        let shell = match kept {
+        let idle_shell = self.root_shell.lock().await.take();
+        let shell = match idle_shell {
             Some(shell) => shell,
             None => self.start_root_shell().await?,
         };
@@ -170,16 +170,16 @@ impl Connection {
             Ok(Output { exit, stdout: std::mem::take(&mut output), stderr: end.stderr() })
         };
         let timed_out = |_| self.timeout_error(command);
-        tokio::time::timeout(EXEC_LIMIT, finishing).await.map_err(timed_out)?
+        tokio::time::timeout(EXEC_TIMEOUT, finishing).await.map_err(timed_out)?
     }
 
     fn timeout_error(&self, command: &str) -> TransportError {
         let (host, command) = (self.target.name.clone(), shorten(command));
-        TransportError::CommandTimeout { host, command, seconds: EXEC_LIMIT.as_secs() }
+        TransportError::CommandTimeout { host, command, seconds: EXEC_TIMEOUT.as_secs() }
     }
 }
 
-/// A line that no other program prints.
+/// Returns a random delimiter that no other program prints.
 fn marker() -> String {
     format!("mesoform-{:032x}", rand::random::<u128>())
 }

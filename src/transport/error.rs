@@ -7,7 +7,7 @@ use crate::shell::shell_word;
 
 /// A host cannot be reached, or a connection failed.
 ///
-/// Each message names the host, the cause, and the cure: what the operator can do.
+/// Each message names the host, the cause, and a suggested fix (`cure`).
 /// [`TransportError::exit_code`] returns the exit code for the command line.
 #[derive(Debug, Clone, Error)]
 pub enum TransportError {
@@ -57,7 +57,7 @@ pub enum TransportError {
          that is not revoked sign the host key again"
     )]
     HostCertificateRevoked { host: String, at: String, authority: String },
-    /// The line may have been meant for this host.
+    /// A line of `RevokedHostKeys` is invalid. This is an error, since it may be meant to revoke this host's key.
     #[error(
         "{host}: cannot check whether its host key is revoked: {at} is not a public key; correct \
          or remove this line"
@@ -76,7 +76,7 @@ pub enum TransportError {
         path.display(), shell_word(path.display())
     )]
     KeyEncrypted { host: String, path: PathBuf },
-    /// `answer` names the methods that the host accepts, and the cure.
+    /// `answer` names the methods that the host accepts, and a suggested fix.
     #[error("{host}: login as {user} failed; tried {tried}; {answer}")]
     Authentication { host: String, user: String, tried: String, answer: String },
     #[error("{host}: the host refuses user {user}: {message}; {cure}")]
@@ -188,7 +188,7 @@ impl TransportError {
         }
     }
 
-    /// Whether the host wants a login that mesoform does not have.
+    /// Whether the login failed for lack of credentials that the host accepts.
     pub(crate) fn is_refused_login(&self) -> bool {
         matches!(
             self,

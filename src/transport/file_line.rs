@@ -5,7 +5,7 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileLine {
     pub file: PathBuf,
-    /// From 1.
+    /// One-based.
     pub line: usize,
 }
 

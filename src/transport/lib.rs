@@ -4,7 +4,7 @@
 //! adds the settings of OpenSSH's configuration and returns a [`Target`]. [`Connection::open`]
 //! connects, verifies the host key like OpenSSH, and authenticates. A connection can run a command
 //! ([`Connection::exec`]), start a command with open input and output ([`Connection::stream`]), and
-//! start a session with a certain mesoform binary, which is uploaded if the host does not have it
+//! start a session with a specific mesoform binary, which is uploaded if the host does not have it
 //! ([`Connection::session`]).
 
 mod auth;

@@ -33,8 +33,8 @@ impl Local {
     }
 }
 
-/// Starts a program on this machine, and connects its input and output. `lost_exit_code` is the one with which the
-/// program reports a lost connection to the host.
+/// Starts a program on this machine, and connects its input and output. `lost_exit_code` is the exit code with which
+/// the program reports a lost connection to the host.
 pub(crate) fn start(
     host: &Arc<str>,
     mut program: Command,

@@ -1,6 +1,6 @@
-//! Recognises messages after which only somebody at a terminal can go on, for example to change an expired password.
+//! Recognises messages that require a user at a terminal, for example to change an expired password.
 
-/// A state of a host or an account that ends a login, or the start of a root shell.
+/// A condition of a host or an account that blocks a non-interactive login or root shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Obstacle {
     PasswordExpired,
@@ -61,7 +61,7 @@ impl Obstacle {
 
     /// What the operator can do. `program` is `ssh` for a login.
     pub fn cure(self, program: &str, user: &str) -> String {
-        // `su` checks the account of root, and the other programs that of the user who calls them.
+        // `su` checks the account of root, while the other programs check the calling user's.
         let owner = if program == "su" { "root" } else { user };
         match self {
             Self::PasswordExpired if program == "su" => {

@@ -78,7 +78,7 @@ fn check_supported(host: &str, alias: &str, config: &SshConfig) -> Result<()> {
 }
 
 /// The options for `ssh`, with those that the inventory sets, since `Match` blocks depend on them. For each option, the
-/// first value counts.
+/// first value wins.
 fn arguments(wanted: &TargetOptions) -> Vec<String> {
     let mut options = Vec::new();
     options.extend(wanted.user.as_ref().map(|user| format!("User={user}")));
@@ -158,7 +158,7 @@ fn control_path(config: &SshConfig, tokens: &Tokens) -> Option<PathBuf> {
     is_socket.then_some(path)
 }
 
-/// The tokens of the host key stay as they are, since it is not known yet.
+/// Leaves the `%` tokens for the host key unexpanded, since the key is not known yet.
 fn known_hosts_command(config: &SshConfig, tokens: &Tokens) -> Vec<String> {
     let words = config.known_hosts_command.as_deref().and_then(shlex::split).unwrap_or_default();
     words.iter().map(|word| tokens.argument(word)).collect()

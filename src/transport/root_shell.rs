@@ -14,7 +14,7 @@ use crate::sudo::{self, asks_again};
 use crate::{Result, TransportError};
 use starting::StartingShell;
 
-/// Bytes; output limit for commands whose output is collected.
+/// Maximum size of a command's captured output, in bytes.
 pub(crate) const OUTPUT_LIMIT: usize = 16 * 1024 * 1024;
 const PROGRAM: &str = include_str!("root_shell.sh");
 /// Interval at which sudo's standard error is checked for a second password prompt.
@@ -87,7 +87,7 @@ impl RootShell {
         Ok(shell)
     }
 
-    /// Runs a command to its end. Both texts must come from [`encode_newlines`].
+    /// Runs a command to completion. Both texts must come from [`encode_newlines`].
     pub async fn run(&mut self, command: &str, input: &str) -> Result<Output> {
         self.send(&format!("run\n{command}\n{input}\n")).await?;
         let mut stdout = Vec::new();

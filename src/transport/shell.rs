@@ -2,15 +2,15 @@
 
 use std::fmt::Display;
 
-/// Replaces line ends, which csh does not accept in quotes.
+/// A substitute for newlines, which csh does not accept in quotes.
 pub(crate) const NEWLINE: char = '\u{1f}';
 
 /// Quotes a text. Even in single quotes, fish interprets backslashes, and csh exclamation marks.
 pub(crate) fn quote(text: &str) -> String {
     let mut quoted = String::from("'");
-    for letter in text.chars() {
-        match letter {
-            '\'' | '\\' | '!' => quoted.extend(['\'', '\\', letter, '\'']),
+    for character in text.chars() {
+        match character {
+            '\'' | '\\' | '!' => quoted.extend(['\'', '\\', character, '\'']),
             other => quoted.push(other),
         }
     }
@@ -18,7 +18,7 @@ pub(crate) fn quote(text: &str) -> String {
     quoted
 }
 
-/// A word of a command line that the operator may copy. It is quoted only if a shell would change it.
+/// Formats an argument for a command that the operator may paste into a shell. Quotes it only if necessary.
 pub fn shell_word(word: impl Display) -> String {
     let word = word.to_string();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "_@%+=:,./-".contains(c);
@@ -30,7 +30,7 @@ pub(crate) fn with_sh(command: &str) -> String {
     if !command.contains('\n') {
         return format!("exec sh -c {}", quote(command));
     }
-    // `tr` restores the line ends: \037 is `NEWLINE` in octal digits.
+    // `tr` restores the newlines: \037 is `NEWLINE` in octal.
     let program = r#"exec sh -c "$(printf %s "${1}" | tr "\037" "\n")""#;
     let command = command.replace('\n', &NEWLINE.to_string());
     format!("exec sh -c {} sh {}", quote(program), quote(&command))

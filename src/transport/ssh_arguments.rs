@@ -27,8 +27,8 @@ impl SshArguments {
                     '4' => parsed.options.push(('o', "AddressFamily=inet".to_owned())),
                     '6' => parsed.options.push(('o', "AddressFamily=inet6".to_owned())),
                     option if WITH_ARGUMENT.contains(option) => {
-                        let inside = letters.get(at + 1..).unwrap_or_default().to_owned();
-                        let value = if inside.is_empty() { arguments.next()? } else { inside };
+                        let attached = letters.get(at + 1..).unwrap_or_default().to_owned();
+                        let value = if attached.is_empty() { arguments.next()? } else { attached };
                         parsed.options.push((option, value));
                         break;
                     }

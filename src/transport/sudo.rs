@@ -16,7 +16,7 @@ use mesoform_secret::Secret;
 /// The program that starts the root shell (`ansible_become_method`).
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum BecomeMethod {
-    /// Also sudo-rs.
+    /// sudo or sudo-rs.
     #[default]
     Sudo,
     /// Asks for the password of root. `SudoOptions::exe` may call it with sudo (`sudo su -`).
@@ -71,7 +71,7 @@ pub(crate) struct SudoUser {
 }
 
 impl SudoUser {
-    /// Removes lines that end with the password. Some hosts repeat their input.
+    /// Removes lines that end with the password. Some hosts echo their input.
     pub fn without_password(&self, text: &str) -> String {
         let password = self.password.as_ref().map(Secret::expose).unwrap_or_default();
         let repeats = |line: &str| !password.is_empty() && line.trim_end().ends_with(password);
@@ -83,7 +83,7 @@ impl SudoUser {
 pub(crate) const PASSWORD_VARIABLE: &str = "ansible_become_password";
 
 /// Returns the command line that runs `command` as root. If there is a password, sudo asks for it
-/// with `prompt`. No line ends are added, since csh does not accept them in quotes. Command and
+/// with `prompt`. No newlines are added, since csh does not accept them in quotes. Command and
 /// flags of the inventory are inserted as they are, as in Ansible.
 pub(crate) fn wrap(command: &str, options: &SudoOptions, prompt: &str) -> String {
     let method = options.method();

@@ -64,7 +64,7 @@ pub struct Target {
     pub bind_address: Option<String>,
     /// Time limit for the TCP connection, and for opening a channel.
     pub timeout: Duration,
-    /// Further attempts if the host cannot be reached.
+    /// Number of retries if the host cannot be reached.
     pub retries: u32,
     /// How to become root, unless the login user is root.
     pub sudo: Option<SudoOptions>,

@@ -93,7 +93,7 @@ pub(crate) fn tilde(text: &str) -> String {
     folder.map_or_else(|| text.to_owned(), |folder| folder + path)
 }
 
-/// Replaces `${NAME}`. A variable that is not set stays in the text, so that the path is that of no existing file.
+/// Replaces `${NAME}`. A variable that is not set stays in the text, so that the path matches no file.
 fn variables(text: &str) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;
@@ -128,7 +128,7 @@ fn home_of(is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
 }
 
 /// The name and the home folder of the first user in /etc/passwd for whom `is_wanted` returns true. It gets the name
-/// and the number of each user.
+/// and the uid of each user.
 fn find_user(is_wanted: impl Fn(&str, &str) -> bool) -> Option<[String; 2]> {
     let users = std::fs::read_to_string("/etc/passwd").ok()?;
     users.lines().find_map(|line| {
@@ -144,13 +144,13 @@ pub(crate) fn local_shell() -> OsString {
     std::env::var_os("SHELL").filter(|shell| !shell.is_empty()).unwrap_or_else(|| "/bin/sh".into())
 }
 
-/// The user of this process. Services and containers may have no variable with the name.
+/// The name of this process's user. Falls back to /etc/passwd, since services and containers may not set `USER`.
 pub(crate) fn local_user() -> String {
     let mut names = ["USER", "LOGNAME"].iter().filter_map(|name| std::env::var(name).ok());
     names.find(|name| !name.is_empty()).unwrap_or_else(|| user_name(uid()))
 }
 
-/// The name in /etc/passwd. Without one, the number.
+/// Returns the user name from /etc/passwd, or else the numeric uid.
 fn user_name(uid: u32) -> String {
     let number = uid.to_string();
     match find_user(|_, uid| uid == number) {

@@ -7,15 +7,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-/// Background processes of a command may keep its output open. It is read for this long after the
-/// command has ended.
+/// How long to keep reading after a command has exited. Its background processes may hold the
+/// pipes open.
 const BACKGROUND_OUTPUT_LIMIT: Duration = Duration::from_secs(1);
 
 /// A process with its own process group, so that it can be killed with its child processes.
 #[derive(Debug)]
 pub struct ChildProcess(Child);
 
-/// How a process ended, and its output.
+/// The exit status and output of a process.
 #[derive(Debug, Clone)]
 pub struct ChildOutput {
     pub status: ExitStatus,
@@ -30,7 +30,7 @@ impl ChildProcess {
         command.process_group(0).spawn().map(Self)
     }
 
-    /// For a process that already leads its process group, such as the first one of a session.
+    /// For a process that already leads its process group, such as a session leader.
     pub fn from_leader(child: Child) -> Self {
         Self(child)
     }
@@ -39,8 +39,7 @@ impl ChildProcess {
         self.0.id()
     }
 
-    /// Writes to the standard input, if that is a pipe. Returns at once, since the process may not
-    /// read it.
+    /// Writes to stdin, if it is piped. Does not block, since the process may never read the input.
     pub fn feed(&mut self, input: Vec<u8>) {
         if let Some(mut stdin) = self.0.stdin.take() {
             std::thread::spawn(move || drop(stdin.write_all(&input)));
@@ -51,8 +50,7 @@ impl ChildProcess {
         !matches!(self.0.try_wait(), Ok(None))
     }
 
-    /// Waits for the end of the process. If it exceeds the time limit, it is killed, and the result
-    /// is `None`.
+    /// Waits for the process to exit. On timeout, kills the process and returns `None`.
     pub fn wait(&mut self, limit: Option<Duration>) -> Option<ExitStatus> {
         let Some(limit) = limit else { return self.0.wait().ok() };
         let begin = Instant::now();
@@ -70,8 +68,8 @@ impl ChildProcess {
         None
     }
 
-    /// Same as [`ChildProcess::wait`], and reads the outputs that are pipes: the first `max_bytes`
-    /// of each. The rest is discarded.
+    /// Same as [`ChildProcess::wait`], but also captures stdout and stderr if they are piped.
+    /// Keeps the first `max_bytes` of each and discards the rest.
     pub fn output(mut self, limit: Option<Duration>, max_bytes: usize) -> Option<ChildOutput> {
         let stdout = self.0.stdout.take().map(|pipe| Collector::new(pipe, max_bytes));
         let stderr = self.0.stderr.take().map(|pipe| Collector::new(pipe, max_bytes));
@@ -91,7 +89,7 @@ pub(super) fn kill(child: &mut Child) {
     drop(child.wait());
 }
 
-/// Reads an output while the process runs.
+/// Reads a pipe in a background thread while the process runs.
 struct Collector {
     bytes: Arc<Mutex<Vec<u8>>>,
     reader: JoinHandle<()>,
@@ -113,7 +111,7 @@ impl Collector {
         Self { bytes, reader }
     }
 
-    /// Returns the output when it has ended, or what was read until the deadline.
+    /// Waits for EOF or the deadline, and returns the bytes read so far.
     fn finish(self, deadline: Instant) -> Vec<u8> {
         let mut pause = Duration::from_micros(50);
         while !self.reader.is_finished() && Instant::now() < deadline {

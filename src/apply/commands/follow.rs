@@ -17,11 +17,10 @@ const MAX_LINE_BYTES: u64 = 1000;
 const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval at which the state of the command is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Background processes of the command may keep its output open. Their output is read for this
-/// long.
+/// How long to keep reading after the command has exited. Its background processes may hold the
+/// pipe open.
 const BACKGROUND_OUTPUT_LIMIT: Duration = Duration::from_secs(2);
-/// Time for a command to end after SIGTERM. A package manager that is killed leaves broken
-/// packages.
+/// Grace period between SIGTERM and SIGKILL. Killing a package manager leaves broken packages.
 const TERMINATION_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Runs a command and reports its output line by line.
@@ -29,8 +28,8 @@ pub fn follow(call: &CommandLine, on_output: &mut dyn FnMut(&str)) -> Result<Com
     let failed = |cause: String| ApplyError::Command { command: call.line(), cause };
     let (reader, writer) = std::io::pipe().map_err(|e| failed(e.to_string()))?;
     let stderr = writer.try_clone().map_err(|e| failed(e.to_string()))?;
-    // The command is not kept in a variable: it holds the write ends of the pipe, so the output ends only after it was
-    // dropped.
+    // The command is not kept in a variable: it holds the write ends of the pipe, so the reader sees EOF only after
+    // the command is dropped.
     let spawned = command(call).stdout(writer).stderr(stderr).spawn();
     let mut child = spawned.map_err(|error| not_started(call, &error))?;
     let lines = lines(reader);

@@ -35,16 +35,16 @@ pub struct CommandResult {
 
 /// Runs commands. Tests have their own implementation.
 pub trait CommandRunner: Send + Sync {
-    /// Runs a command to its end.
+    /// Runs a command to completion.
     ///
     /// # Errors
-    /// The program does not exist, or did not end in time. An exit code other than 0 is not an
+    /// The program does not exist, or timed out. An exit code other than 0 is not an
     /// error.
     fn run(&self, call: &CommandLine) -> Result<CommandResult>;
 
     /// Runs a long command. `on_output` receives each line of stdout and stderr, and the last one
-    /// again every few seconds. In the result, `stdout` has the last lines of both. The default is
-    /// for tests: it reports all lines after the end of the command.
+    /// again every few seconds. In the result, `stdout` has the last lines of both. The default
+    /// implementation is for tests: it reports all lines after the command has exited.
     ///
     /// # Errors
     /// Same as [`CommandRunner::run`].
@@ -96,12 +96,12 @@ pub fn run_checked(commands: &dyn CommandRunner, call: &CommandLine) -> Result<C
     if done.code == Some(0) {
         return Ok(done);
     }
-    let how = match done.code {
+    let exit_reason = match done.code {
         Some(code) => format!("exited with code {code}"),
         None => "was killed".to_owned(),
     };
     let lines: Vec<&str> = done.stderr.lines().rev().take(3).collect();
     let lines: Vec<&str> = lines.into_iter().rev().collect();
-    let cause = if lines.is_empty() { how } else { format!("{how}: {}", lines.join(" / ")) };
+    let cause = if lines.is_empty() { exit_reason } else { format!("{exit_reason}: {}", lines.join(" / ")) };
     Err(ApplyError::Command { command: call.line(), cause })
 }

@@ -4,7 +4,7 @@ use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-/// The command, with standard output and error still to be set.
+/// Builds the `Command`. The caller sets stdout and stderr.
 pub(super) fn command(call: &CommandLine) -> Command {
     let mut command = Command::new(&call.program);
     command

@@ -3,7 +3,7 @@ use super::{ChildProcess, CommandLine, CommandResult, CommandRunner, follow};
 use crate::Result;
 use std::process::Stdio;
 
-/// Bytes; further output is discarded.
+/// Size limit in bytes. Further output is discarded.
 const MAX_OUTPUT: usize = 1024 * 1024;
 
 /// Runs commands on this machine, with a minimal environment.

@@ -27,7 +27,7 @@ pub fn observe(host: &Host, names: &PackageNames) -> Result<Packages> {
     Ok(observed)
 }
 
-/// Returns the package manager whose program the host has.
+/// Returns the first supported package manager that is installed on the host.
 pub fn find_manager(tree: &RootFs) -> Result<Option<PackageManager>> {
     for manager in PackageManager::ALL {
         for folder in PROGRAM_FOLDERS {

@@ -14,7 +14,7 @@ pub fn observe(tree: &RootFs, paths: &VersionPaths) -> Result<BinaryVersions> {
     }
     for name in tree.names(&paths.links)? {
         let link = paths.links.join(name);
-        // Other kinds of files have no target.
+        // Skip files that are not symlinks.
         if let Ok(Some(target)) = tree.target(&link) {
             observed.links.insert(link, target);
         }
@@ -22,7 +22,7 @@ pub fn observe(tree: &RootFs, paths: &VersionPaths) -> Result<BinaryVersions> {
     let processes = tree.names(Path::new("/proc"))?;
     let process_ids = processes.iter().filter(|name| name.bytes().all(|b| b.is_ascii_digit()));
     for process_id in process_ids {
-        // The process ended, or belongs to the kernel.
+        // This fails if the process has exited or is a kernel thread.
         let Ok(Some(program)) = tree.target(&Path::new("/proc").join(process_id).join("exe"))
         else {
             continue;

@@ -144,7 +144,7 @@ fn wrong_certificates_are_refused() {
         assert!(message.contains(cause), "{message}");
         assert_eq!(read_pair(&due), before);
     }
-    // The certificate belongs to another key than the one of the request.
+    // The certificate is for a different key than the one in the request.
     let other = KeyRequest::generate().unwrap();
     let refused =
         fixture.renew_with(|_, _| Ok(fixture.root.sign(&other.csr_pem, &correct()).unwrap()));

@@ -11,7 +11,7 @@ use std::io::Read;
 use std::os::fd::AsRawFd;
 use std::path::{Path, PathBuf};
 
-/// State of a path. Links are not followed.
+/// Metadata of a path, as from `lstat`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
     pub kind: FileKind,
@@ -29,7 +29,7 @@ impl Entry {
 }
 
 impl RootFs {
-    /// State of the file, folder or link at `path`. `None` if it does not exist.
+    /// Returns the metadata of the file, folder or symlink at `path`, or `None` if it does not exist.
     pub fn entry(&self, path: &Path) -> Result<Option<Entry>> {
         match self.open_parent(path)? {
             Some(location) => location.entry(),
@@ -37,15 +37,15 @@ impl RootFs {
         }
     }
 
-    /// Target of the link at `path`. `None` if its folder does not exist. An error if there is no
-    /// link.
+    /// Reads the symlink at `path`. Returns `None` if the parent folder does not exist, and fails
+    /// if `path` is not a symlink.
     pub fn target(&self, path: &Path) -> Result<Option<PathBuf>> {
         let Some(location) = self.open_parent(path)? else { return Ok(None) };
         let target = readlinkat(&location.folder, location.name.as_os_str());
         target.map(|name| Some(name.into())).map_err(ApplyError::errno("read", path))
     }
 
-    /// Names in a folder; empty if there is no such folder.
+    /// Lists the entries of a folder. The list is empty if the folder does not exist.
     pub fn names(&self, path: &Path) -> Result<Vec<String>> {
         let Some(location) = self.open_parent(path)? else { return Ok(Vec::new()) };
         let flags = OFlag::O_RDONLY | OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
@@ -62,8 +62,7 @@ impl RootFs {
         Ok(entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()).collect())
     }
 
-    /// Time of the last change of a folder, in seconds since 1970. `None` if there is no such
-    /// folder.
+    /// Returns the mtime of a folder as a Unix timestamp in seconds, or `None` if `path` is not a folder.
     pub fn modified(&self, path: &Path) -> Result<Option<i64>> {
         let Some(location) = self.open_parent(path)? else { return Ok(None) };
         match fstatat(&location.folder, location.name.as_os_str(), AtFlags::AT_SYMLINK_NOFOLLOW) {
@@ -104,7 +103,7 @@ impl RootFs {
     fn read(&self, path: &Path) -> Result<File> {
         let fail = ApplyError::errno("read", path);
         let Some(location) = self.open_parent(path)? else { return Err(fail(Errno::ENOENT)) };
-        // O_NONBLOCK, since a pipe may have replaced the file.
+        // O_NONBLOCK, since a FIFO may have replaced the file.
         let flags = OFlag::O_RDONLY | OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
         let fd = openat(&location.folder, location.name.as_os_str(), flags, Mode::empty());
         Ok(fd.map_err(fail)?.into())

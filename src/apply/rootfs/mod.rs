@@ -1,7 +1,7 @@
-//! Access to files below a root folder that never follows links created by other users.
+//! File access below a root folder. Never follows symlinks that other users could have created.
 //!
-//! Each path is opened folder by folder from the root, so that the checked folder is the one that
-//! is used.
+//! Each path is opened one component at a time from the root, so that a folder cannot be swapped
+//! between its check and its use.
 
 mod entry;
 mod remove;
@@ -23,15 +23,15 @@ pub struct OwnerIds {
     pub gid: Option<u32>,
 }
 
-/// Decides in tests which operations fail. Gets the operation (`write`, `rename`, …) and its path.
+/// A fault injection hook for tests. Receives the operation (`write`, `rename`, …) and its path.
 #[cfg(test)]
 pub type Fault = Box<dyn Fn(&'static str, &Path) -> std::io::Result<()> + Send + Sync>;
 
 /// The root file system of this machine, or a folder used as one.
 pub struct RootFs {
     root: OwnedFd,
-    /// Whether this is the file system of this machine. In another root folder, links could lead out
-    /// of it, so none is followed.
+    /// Whether this is the file system of this machine. Under any other root folder, symlinks are
+    /// never followed, since they could escape it.
     is_real: bool,
     #[cfg(test)]
     pub fault: Option<Fault>,

@@ -7,12 +7,12 @@ use std::os::fd::AsRawFd;
 use std::path::Path;
 
 impl RootFs {
-    /// Removes the file, link or empty folder at `path`. Does not follow a link.
+    /// Removes the file, symlink or empty folder at `path`. Does not follow a symlink.
     pub fn remove(&self, path: &Path) -> Result<()> {
         self.remove_entry(path, false)
     }
 
-    /// Same as [`RootFs::remove`], also for a folder with its contents.
+    /// Same as [`RootFs::remove`], but also removes a non-empty folder.
     pub fn remove_recursively(&self, path: &Path) -> Result<()> {
         self.remove_entry(path, true)
     }
@@ -25,7 +25,7 @@ impl RootFs {
         let removed = match (entry.kind, recursive) {
             (FileKind::Directory, true) => {
                 // Refers to the open folder, even if its path has changed. The standard library
-                // follows no links below it.
+                // follows no symlinks below it.
                 let fd_path = format!("/proc/self/fd/{}", location.folder.as_raw_fd());
                 remove_all(&Path::new(&fd_path).join(name))
             }
@@ -39,11 +39,11 @@ impl RootFs {
     }
 }
 
-/// Attempts to empty a folder in which another process still creates files.
-const TRIES: usize = 5;
+/// How often to try to remove a folder in which another process is still creating files.
+const MAX_ATTEMPTS: usize = 5;
 
 fn remove_all(path: &Path) -> io::Result<()> {
-    for _ in 1..TRIES {
+    for _ in 1..MAX_ATTEMPTS {
         match std::fs::remove_dir_all(path) {
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => {}
             done => return done,

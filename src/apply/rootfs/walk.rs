@@ -20,11 +20,11 @@ const FOLDER_FLAGS: OFlag = OFlag::O_PATH.union(OFlag::O_DIRECTORY).union(OFlag:
 impl RootFs {
     /// Opens the parent folder of `path`. `None` if it does not exist.
     pub fn open_parent(&self, path: &Path) -> Result<Option<OpenParent>> {
-        let mut names = names(path)?;
-        let Some(name) = names.pop() else { return Err(invalid_path(path)) };
+        let mut components = components(path)?;
+        let Some(name) = components.pop() else { return Err(invalid_path(path)) };
         let mut folder = self.root.try_clone().map_err(ApplyError::io("open", path))?;
         let mut folder_path = PathBuf::from("/");
-        for folder_name in names {
+        for folder_name in components {
             folder_path.push(folder_name);
             match self.open_folder(folder.as_fd(), folder_name, &folder_path, path) {
                 Ok(next) => folder = next,
@@ -35,8 +35,8 @@ impl RootFs {
         Ok(Some(OpenParent { folder, name: name.to_owned(), path: path.to_owned() }))
     }
 
-    /// Opens the folder `name` in `parent`. It may be a trusted link. The paths are for errors: `folder_path` is that
-    /// of this folder, and `path` the one that the caller finally wants to open.
+    /// Opens the folder `name` in `parent`. Follows a trusted symlink. The paths are for error messages:
+    /// `folder_path` is this folder, and `path` is the full path that the caller is resolving.
     fn open_folder(
         &self,
         parent: BorrowedFd<'_>,
@@ -65,8 +65,8 @@ impl RootFs {
     }
 }
 
-/// Links such as `/var/run` belong to the system. A link is trusted if root or the current user
-/// owns it and, for root, if no other user can write to its folder.
+/// Allows system symlinks such as `/var/run`. A symlink is trusted if root or the current user owns
+/// it. When running as root, its folder must also be writable only by root.
 fn is_trusted_link(link: &FileStat, folder: &FileStat) -> bool {
     let own_uid = nix::unistd::geteuid();
     let is_trusted_user = |uid: u32| uid == 0 || uid == own_uid.as_raw();
@@ -79,16 +79,16 @@ pub fn is_link(stat: &FileStat) -> bool {
     SFlag::from_bits_truncate(stat.st_mode & SFlag::S_IFMT.bits()) == SFlag::S_IFLNK
 }
 
-fn names(path: &Path) -> Result<Vec<&OsStr>> {
-    let mut names = Vec::new();
+fn components(path: &Path) -> Result<Vec<&OsStr>> {
+    let mut components = Vec::new();
     for part in path.components() {
         match part {
             Component::RootDir => {}
-            Component::Normal(name) => names.push(name),
+            Component::Normal(name) => components.push(name),
             _ => return Err(invalid_path(path)),
         }
     }
-    if path.is_absolute() { Ok(names) } else { Err(invalid_path(path)) }
+    if path.is_absolute() { Ok(components) } else { Err(invalid_path(path)) }
 }
 
 fn invalid_path(path: &Path) -> ApplyError {

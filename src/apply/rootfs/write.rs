@@ -49,7 +49,7 @@ impl RootFs {
 
     /// Flushes files and their folders to the disk.
     pub fn flush(&self, paths: &BTreeSet<PathBuf>) -> Result<()> {
-        // With this advice, Linux starts to write a file and does not wait. So all files share a few commits of the file
+        // `POSIX_FADV_DONTNEED` starts writeback without waiting for it, so all files share a few commits of the file
         // system's journal.
         for path in paths {
             if let Some(location) = self.open_parent(path)?
@@ -63,7 +63,7 @@ impl RootFs {
             let Some(location) = self.open_parent(path)? else { continue };
             let flushed = match location.open_file() {
                 Ok(file) => file.sync_all(),
-                // The file was removed, or replaced with a link.
+                // The file was removed, or replaced with a symlink.
                 Err(Errno::ENOENT | Errno::ELOOP) => Ok(()),
                 Err(errno) => Err(errno.into()),
             };
@@ -100,7 +100,7 @@ impl RootFs {
         Ok(file)
     }
 
-    /// Creates a link, or atomically replaces a link or file.
+    /// Creates a symlink, atomically replacing an existing symlink or file.
     pub fn link(&self, path: &Path, target: &Path) -> Result<()> {
         let location = self.open_existing_parent(path)?;
         let temp_name = location.temp_name();
@@ -185,7 +185,7 @@ impl OpenParent {
         let _ = unlinkat(&self.folder, temp_name.as_os_str(), UnlinkatFlags::NoRemoveDir);
     }
 
-    /// Flushes the folder, since a new name in it survives a crash only then.
+    /// Fsyncs the folder, so that a new directory entry survives a crash.
     pub fn sync(&self) -> io::Result<()> {
         let flags = OFlag::O_RDONLY | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         File::from(openat(&self.folder, ".", flags, Mode::empty())?).sync_all()
@@ -202,7 +202,7 @@ impl OpenParent {
             let (uid, gid) = (owner.uid.map(Uid::from_raw), owner.gid.map(Gid::from_raw));
             fchownat(&file, "", uid, gid, AtFlags::AT_EMPTY_PATH)?;
         }
-        // Refers to the open file, even if another file has its name.
+        // Refers to the open file, even if another file has replaced it at this path.
         let fd_path = format!("/proc/self/fd/{}", file.as_raw_fd());
         std::fs::set_permissions(fd_path, Permissions::from_mode(mode))
     }

@@ -94,9 +94,9 @@ impl Session {
         self.require_lock()?;
         self.require_no_active_job()?;
         let run = RunFolder::create_for_document(&self.state, run_id, request)?;
-        let followed = self.launch_and_follow(&run)?;
+        let reply = self.launch_and_follow(&run)?;
         self.keep_until_next_request(run);
-        Ok(followed)
+        Ok(reply)
     }
 
     fn start_run(
@@ -117,11 +117,11 @@ impl Session {
             return Err(error);
         }
         let skipped_events = 0;
-        let followed = self.follow(run, skipped_events);
-        if matches!(followed, Ok(Reply::Applied { .. })) {
+        let reply = self.follow(run, skipped_events);
+        if matches!(reply, Ok(Reply::Applied { .. })) {
             self.ended_runs.push(run.clone());
         }
-        followed
+        reply
     }
 }
 

@@ -33,7 +33,7 @@ pub fn check(state: &StateDir, plan: &Plan, step: usize, pair: &CertifiedKey) ->
     })
 }
 
-/// Checks that key and certificate match by loading them like a service, from a folder that only
+/// Checks that key and certificate match by loading them as a service would, from a folder that only
 /// root can read.
 fn check_key(state: &StateDir, ca: &str, pair: &CertifiedKey) -> Result<()> {
     state.prepare()?;
@@ -49,7 +49,7 @@ fn check_key(state: &StateDir, ca: &str, pair: &CertifiedKey) -> Result<()> {
     Ok(Identity::load(&paths).map(drop)?)
 }
 
-/// SHA-256 of the DER of the first certificate.
+/// Returns the SHA-256 of the first certificate in DER encoding.
 pub(crate) fn fingerprint(pem: &str) -> Option<String> {
     let (_, rest) = pem.split_once("-----BEGIN CERTIFICATE-----")?;
     let (body, _) = rest.split_once("-----END CERTIFICATE-----")?;

@@ -6,13 +6,13 @@ use mesoform_plan::{Event, Outcome, Reply};
 use std::fs::File;
 use std::time::{Duration, Instant};
 
-/// Limits for the interval at which the journal is checked. Between them, it is a twentieth of the time since the last
-/// event, so that short jobs are not delayed.
+/// Bounds of the journal's poll interval. The interval is 1/20 of the time since the last event, so that short jobs are
+/// not delayed.
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(1);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 impl Session {
-    /// Forwards the events of a run's job until it ends, without the first `skip` events. Keeps the
+    /// Forwards the events of a run's job until it ends, skipping the first `skip` events. Keeps the
     /// files open, since the plan may remove their folder.
     pub(super) fn follow(&mut self, run: &RunFolder, skip: u64) -> Result<Reply> {
         if !run.dir.exists() {
@@ -42,8 +42,8 @@ impl Session {
             if self.input.is_closed() {
                 return Err(ApplyError::Closed);
             }
-            // The job was killed, or could not write its journal. Without an outcome, another process is checking the
-            // job at the moment.
+            // The job was killed, or could not write its journal. If there is no outcome, another process holds
+            // the job lock to check the job.
             if has_ended && let Some(outcome) = runs::resolve_outcome(run)? {
                 return Ok(Reply::Applied { run_id: run.id.clone(), outcome });
             }
@@ -58,7 +58,7 @@ impl Session {
         }
     }
 
-    /// Returns the outcome if the run has ended. Describes the last change that the run has begun in `current_change`.
+    /// Returns the outcome if the run has ended. Sets `current_change` to the change that was started last.
     fn forward_events(
         &mut self,
         reader: &mut JournalReader,

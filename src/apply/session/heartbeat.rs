@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Time since a fixed moment, from a monotonic clock. Tests have their own.
+/// A monotonic clock that returns the time since a fixed instant. Tests use a fake one.
 pub type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
 /// After this time without a message, the operator counts as disconnected. Operators send a

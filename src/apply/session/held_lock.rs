@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// A sixth of the lifetime of a lock.
+/// One sixth of the lock's TTL.
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(Lock::RENEWAL_MS.unsigned_abs());
 
 /// Holds the lock of the host and renews it until dropped. Without [`Self::release`], the lock then expires.

@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval at which the operator's heartbeat is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// Bytes. Heartbeats are shorter; longer lines need not be parsed here.
+/// A line of this many bytes or more cannot be a heartbeat, so it is not parsed here.
 const MAX_HEARTBEAT: usize = 64;
-/// Bytes. A plan with a hundred files has some hundred KiB.
+/// Maximum line length in bytes. A plan with a hundred files is a few hundred KiB.
 const MAX_LINE: u64 = 16 * 1024 * 1024;
 
-/// Requests, read by a separate thread, so that the end of the connection is noticed during other
-/// work.
+/// Reads requests in a separate thread, so that the session notices a closed connection while it is
+/// busy.
 pub struct Input {
     lines: Receiver<Incoming>,
     closed: Arc<AtomicBool>,

@@ -21,7 +21,7 @@ pub trait JobLauncher {
     }
 
     /// Interval at which the session reports the current change again while the job reports nothing. The operator's
-    /// side gives up a host that sends nothing for 180 s, and one change, such as the removal of many files, may take
+    /// side times out a host that sends nothing for 180 s, and one change, such as the removal of many files, may take
     /// longer.
     fn repeat_interval(&self) -> Duration {
         Duration::from_secs(30)
@@ -36,7 +36,7 @@ pub trait JobLauncher {
     /// The process cannot be started, or its output is not JSON.
     fn report(&self) -> Result<serde_json::Value>;
 
-    /// Reports the changes of a document.
+    /// Reports the changes that a document would make (a dry run).
     ///
     /// # Errors
     /// Documents are not supported here.
@@ -51,10 +51,10 @@ pub trait JobLauncher {
 
 /// systemd keeps a unit until all its processes are gone, so several attempts may be needed to
 /// remove it.
-const MAX_STOPS: u32 = 10;
+const MAX_STOP_ATTEMPTS: u32 = 10;
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Starts processes that survive the connection: transient units if systemd is process 1, otherwise
+/// Starts processes that survive the connection: transient units if systemd is PID 1, otherwise
 /// processes in their own session.
 pub struct DetachedJobs(pub Arc<dyn DocumentExecutor>);
 
@@ -73,7 +73,7 @@ impl JobLauncher for DetachedJobs {
             return;
         }
         let stop = CommandLine::new("systemctl", &["stop", "--quiet", "--", &unit_name(run)]);
-        for attempt in 0..MAX_STOPS {
+        for attempt in 0..MAX_STOP_ATTEMPTS {
             // The second attempt follows at once, since it usually finds that the unit is gone.
             if attempt > 1 {
                 std::thread::sleep(STOP_INTERVAL);
@@ -137,7 +137,7 @@ fn start_as_process(program: &Path, run: &RunFolder) -> Result<()> {
         .stderr(Stdio::null())
         .spawn()
         .map_err(ApplyError::io("start", program))?;
-    // Collect the exit status, so that no zombie remains during the session.
+    // Reap the child, so that no zombie remains during the session.
     std::thread::spawn(move || child.wait());
     Ok(())
 }

@@ -35,7 +35,7 @@ pub struct Session {
     pub(super) pending_run: Option<PendingRun>,
     /// The runs whose systemd units still have to be removed.
     pub(super) ended_runs: Vec<RunFolder>,
-    /// The play whose last reply may not have arrived yet. Its journal is deleted at the next request.
+    /// The play whose last reply may not have reached the operator. Its journal is deleted at the next request.
     answered_play: Option<RunFolder>,
 }
 
@@ -177,7 +177,7 @@ impl Session {
         self.answered_play = Some(run).filter(RunFolder::is_play);
     }
 
-    /// The operator sends the next request only after the last reply has arrived.
+    /// Deletes the journal of the previous play: a new request shows that the operator has received its last reply.
     fn delete_answered_play(&mut self, request: &Request) {
         let followed = match request {
             Request::Follow { run_id, .. } => Some(run_id),

@@ -131,7 +131,7 @@ impl Session {
         }
     }
 
-    /// An error is reported even if the journal cannot be read.
+    /// Returns no lines if the journal cannot be read, so that the caller can still report the unit's error.
     fn last_journal_lines(&self, unit: &str) -> Vec<String> {
         self.machine.journal(unit, JOURNAL_LINES).unwrap_or_default()
     }

@@ -10,8 +10,8 @@ const LABEL: &str = "mesoform.cluster";
 /// `podman rm --force` gives each container 10 s to stop.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Removes all containers of the cluster. Some are left after the end of the tasks if an executor
-/// was killed, or if the engine did not answer it.
+/// Removes all containers of the cluster. A container outlives its task if the executor was
+/// killed, or if the engine did not respond to the executor.
 pub fn remove_all(host: &Host, cluster: &str) -> Result<()> {
     for program in ["docker", "podman"] {
         let filter = format!("label={LABEL}={cluster}");

@@ -15,7 +15,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(170);
 /// Journal lines that an error shows.
 const JOURNAL_LINES: u32 = 30;
 
-/// Writes or deletes the engine's settings file, or creates a folder above it.
+/// Writes or deletes the engine's settings file, or creates one of its parent folders.
 pub fn write_settings(host: &mut Host, registries: &Registries, change: &Change) -> Result<()> {
     let observed = observe_engine(host)?;
     let path = Path::new(&change.subject);
@@ -80,7 +80,7 @@ fn start(host: &Host, unit: &str, on_event: &mut dyn FnMut(Event)) -> Result<()>
     if done.code == Some(0) {
         return Ok(());
     }
-    // `follow` returns the lines of both outputs as `stdout`.
+    // `follow` returns the lines of both stdout and stderr in `stdout`.
     let cause =
         done.stdout.lines().next().unwrap_or("the container engine did not start").to_owned();
     let lines = host.journal(unit, JOURNAL_LINES).unwrap_or_default();

@@ -12,7 +12,7 @@ pub fn create_directory(host: &mut Host, path: &Path, wanted: &Ownership) -> Res
     host.tree.create_folder(path, wanted.mode, owner)
 }
 
-/// A file with the right content only gets the right mode and owner.
+/// Writes the file. If its content is already correct, only sets the mode and owner.
 pub fn write(host: &mut Host, path: &Path, wanted: &Ownership, content: &str) -> Result<()> {
     let owner = Accounts::read(&host.tree)?.owner_ids(wanted)?;
     if hash(host, path)?.is_some_and(|hash| hash == sha256_hex(content)) {

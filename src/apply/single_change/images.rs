@@ -45,14 +45,14 @@ pub fn remove_pulled(host: &Host, folder: &Path) -> Result<()> {
     let images = pulled_images(host)?;
     for program in ["docker", "podman"] {
         for (id, names) in &images {
-            // A name may belong to another image by now.
+            // The tag may have moved to another image.
             for name in names {
                 let found = inspect(host, program, "{{.Id}}", name);
                 if found.is_some_and(|found| without_algorithm(&found) == without_algorithm(id)) {
                     remove(host, program, name);
                 }
             }
-            // Newer images may have taken all its names.
+            // The image is dangling if all its tags have moved to newer images.
             if inspect(host, program, "{{len .RepoTags}}", id).is_some_and(|names| names == "0") {
                 remove(host, program, id);
             }
@@ -61,7 +61,7 @@ pub fn remove_pulled(host: &Host, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// The names of each image, by id.
+/// Returns the tags of each pulled image, by image id.
 fn pulled_images(host: &Host) -> Result<BTreeMap<String, BTreeSet<String>>> {
     let agent = Path::new(AGENT_DIR);
     let mut images: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();

@@ -16,7 +16,7 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Output lines that a failure shows.
 const MAX_SHOWN_LINES: usize = 12;
 
-/// Installs the packages of `names` that `wanted` lists, separated by spaces.
+/// Installs the packages of `names` that are in `wanted`, a space-separated list.
 pub fn install(
     host: &mut Host,
     names: &PackageNames,
@@ -61,7 +61,7 @@ impl Installer<'_> {
         let arguments = self.manager.install_arguments(packages);
         let mut installed = self.call(self.manager.program(), arguments.clone())?;
         if installed.code != Some(0)
-            && PackageError::of(&installed.stdout) == Some(PackageError::Interrupted)
+            && PackageError::from_output(&installed.stdout) == Some(PackageError::Interrupted)
         {
             // Repair the packages of an installation that was killed.
             let configured = self
@@ -83,17 +83,17 @@ impl Installer<'_> {
         Err(ApplyError::Step { failure: failure(command, &updated, &installed) })
     }
 
-    /// Runs a command, and repeats it while another package manager holds the lock. In the result, `stdout`
+    /// Runs a command, and retries while another package manager holds the lock. In the result, `stdout`
     /// also has the lines of stderr.
     fn call(&mut self, program: &str, arguments: Vec<String>) -> Result<CommandResult> {
         let (name, value) = PackageManager::ENVIRONMENT;
         let started = Instant::now();
         loop {
-            let left = self.deadline.saturating_duration_since(Instant::now());
+            let remaining = self.deadline.saturating_duration_since(Instant::now());
             let call = CommandLine::new(program, &[])
                 .with_args(&arguments)
                 .with_env(name, value)
-                .with_timeout(left);
+                .with_timeout(remaining);
             let (on_event, last_report) = (&mut *self.on_event, &mut self.last_report);
             let done = self.commands.follow(&call, &mut |line| {
                 if last_report.is_none_or(|last_report| last_report.elapsed() >= REPORT_INTERVAL) {
@@ -102,7 +102,7 @@ impl Installer<'_> {
                 }
             })?;
             let locked = done.code != Some(0)
-                && PackageError::of(&done.stdout) == Some(PackageError::Locked);
+                && PackageError::from_output(&done.stdout) == Some(PackageError::Locked);
             if !locked || started.elapsed() >= self.lock_timeout {
                 return Ok(done);
             }
@@ -176,9 +176,9 @@ const ERROR_TEXTS: [(PackageError, &[&str]); 6] = [
 ];
 
 impl PackageError {
-    fn of(output: &str) -> Option<Self> {
-        let has = |(_, signs): &&(Self, &[&str])| signs.iter().any(|sign| output.contains(sign));
-        ERROR_TEXTS.iter().find(has).map(|(kind, _)| *kind)
+    fn from_output(output: &str) -> Option<Self> {
+        let matches_output = |(_, patterns): &&(Self, &[&str])| patterns.iter().any(|pattern| output.contains(pattern));
+        ERROR_TEXTS.iter().find(matches_output).map(|(kind, _)| *kind)
     }
 
     fn cure(self) -> &'static str {
@@ -200,8 +200,8 @@ impl PackageError {
 
 /// Lines that report errors, without progress output.
 fn error_lines(output: &str) -> impl DoubleEndedIterator<Item = &str> {
-    let signs = ["E:", "W:", "Err:", "Error", "error", "ERROR", "dpkg:"];
-    output.lines().filter(move |line| signs.iter().any(|sign| line.trim_start().starts_with(sign)))
+    let patterns = ["E:", "W:", "Err:", "Error", "error", "ERROR", "dpkg:"];
+    output.lines().filter(move |line| patterns.iter().any(|pattern| line.trim_start().starts_with(pattern)))
 }
 
 fn last_error(output: &str) -> Option<&str> {
@@ -209,18 +209,18 @@ fn last_error(output: &str) -> Option<&str> {
 }
 
 fn failure(command: String, updated: &CommandResult, installed: &CommandResult) -> Failure {
-    let how = match installed.code {
+    let exit_reason = match installed.code {
         Some(code) => format!("exited with code {code}"),
         None => "was killed".to_owned(),
     };
-    let cause = last_error(&installed.stdout).map_or(how.clone(), |line| format!("{how}: {line}"));
+    let cause = last_error(&installed.stdout).map_or(exit_reason.clone(), |line| format!("{exit_reason}: {line}"));
     // If no mirror can be reached, `apt-get update` succeeds and prints warnings only.
     let all_output = format!(
         "{}{}",
         error_lines(&updated.stdout).collect::<Vec<_>>().join("\n"),
         installed.stdout
     );
-    let cure = PackageError::of(&all_output)
+    let cure = PackageError::from_output(&all_output)
         .map_or("run the command by hand to see more", PackageError::cure);
     let mut lines: Vec<&str> = error_lines(&updated.stdout).collect();
     lines.extend(error_lines(&installed.stdout));

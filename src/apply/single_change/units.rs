@@ -1,8 +1,8 @@
 use crate::{Host, Result, UnitCommand};
 use mesoform_plan::{ChangeKind, inputs_file, unit_file};
 
-/// Enables or disables the unit for the next boot. Does not start it; units start in waves across
-/// all hosts.
+/// Enables or disables the unit for the next boot. Does not start it; a later phase starts units in
+/// dependency order across all hosts.
 pub fn enable_or_disable(host: &mut Host, unit: &str, kind: ChangeKind) -> Result<()> {
     match kind {
         ChangeKind::Enable | ChangeKind::Disable => {

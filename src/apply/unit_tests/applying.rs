@@ -49,7 +49,7 @@ fn plan_is_applied_to_new_host() {
     assert_eq!(test_host.fake.take_changing_calls(), [""; 0]);
 }
 
-/// The disk is full at the first write, then at the second one, and so on, until no write fails.
+/// Injects ENOSPC at the first write, then at the second, and so on, until no write fails.
 #[test]
 fn full_disk_keeps_old_files() {
     for successful_writes in 0.. {
@@ -291,7 +291,7 @@ pub fn certificate_plan(ca: &Authority) -> Plan {
     ])
 }
 
-/// Wherever a renewal is interrupted, key and certificate match, or are replaced.
+/// Wherever a renewal is interrupted, the key and certificate either match or are replaced by the next run.
 #[test]
 fn interrupted_certificate_change_is_repeated() {
     let ca = Authority::create("prod").unwrap();
@@ -309,8 +309,8 @@ fn interrupted_certificate_change_is_repeated() {
             let mut host = test_host.host();
             let writes_left = AtomicUsize::new(nth);
             host.tree.fault = Some(Box::new(move |at, path| {
-                let counts = at == fault && !path.ends_with("ca.crt");
-                if counts && writes_left.fetch_sub(1, Ordering::Relaxed) == 0 {
+                let is_targeted = at == fault && !path.ends_with("ca.crt");
+                if is_targeted && writes_left.fetch_sub(1, Ordering::Relaxed) == 0 {
                     return Err(Errno::ENOSPC.into());
                 }
                 Ok(())

@@ -8,7 +8,7 @@ use mesoform_plan::{Outcome, Reply, Request};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 
-/// Jobs that start only when the test says so, as with a slow systemd.
+/// Delays each job until the test signals it, to simulate a slow systemd.
 struct DelayedJobs {
     jobs: ThreadJobs,
     launched: Sender<()>,

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// Simulates the commands of a host: systemd, its journal, and the tools for users. Other programs
+/// Simulates the commands of a host: systemd, its journal, and `useradd` and related tools. Other programs
 /// run as scripts, if the test has placed them in `usr/bin`.
 #[derive(Clone)]
 pub struct FakeCommands {
@@ -121,7 +121,7 @@ impl FakeUnit {
 }
 
 impl FakeCommands {
-    /// Returns a call of the script that replaces this program, if there is one.
+    /// Returns the command line with the program replaced by its stub script, if there is one.
     fn stub(&self, call: &CommandLine) -> Option<CommandLine> {
         let program = self.root.join("usr/bin").join(&call.program);
         let program = program.is_file().then(|| program.display().to_string())?;

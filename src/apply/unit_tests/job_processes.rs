@@ -157,7 +157,7 @@ fn job_survives_lost_connection() {
     assert!(test_host.at("/var/lib/mesoform/lock").exists());
     assert!(!test_host.at("/etc/b").exists());
     let mut job = jobs.process.lock().unwrap().take().unwrap();
-    // The end of its input lets `useradd` continue.
+    // Closing the job's stdin lets `useradd` continue.
     drop(job.stdin.take());
     let mut next = test_host.session();
     let (events, reply) = next.request(Request::Follow { run_id: "r1".into(), offset: 1 });

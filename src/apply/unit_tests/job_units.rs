@@ -7,7 +7,7 @@ use crate::session::JobLauncher;
 use mesoform_plan::Reply;
 use std::sync::mpsc::{Sender, channel};
 
-/// Sends the ids of the runs whose units were removed.
+/// A launcher that reports the id of each run whose unit is removed.
 struct JobsWithUnits {
     jobs: ThreadJobs,
     removed_units: Sender<String>,

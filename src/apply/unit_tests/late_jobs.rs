@@ -64,7 +64,7 @@ fn job_that_starts_at_the_time_limit_either_runs_or_is_reported() {
     }
 }
 
-/// Starts a job that reports nothing before the session has checked its start twice.
+/// Starts a job that stays silent until the session has checked the start timeout twice.
 struct SlowReports {
     checks: Cell<u32>,
     checked_twice: Sender<()>,
@@ -85,7 +85,7 @@ impl JobLauncher for SlowReports {
         Ok(())
     }
 
-    /// The session calls this each time when it checks whether the job has started.
+    /// The session calls this each time it checks whether the job has started.
     fn start_timeout(&self) -> Duration {
         self.checks.set(self.checks.get() + 1);
         if self.checks.get() == 2 {

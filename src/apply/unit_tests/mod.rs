@@ -1,4 +1,4 @@
-//! Tests with a folder as the root of a host, and systemd in memory.
+//! Tests that use a temporary folder as the host's root, and a fake systemd.
 
 mod applying;
 mod commands;

@@ -11,7 +11,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-/// Start of all scripts. `note` records a call; `var/installed` lists the installed packages.
+/// Common header of the stub scripts. `note` records a call; `var/installed` lists the installed packages.
 const SCRIPT_HEAD: &str = "#!/bin/sh
 root=${0%/usr/bin/*}
 note() { echo \"${0##*/} $*\" >>\"$root/calls\"; }
@@ -262,7 +262,7 @@ esac
     assert_eq!(failure.cause, "exited with code 100: E: Unable to locate package docker.io");
     assert!(failure.cure.contains("reaches the mirrors"), "{failure}");
     assert!(failure.lines[1].contains("Temporary failure resolving"), "{failure}");
-    // The earlier changes stay, and the next run makes the others.
+    // The earlier changes stay, and the next run makes the remaining ones.
     stub(&test_host, "apt-get", APT);
     assert_eq!(apply(&test_host, &engine_plan(&[])).0, Outcome::Done { changed: 2 });
 }

@@ -15,7 +15,7 @@ fn only_trusted_links_are_followed() {
     fs::set_permissions(&root, PermissionsExt::from_mode(0o755)).unwrap();
     write().unwrap();
     fs::set_permissions(&root, PermissionsExt::from_mode(0o777)).unwrap();
-    // Other users follow their own links in any folder.
+    // The folder's mode matters only when running as root.
     if !nix::unistd::geteuid().is_root() {
         return;
     }

@@ -45,7 +45,7 @@ fn session_applies_plan_and_sends_events() {
     assert!(!test_host.at("/var/lib/mesoform/lock").exists());
 }
 
-/// A part of a play. Jobs of tests have no interpreter, so it fails at once.
+/// A request to run part of an Ansible play. It fails immediately, since test jobs have no `DocumentExecutor`.
 fn play(run_id: &str) -> Request {
     let document = DocumentRequest {
         language: Language::Play,
@@ -57,7 +57,7 @@ fn play(run_id: &str) -> Request {
     Request::Document { run_id: run_id.into(), document }
 }
 
-/// The connection may break while the last reply is on its way.
+/// The connection may break while the last reply is in flight.
 #[test]
 fn result_of_play_remains_until_the_next_request() {
     let test_host = TestHost::new();

@@ -50,7 +50,7 @@ impl TestHost {
         self.host().observe(query).unwrap()
     }
 
-    /// The pending changes in words.
+    /// Returns the pending changes, formatted as strings.
     pub fn pending_changes(&self, plan: &Plan) -> Vec<String> {
         let todo = plan_changes::pending_changes(plan, &self.observe(&state_query(plan)));
         todo.iter().map(ToString::to_string).collect()

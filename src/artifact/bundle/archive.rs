@@ -6,12 +6,12 @@ use std::io;
 use std::path::Path;
 use tar::{Builder, EntryType, Header};
 
-/// Files in every release, in addition to those in the folders [`DOCS`].
-const TEXTS: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];
-const DOCS: [&str; 2] = ["docs", "docs/design"];
+/// Files in every release, in addition to those in the folders [`DOC_FOLDERS`].
+const TOP_LEVEL_FILES: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];
+const DOC_FOLDERS: [&str; 2] = ["docs", "docs/design"];
 
 /// Returns a gzipped tar archive with the folder `name`, which contains the binary and the documents. Files
-/// have no time or owner, so that equal contents give equal archives.
+/// have no mtime or owner, so that the archive is reproducible.
 pub(super) fn create(
     name: &str,
     binary: &[u8],
@@ -25,7 +25,7 @@ pub(super) fn create(
     };
     add("mesoform", binary, 0o755)?;
     add("mesoform.cdx.json", sbom.as_bytes(), 0o644)?;
-    for text in TEXTS {
+    for text in TOP_LEVEL_FILES {
         add(text, &read(&root.join(text))?, 0o644)?;
     }
     for page in doc_pages(root)? {
@@ -40,7 +40,7 @@ pub(super) fn create(
 /// The pages of the documentation, sorted for reproducible archives.
 fn doc_pages(root: &Path) -> Result<Vec<String>> {
     let mut pages = Vec::new();
-    for folder in DOCS {
+    for folder in DOC_FOLDERS {
         let path = root.join(folder);
         let entries = std::fs::read_dir(&path).and_then(Iterator::collect::<io::Result<Vec<_>>>);
         for entry in entries.map_err(BundleError::io("read", &path))? {

@@ -43,7 +43,7 @@ impl GeneratedFiles {
         Ok(())
     }
 
-    /// Paths in a release, and contents.
+    /// Returns each file's path within a release, and its content.
     pub fn files(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(path, text)| (path.as_str(), text.as_str()))
     }

@@ -47,8 +47,8 @@ pub async fn bundle(
         return Err(ArtifactError::from(missing).into());
     }
     // Build all targets together: linking uses only one core, so other targets compile meanwhile.
-    let why = "the release needs an up-to-date binary";
-    checkout.build(&options.targets, Profile::Dist, tools.linker, why, on_event).await?;
+    let reason = "the release needs an up-to-date binary";
+    checkout.build(&options.targets, Profile::Dist, tools.linker, reason, on_event).await?;
     let binary_paths: Vec<_> =
         options.targets.iter().map(|target| checkout.binary_path(*target, Profile::Dist)).collect();
     let mut binaries = Vec::new();

@@ -6,7 +6,7 @@ use crate::checkout::{Checkout, MissingTools, Profile};
 use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
 
-/// Package formats of distributions. The Cargo.toml of the command line lists their contents.
+/// A Linux package format. The Cargo.toml of the `mesoform` crate lists the package contents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PackageFormat {
     Deb,

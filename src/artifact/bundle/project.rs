@@ -26,7 +26,7 @@ pub(super) struct Package {
     targets: Vec<PackageTarget>,
 }
 
-/// A library, a program or a macro of a crate.
+/// A cargo target, such as a library, a binary or a proc macro.
 #[derive(Clone, Deserialize)]
 struct PackageTarget {
     crate_types: Vec<String>,
@@ -52,7 +52,7 @@ struct Dependency {
 
 #[derive(Deserialize)]
 struct DependencyKind {
-    /// `dev` or `build`; `None` for the dependencies of the crate itself.
+    /// `dev` or `build`; `None` for a normal dependency.
     kind: Option<String>,
 }
 
@@ -91,7 +91,7 @@ impl Project {
     }
 }
 
-/// Returns the crates in the binary. They do not include build scripts, macros and their dependencies.
+/// Returns the crates in the binary. Excludes build dependencies, proc macros and their dependencies.
 fn linked_crates(
     root: &PackageId,
     packages: &BTreeMap<PackageId, Package>,

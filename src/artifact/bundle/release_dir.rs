@@ -13,7 +13,7 @@ pub struct ReleaseFile {
     pub name: String,
     pub path: PathBuf,
     pub bytes: u64,
-    /// In hexadecimal digits.
+    /// Hex-encoded.
     pub sha256: String,
 }
 

@@ -1,9 +1,9 @@
 use super::project::{Package, PackageId, Project};
 use serde_json::{Value, json};
 
-/// The list of components of a binary (SBOM) in the CycloneDX 1.5 format
-/// (https://cyclonedx.org/docs/1.5/json/). Without the optional time and serial number, so that
-/// equal binaries have equal lists.
+/// Returns the software bill of materials (SBOM) of a binary in the CycloneDX 1.5 format
+/// (https://cyclonedx.org/docs/1.5/json/). Omits the optional timestamp and serial number, so
+/// that the output is reproducible.
 pub(super) fn create(project: &Project) -> String {
     let libraries = project.crates.values().filter(|(package, _)| package.id != project.root);
     let root =
@@ -13,7 +13,7 @@ pub(super) fn create(project: &Project) -> String {
             crates.iter().filter_map(|id| reference(project, id)).collect();
         json!({ "ref": reference(project, id), "dependsOn": depends_on })
     };
-    let list = json!({
+    let sbom = json!({
         "$schema": "http://cyclonedx.org/schema/bom-1.5.schema.json",
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
@@ -22,7 +22,7 @@ pub(super) fn create(project: &Project) -> String {
         "components": libraries.map(|(package, _)| component(package, "library")).collect::<Vec<_>>(),
         "dependencies": project.crates.iter().map(dependencies).collect::<Vec<_>>(),
     });
-    format!("{list:#}\n")
+    format!("{sbom:#}\n")
 }
 
 fn component(package: &Package, kind: &str) -> Value {
@@ -60,17 +60,17 @@ mod tests {
     fn sbom_is_valid_cyclonedx() {
         let checkout = Checkout::around(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
         let project = Project::of(&checkout, Target::STATIC[0]).unwrap();
-        let list = create(&project);
-        validate(&list);
-        let has = |name: &str| list.contains(&format!("\"pkg:cargo/{name}@"));
-        assert!(has("mesoform") && has("rustls") && has("openraft"), "{list}");
+        let sbom = create(&project);
+        validate(&sbom);
+        let has = |name: &str| sbom.contains(&format!("\"pkg:cargo/{name}@"));
+        assert!(has("mesoform") && has("rustls") && has("openraft"), "{sbom}");
         // Only used by tests, build scripts and macros.
         assert!(!has("proptest") && !has("tonic-build") && !has("serde_derive"));
-        assert_eq!(list, create(&Project::of(&checkout, Target::STATIC[0]).unwrap()));
+        assert_eq!(sbom, create(&Project::of(&checkout, Target::STATIC[0]).unwrap()));
     }
 
-    /// Passes `list` to the validator of the CycloneDX project. The script installs it, and prints its path.
-    fn validate(list: &str) {
+    /// Passes `sbom` to the validator of the CycloneDX project. The script installs it, and prints its path.
+    fn validate(sbom: &str) {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/oracles/cyclonedx.sh");
         let installation = Command::new(script).output().unwrap();
         if !installation.status.success() {
@@ -83,7 +83,7 @@ mod tests {
         let mut command = Command::new(program.trim());
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
         let mut running = command.spawn().unwrap();
-        running.stdin.take().unwrap().write_all(list.as_bytes()).unwrap();
+        running.stdin.take().unwrap().write_all(sbom.as_bytes()).unwrap();
         let result = running.wait_with_output().unwrap();
         assert!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
     }

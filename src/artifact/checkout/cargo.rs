@@ -30,7 +30,7 @@ const SEPARATOR: &str = "\u{1f}";
 
 impl Checkout {
     /// Builds the binaries for `targets`. If something has to be compiled, `on_event` receives the
-    /// progress and the reason `why`. With [`Profile::Dist`], the binaries contain no path of this machine.
+    /// progress and the `reason` for the build. With [`Profile::Dist`], the binaries contain no local paths.
     ///
     /// # Errors
     /// A build fails; the error contains the end of cargo's output.
@@ -39,7 +39,7 @@ impl Checkout {
         targets: &[Target],
         profile: Profile,
         linker: Linker,
-        why: &str,
+        reason: &str,
         on_event: &(dyn Fn(BuildEvent) + Sync),
     ) -> Result<(), ArtifactError> {
         let verb = if linker == Linker::Zig { "zigbuild" } else { "build" };
@@ -55,7 +55,7 @@ impl Checkout {
         };
         let remap = match profile {
             Profile::Dist => self.remap_path_flags(),
-            // With other flags, cargo would compile all crates again that `cargo build --release` has compiled.
+            // With other flags, cargo would rebuild everything that `cargo build --release` has built.
             Profile::Release => Vec::new(),
         };
         let mut child = self
@@ -67,7 +67,7 @@ impl Checkout {
             .spawn()
             .map_err(|e| failed(e.to_string()))?;
         let target_names = targets.join(" and ");
-        let mut build_reporter = BuildReporter::new(&target_names, &command, why, on_event);
+        let mut build_reporter = BuildReporter::new(&target_names, &command, reason, on_event);
         if !is_current {
             build_reporter.announce();
         }
@@ -137,7 +137,7 @@ impl Checkout {
     }
 }
 
-/// Flags in addition to those in the checkout's configuration.
+/// Cargo arguments that add `rustc_flags` to the rustflags in the checkout's configuration.
 fn flags(linker: Linker, target: &str, rustc_flags: &[String]) -> Vec<String> {
     if linker == Linker::Zig || rustc_flags.is_empty() {
         return Vec::new();
@@ -196,8 +196,8 @@ mod tests {
 
         let events = Mutex::new(Vec::new());
         let on_event = |event: BuildEvent| events.lock().unwrap().push(event);
-        let (targets, why) = ([target], "the source has changed");
-        let build = || checkout.build(&targets, Profile::Release, Linker::BuiltIn, why, &on_event);
+        let (targets, reason) = ([target], "the source has changed");
+        let build = || checkout.build(&targets, Profile::Release, Linker::BuiltIn, reason, &on_event);
         let announcement = || {
             let events = std::mem::take(&mut *events.lock().unwrap());
             events.into_iter().find_map(|event| match event {
@@ -215,7 +215,7 @@ mod tests {
         assert!(text.contains("because the source has changed: `cargo build"), "{text}");
     }
 
-    /// The standard library's code for maps is compiled with the program, and contains the path of its source file.
+    /// `BTreeMap` is generic, so its code is compiled with the program and contains the path of its source file.
     #[tokio::test]
     async fn releases_contain_no_local_paths() {
         let folder = tempfile::tempdir().unwrap();

@@ -19,7 +19,7 @@ pub(super) enum CargoMessage {
 /// Splits the output into lines. The progress bar ends with a carriage return instead of a newline.
 #[derive(Debug, Default)]
 pub(super) struct CargoOutput {
-    /// The bytes since the last end of a line.
+    /// The bytes since the last line terminator.
     current_line: Vec<u8>,
     lines: Vec<String>,
 }
@@ -57,8 +57,8 @@ impl CargoOutput {
         if self.lines.len() > MAX_LINES {
             self.lines.remove(0);
         }
-        if let Some(what) = text.strip_prefix("Blocking waiting for file lock on ") {
-            return Some(CargoMessage::WaitsForLock(what.to_owned()));
+        if let Some(resource) = text.strip_prefix("Blocking waiting for file lock on ") {
+            return Some(CargoMessage::WaitsForLock(resource.to_owned()));
         }
         let compiles = text.strip_prefix("Compiling ").or(text.strip_prefix("Downloading "));
         compiles.map(|_| CargoMessage::Compiles(text.to_owned()))

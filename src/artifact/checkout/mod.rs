@@ -30,7 +30,7 @@ impl Checkout {
     /// The checkout that contains `folder`.
     pub fn around(folder: &Path) -> Option<Self> {
         let root = folder.ancestors().find(|dir| is_checkout(dir))?;
-        // Cargo reads a relative path from the folder in which it is called.
+        // Cargo resolves a relative path against its working directory.
         let configured = std::env::var_os("CARGO_TARGET_DIR").map(|dir| folder.join(dir));
         let target_dir = configured.unwrap_or_else(|| root.join("target"));
         Some(Self { root: root.to_owned(), target_dir })

@@ -4,15 +4,15 @@ use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 use tokio::process::ChildStderr;
 
-/// Interval of permanent progress messages, for logs and pipes.
+/// How often progress is also sent as a `Notice`, so that it appears in logs and pipes.
 const REPORT_EVERY: Duration = Duration::from_secs(30);
 
 /// Progress of a build.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BuildEvent {
-    /// A permanent message.
+    /// A message that stays in the output.
     Notice(String),
-    /// Progress that replaces the previous one.
+    /// A status line that overwrites the previous one.
     Progress(String),
 }
 
@@ -20,13 +20,13 @@ pub enum BuildEvent {
 pub(super) struct BuildReporter<'a> {
     targets: &'a str,
     command: &'a str,
-    why: &'a str,
+    reason: &'a str,
     on_event: &'a (dyn Fn(BuildEvent) + Sync),
     /// Locks of other cargo processes that were reported.
     reported_locks: BTreeSet<String>,
     /// When the build was announced.
     announced_at: Option<Instant>,
-    /// Time of the last permanent message.
+    /// Time of the last `Notice`.
     last_notice: Instant,
 }
 
@@ -34,11 +34,11 @@ impl<'a> BuildReporter<'a> {
     pub fn new(
         targets: &'a str,
         command: &'a str,
-        why: &'a str,
+        reason: &'a str,
         on_event: &'a (dyn Fn(BuildEvent) + Sync),
     ) -> Self {
         let (reported_locks, last_notice) = (BTreeSet::new(), Instant::now());
-        Self { targets, command, why, on_event, reported_locks, announced_at: None, last_notice }
+        Self { targets, command, reason, on_event, reported_locks, announced_at: None, last_notice }
     }
 
     /// Reports what is built, why, and with which command.
@@ -48,9 +48,9 @@ impl<'a> BuildReporter<'a> {
         }
         let now = Instant::now();
         (self.announced_at, self.last_notice) = (Some(now), now);
-        let Self { targets, command, why, .. } = self;
+        let Self { targets, command, reason, .. } = self;
         (self.on_event)(BuildEvent::Notice(format!(
-            "building mesoform for {targets}, because {why}: `{command}` (the first build takes \
+            "building mesoform for {targets}, because {reason}: `{command}` (the first build takes \
              minutes)"
         )));
     }
@@ -72,10 +72,10 @@ impl<'a> BuildReporter<'a> {
 
     fn report(&mut self, cargo_message: CargoMessage) {
         match cargo_message {
-            CargoMessage::WaitsForLock(what) => {
-                if self.reported_locks.insert(what.clone()) {
+            CargoMessage::WaitsForLock(resource) => {
+                if self.reported_locks.insert(resource.clone()) {
                     let message =
-                        format!("waiting for another cargo process, which has locked the {what}");
+                        format!("waiting for another cargo process, which has locked the {resource}");
                     (self.on_event)(BuildEvent::Notice(message));
                 }
             }

@@ -59,7 +59,7 @@ impl Tools {
         }
     }
 
-    /// The missing tools for `targets`. If cargo is missing, only cargo.
+    /// Returns the missing tools for `targets`. If cargo is missing, reports nothing else.
     pub fn missing(&self, targets: &[Target]) -> Option<MissingTools> {
         if !self.cargo {
             let cure = "curl https://sh.rustup.rs | sh".to_owned();

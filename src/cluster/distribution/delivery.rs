@@ -115,7 +115,7 @@ impl<'a> BinaryDelivery<'a> {
     /// Waits until there is a source, and reserves it.
     async fn wait_for_source(&self) -> NextSource {
         loop {
-            // Subscribe before asking, so that no notification is missed.
+            // Subscribe before checking for a source, so that no notification is missed.
             let changed = self.relay.state_changed.notified();
             let until = match self.reserve_source() {
                 NextSource::Wait(until) => until,

@@ -1,6 +1,6 @@
-//! Delivers the binary to hosts that lack it. The operator uploads it to each host if they are few
-//! or the uplink is fast. Otherwise the operator uploads it to the first ones, and these serve it
-//! to the others. [`Swarm`] decides, separately for each binary; the rest of this module does the
+//! Delivers the binary to hosts that lack it. If there are few hosts or the uplink is fast, the
+//! operator uploads it to each host. Otherwise the operator seeds a few hosts, which serve it to
+//! their peers. [`Swarm`] decides, separately for each binary; the rest of this module does the
 //! transfers.
 
 mod delivery;
@@ -67,7 +67,7 @@ impl Distribution {
         Ok(host.connection()?.session(&artifact.binary, mode, &on_progress).await?)
     }
 
-    /// Lets a host that already had the binary serve it, if others wait for a source.
+    /// Lets a host that already had the binary serve it, if other hosts are waiting for a source.
     pub async fn start_server_if_needed(&self, host: &HostRun) {
         let Some(artifact) = host.artifact.as_ref().filter(|_| !lacks_binary(host)) else {
             return;

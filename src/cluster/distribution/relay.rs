@@ -31,7 +31,7 @@ impl BinaryRelay {
         }
     }
 
-    /// Locks the swarm. Also returns the time since its start, which is its clock.
+    /// Locks the swarm. Also returns the time since the relay started, which the swarm's methods take as `now`.
     pub fn lock_swarm(&self) -> (MutexGuard<'_, Swarm>, Duration) {
         (self.swarm.lock().unwrap_or_else(PoisonError::into_inner), self.started_at.elapsed())
     }
@@ -58,7 +58,7 @@ impl BinaryRelay {
                 let source = BinaryUrl { authority, path: server.path.clone() };
                 self.lock_servers().insert(name.clone(), (source, server));
             }
-            // The other hosts use other sources.
+            // Not fatal: waiting hosts use another source.
             Err(cause) => {
                 let text = format!("the host cannot serve the binary: {cause}");
                 observer.on_event(RunEvent::Host { host: name.clone(), text });

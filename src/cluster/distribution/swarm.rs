@@ -11,14 +11,14 @@ const FETCH_ATTEMPTS: usize = 2;
 /// A host with this many consecutive failures is no longer used as a source.
 const MAX_SERVER_FAILURES: usize = 2;
 /// If uploads to all hosts take no longer than this, no host waits for another one.
-const QUICK_UPLOAD: Duration = Duration::from_secs(3);
+const FAST_UPLOAD_THRESHOLD: Duration = Duration::from_secs(3);
 /// While no host has the binary, an additional upload starts when the last one has taken 1.5 times as
 /// long as expected, since only the connection of that host may be slow. These are the limits of
 /// that delay.
 const MIN_EXTRA_UPLOAD_DELAY: Duration = Duration::from_secs(10);
 const MAX_EXTRA_UPLOAD_DELAY: Duration = Duration::from_secs(60);
 /// Simultaneous uploads while no host has the binary.
-const FIRST_UPLOADS: usize = 2;
+const MAX_SEED_UPLOADS: usize = 2;
 
 /// Where a host gets the binary.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub(super) enum NextSource {
     Upload,
     /// Download it from this host.
     Fetch(String),
-    /// Ask again after the next event, or at this time (since the start of the swarm).
+    /// Retry after the next event, or at this time (since the start of the swarm).
     Wait(Duration),
 }
 
@@ -195,19 +195,19 @@ impl Swarm {
             return None;
         }
         // Usually, an event ends this wait earlier.
-        let later = now + MIN_EXTRA_UPLOAD_DELAY;
+        let retry_time = now + MIN_EXTRA_UPLOAD_DELAY;
         if self.peers_for(host).next().is_some() {
-            return Some(later);
+            return Some(retry_time);
         }
         if self.peers.values().any(|peer| peer.failures < MAX_SERVER_FAILURES) {
-            // Other hosts can use these sources, but not this one.
+            // Working sources exist, but all of them have failed for this host.
             return None;
         }
         if self.starting_servers > 0
             || !self.fetching.is_empty()
-            || self.uplink.active_uploads() >= FIRST_UPLOADS
+            || self.uplink.active_uploads() >= MAX_SEED_UPLOADS
         {
-            return Some(later);
+            return Some(retry_time);
         }
         let expected = self.uplink.estimated_duration(0).unwrap_or_default();
         let next = self.uplink.latest_start()?
@@ -218,7 +218,7 @@ impl Swarm {
     fn is_uplink_fast(&self) -> bool {
         self.uplink
             .estimated_duration(self.unserved)
-            .is_some_and(|duration| duration <= QUICK_UPLOAD)
+            .is_some_and(|duration| duration <= FAST_UPLOAD_THRESHOLD)
     }
 
     /// Whether hosts cannot reach each other, or none can serve the binary.

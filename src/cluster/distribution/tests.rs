@@ -7,7 +7,7 @@ use std::time::Duration;
 /// Simulated time per step of the simulation.
 const STEP: Duration = Duration::from_millis(20);
 const MIB: u64 = 1 << 20;
-/// Bytes of the compressed binary.
+/// Size of the compressed binary in bytes.
 const SIZE: u64 = 10 * MIB;
 /// Duration of a download from a host that serves four downloads at the same time.
 const FETCH_DURATION: Duration = Duration::from_millis(800);
@@ -142,13 +142,13 @@ impl Simulation {
 }
 
 /// 20 Mbit/s.
-const SLOW: u64 = 2_500_000;
+const SLOW_UPLINK: u64 = 2_500_000;
 /// 1 Gbit/s.
-const QUICK: u64 = 125_000_000;
+const FAST_UPLINK: u64 = 125_000_000;
 
 #[test]
 fn slow_uplink_sends_binary_once() {
-    for (hosts, uplink) in [(4, SLOW), (5, SLOW), (20, SLOW), (200, SLOW), (20, SLOW / 8)] {
+    for (hosts, uplink) in [(4, SLOW_UPLINK), (5, SLOW_UPLINK), (20, SLOW_UPLINK), (200, SLOW_UPLINK), (20, SLOW_UPLINK / 8)] {
         let simulation = Simulation::new(hosts, uplink).run();
         assert_eq!(simulation.uploads, 1, "{hosts} hosts");
         assert!(
@@ -161,14 +161,14 @@ fn slow_uplink_sends_binary_once() {
 
 #[test]
 fn fast_uplink_sends_binary_to_all() {
-    let simulation = Simulation::new(20, QUICK).run();
+    let simulation = Simulation::new(20, FAST_UPLINK).run();
     assert_eq!(simulation.uploads, 20);
     assert!(simulation.now < Duration::from_secs(2), "{:?}", simulation.now);
 }
 
 #[test]
 fn very_slow_uplink_sends_binary_three_times_at_most() {
-    let simulation = Simulation::new(20, SLOW / 20).run();
+    let simulation = Simulation::new(20, SLOW_UPLINK / 20).run();
     assert!(simulation.uploads <= 3, "{}", simulation.uploads);
     assert!(simulation.now <= 3 * simulation.upload_duration(), "{:?}", simulation.now);
 }
@@ -176,7 +176,7 @@ fn very_slow_uplink_sends_binary_three_times_at_most() {
 /// Firewalls may allow known ports only.
 #[test]
 fn isolated_hosts_get_binary_from_operator() {
-    let mut simulation = Simulation::new(20, SLOW);
+    let mut simulation = Simulation::new(20, SLOW_UPLINK);
     simulation.isolated = simulation.hosts.keys().cloned().collect();
     let simulation = simulation.run();
     assert_eq!(simulation.uploads, 20);
@@ -189,7 +189,7 @@ fn isolated_hosts_get_binary_from_operator() {
 
 #[test]
 fn hosts_that_cannot_serve_do_not_delay_others() {
-    let mut simulation = Simulation::new(20, SLOW);
+    let mut simulation = Simulation::new(20, SLOW_UPLINK);
     simulation.cannot_serve = simulation.hosts.keys().cloned().collect();
     let simulation = simulation.run();
     assert_eq!(simulation.uploads, 20);
@@ -198,7 +198,7 @@ fn hosts_that_cannot_serve_do_not_delay_others() {
 
 #[test]
 fn one_isolated_host_gets_binary_from_operator() {
-    let mut simulation = Simulation::new(20, SLOW);
+    let mut simulation = Simulation::new(20, SLOW_UPLINK);
     simulation.isolated = BTreeSet::from(["h007".to_owned()]);
     let simulation = simulation.run();
     assert_eq!(simulation.uploads, 2);
@@ -206,7 +206,7 @@ fn one_isolated_host_gets_binary_from_operator() {
 
 #[test]
 fn failed_first_server_causes_few_more_uploads() {
-    let mut simulation = Simulation::new(20, SLOW);
+    let mut simulation = Simulation::new(20, SLOW_UPLINK);
     // h001 fails during the first four downloads from it.
     simulation
         .failed_sources

@@ -6,7 +6,7 @@ use std::time::Duration;
 /// Sent bytes that may still be in the buffers of SSH and of this process.
 const BUFFERED_BYTES: u64 = 3 << 20;
 /// The speed of an upload is known after the host has received this many bytes.
-const MIN_SAMPLE: u64 = 256 << 10;
+const MIN_SAMPLE_BYTES: u64 = 256 << 10;
 
 /// An upload that has sent nothing yet counts as started after this time, since the binary may have
 /// to be compressed first.
@@ -16,7 +16,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 pub(super) struct Uplink {
     uploads: BTreeMap<String, Upload>,
-    /// Bytes that are sent for one binary.
+    /// Size of one upload in bytes.
     size: u64,
     /// Bytes per second, for all uploads together.
     rate: Option<u64>,
@@ -43,7 +43,7 @@ impl Uplink {
         let Some(upload) = self.uploads.get_mut(host) else { return };
         let first_bytes_at = *upload.first_bytes_at.get_or_insert(now);
         let arrived = sent.saturating_sub(BUFFERED_BYTES);
-        if arrived >= MIN_SAMPLE {
+        if arrived >= MIN_SAMPLE_BYTES {
             upload.rate = Some(per_second(arrived, now.saturating_sub(first_bytes_at)));
             self.rate = Some(self.uploads.values().filter_map(|upload| upload.rate).sum());
         }

@@ -3,7 +3,7 @@ use crate::{Service, graph};
 use std::collections::BTreeSet;
 
 /// State of the cluster before the restart of a service on some hosts. The restart succeeds when
-/// the cluster is no worse.
+/// the cluster is at least as healthy as before.
 #[derive(Debug)]
 pub(crate) struct HealthBaseline {
     service: Service,
@@ -19,7 +19,7 @@ impl HealthBaseline {
         Self { service, hosts, unhealthy }
     }
 
-    /// Identifies a problem, since its message may change.
+    /// The key by which problems are compared. Excludes the message, which may change.
     fn host_and_service(problem: &HealthProblem) -> (Option<String>, Option<Service>) {
         (problem.host.clone(), problem.service)
     }

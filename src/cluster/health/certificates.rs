@@ -28,7 +28,7 @@ const REPLACE_CA: &str = "plan to replace it: `mesoform backup -o FILE`, `mesofo
                       `mesoform restore FILE`";
 
 /// Replaces [`RESTART_QUORUM`], since voters without valid certificates do not start.
-const RENEW_FIRST: &str = "`mesoform up` renews the certificates that have expired";
+const RENEW_CERTIFICATES_FIRST: &str = "`mesoform up` renews the certificates that have expired";
 
 /// When a certificate has expired, or will expire within its warning period.
 enum Expiry {
@@ -37,27 +37,27 @@ enum Expiry {
 }
 
 impl Health {
-    /// Checks the certificates of the hosts, and those in the operator's folder (`of_operator`).
+    /// Checks the certificates of the hosts, and those in the operator's folder.
     /// Their problems come first, since services without valid certificates do not start.
     #[must_use]
     pub fn with_certificates(
         mut self,
         reports: &Reports,
-        of_operator: &[CertificateView],
+        operator_certs: &[CertificateView],
         now: Timestamp,
     ) -> Self {
         let mut other_problems = std::mem::take(&mut self.problems);
         let hosts = reports.iter().filter_map(|(host, report)| Some((host, report.as_ref().ok()?)));
-        let mut root = of_operator.iter().find(|view| view.role == CA);
+        let mut root = operator_certs.iter().find(|view| view.role == CA);
         for (host, report) in hosts {
             self.check_certificates(Some(host), &report.certificates, now);
             self.check_renewal(host, report.renewal.as_ref());
             root = root.or_else(|| report.certificates.iter().find(|view| view.role == CA));
             if has_expired_voter(&report.certificates, now) {
-                renew_first(&mut other_problems);
+                suggest_renewal_instead_of_restart(&mut other_problems);
             }
         }
-        self.check_certificates(None, of_operator, now);
+        self.check_certificates(None, operator_certs, now);
         self.check_etcd_certificate(reports, now);
         if let Some(root) = root {
             self.check_root_ca(root, now);
@@ -66,7 +66,7 @@ impl Health {
         self
     }
 
-    /// Changes the remedies for an operator without the key of the root CA, whose `up` cannot renew
+    /// Adjusts the suggested fixes for an operator without the key of the root CA, whose `up` cannot renew
     /// the CAs of masters.
     #[must_use]
     pub fn without_ca_key(mut self) -> Self {
@@ -118,14 +118,14 @@ impl Health {
 
     fn check_root_ca(&mut self, root: &CertificateView, now: Timestamp) {
         match expiry_of(root, CA_WARNING_PERIOD, now) {
-            Some(Expiry::Expired(end)) => {
-                let message = format!("the cluster's CA expired on {}", end.strftime("%Y-%m-%d"));
+            Some(Expiry::Expired(expires_at)) => {
+                let message = format!("the cluster's CA expired on {}", expires_at.strftime("%Y-%m-%d"));
                 self.problems.push(HealthProblem::new(message, REPLACE_CA).made_permanent());
             }
-            Some(Expiry::ExpiresSoon(end)) => {
+            Some(Expiry::ExpiresSoon(expires_at)) => {
                 let message = format!(
                     "the cluster's CA expires on {}, and all certificates with it",
-                    end.strftime("%Y-%m-%d")
+                    expires_at.strftime("%Y-%m-%d")
                 );
                 self.warnings.push(HealthProblem::new(message, REPLACE_CA));
             }
@@ -133,7 +133,7 @@ impl Health {
         }
     }
 
-    /// Waiting does not solve a problem with a certificate.
+    /// Adds a permanent problem, since waiting never fixes a certificate.
     fn push_problem(&mut self, host: Option<&String>, message: String, cure: &str) {
         let problem = HealthProblem::new(message, cure).made_permanent();
         self.problems.push(HealthProblem { host: host.cloned(), ..problem });
@@ -141,14 +141,13 @@ impl Health {
 }
 
 fn has_expired_voter(all: &[CertificateView], now: Timestamp) -> bool {
-    let is_expired = |view: &CertificateView| view.not_after.is_some_and(|end| end <= now);
+    let is_expired = |view: &CertificateView| view.not_after.is_some_and(|expires_at| expires_at <= now);
     all.iter().any(|view| view.role == Role::Quorum.as_str() && is_expired(view))
 }
 
-/// Replaces the advice to restart the quorum by the one to renew its certificates.
-fn renew_first(problems: &mut [HealthProblem]) {
+fn suggest_renewal_instead_of_restart(problems: &mut [HealthProblem]) {
     for problem in problems.iter_mut().filter(|problem| problem.cure == RESTART_QUORUM) {
-        RENEW_FIRST.clone_into(&mut problem.cure);
+        RENEW_CERTIFICATES_FIRST.clone_into(&mut problem.cure);
     }
 }
 
@@ -157,12 +156,12 @@ fn warning_period(view: &CertificateView) -> Duration {
 }
 
 fn expiry_of(view: &CertificateView, warning_period: Duration, now: Timestamp) -> Option<Expiry> {
-    let end = view.not_after?;
+    let expires_at = view.not_after?;
     let warning_period = SignedDuration::try_from(warning_period).unwrap_or(SignedDuration::MAX);
-    if end <= now {
-        return Some(Expiry::Expired(end));
+    if expires_at <= now {
+        return Some(Expiry::Expired(expires_at));
     }
-    (end.duration_since(now) <= warning_period).then_some(Expiry::ExpiresSoon(end))
+    (expires_at.duration_since(now) <= warning_period).then_some(Expiry::ExpiresSoon(expires_at))
 }
 
 /// For example "the certificates of quorum and agent end on 2026-12-03 (in 13 days)", with the
@@ -171,8 +170,8 @@ fn expiry_message(found: &[(&CertificateView, Expiry)], now: Timestamp) -> Optio
     let (first, is_expired) = found
         .iter()
         .map(|(_, expiry)| match expiry {
-            Expiry::Expired(end) => (*end, true),
-            Expiry::ExpiresSoon(end) => (*end, false),
+            Expiry::Expired(expires_at) => (*expires_at, true),
+            Expiry::ExpiresSoon(expires_at) => (*expires_at, false),
         })
         .min()?;
     let mut roles: Vec<&str> = found.iter().map(|(view, _)| view.role.as_str()).collect();
@@ -182,14 +181,14 @@ fn expiry_message(found: &[(&CertificateView, Expiry)], now: Timestamp) -> Optio
         others => (format!("{} and {last}", others.join(", ")), false),
     };
     let day = first.strftime("%Y-%m-%d");
-    let whose = if is_single { "certificate of the" } else { "certificates of" };
+    let noun = if is_single { "certificate of the" } else { "certificates of" };
     if is_expired {
-        return Some(format!("the {whose} {roles} expired on {day}"));
+        return Some(format!("the {noun} {roles} expired on {day}"));
     }
     let ends = if is_single { "ends" } else { "end" };
     let days = match first.duration_since(now).as_hours() / 24 {
         1 => "one day".to_owned(),
         days => format!("{days} days"),
     };
-    Some(format!("the {whose} {roles} {ends} on {day} (in {days})"))
+    Some(format!("the {noun} {roles} {ends} on {day} (in {days})"))
 }

@@ -5,8 +5,8 @@ use crate::preflight::{CLOCK_CURE, clock_difference};
 use std::collections::BTreeMap;
 
 impl Health {
-    /// `skews` lists the hosts with wrong clocks, and the seconds by which these are ahead. A wrong
-    /// clock causes other problems, so it comes first.
+    /// `skews` maps each host with a wrong clock to its skew in seconds (positive if ahead). Clock
+    /// skew causes other problems, so it is listed first.
     #[must_use]
     pub(crate) fn with_clocks(mut self, skews: &BTreeMap<String, i64>) -> Self {
         let problem = |(host, seconds): (&String, &i64)| {

@@ -1,4 +1,4 @@
-//! Detects that a cluster has several quorums with leaders.
+//! Detects a split brain: one cluster with several quorums that each have a leader.
 
 use super::{Health, HealthProblem, Views};
 use crate::Service;
@@ -6,8 +6,8 @@ use crate::report::QuorumView;
 use std::collections::BTreeMap;
 
 impl Health {
-    /// Reports a cluster that has several quorums with leaders. Each lacks the writes to the
-    /// others.
+    /// Reports a cluster that has several quorums with leaders. Each quorum is missing the
+    /// writes that the other quorums accepted.
     pub(super) fn check_competing_quorums(&mut self, views: &Views) {
         let Some(CompetingQuorums { message, leaders }) = competing_quorums(&views.quorum) else {
             return;
@@ -49,7 +49,7 @@ pub(crate) fn competing_quorums(views: &[(&str, &QuorumView)]) -> Option<Competi
         let revision = members.iter().map(|(_, view)| view.revision).max().unwrap_or_default();
         format!("{id:x} on {} (revision {revision})", hosts.join(", "))
     };
-    // If the leader itself was not asked, the voter with the longest log.
+    // Falls back to the voter with the longest log if the leader itself was not queried.
     let leader = |members: &Vec<(&str, &QuorumView)>| {
         let best = members.iter().max_by_key(|(_, v)| (v.leader_id == v.member_id, v.raft_index));
         best.map(|(host, _)| (*host).to_owned())

@@ -1,5 +1,5 @@
 //! Checks an external etcd. Mesoform cannot repair it, so an unreachable member is only a warning
-//! as long as the others have consensus.
+//! as long as the other members have consensus.
 
 use super::{Health, HealthProblem, Reports};
 use crate::report::{EtcdMember, EtcdView};
@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 
 const EXTERNAL_ETCD: &str =
     "mesoform does not manage this etcd; see `etcdctl endpoint status` and the logs of its members";
-/// Added to [`EXTERNAL_ETCD`] for each error with TLS, since an etcd that refuses the certificate
+/// Added to [`EXTERNAL_ETCD`] for any error if TLS is enabled, since an etcd that refuses the certificate
 /// may only close the connection.
 const CORRECT_CERTIFICATES: &str = "if the cluster's certificates are the cause, correct the files \
     in mesoform_quorum_ca_file, mesoform_quorum_cert_file and mesoform_quorum_key_file, then run \
@@ -81,14 +81,14 @@ impl Health {
 
     /// The owner of etcd issues this certificate, so mesoform does not renew it.
     pub(super) fn check_etcd_certificate(&mut self, reports: &Reports, now: Timestamp) {
-        let Some(end) = views(reports).filter_map(|(_, view)| view.not_after).min() else { return };
+        let Some(expires_at) = views(reports).filter_map(|(_, view)| view.not_after).min() else { return };
         let margin = SignedDuration::try_from(RENEW_BEFORE).unwrap_or(SignedDuration::MAX);
-        if end.duration_since(now) > margin {
+        if expires_at.duration_since(now) > margin {
             return;
         }
-        let (day, is_expired) = (end.strftime("%Y-%m-%d"), end <= now);
-        let ends = if is_expired { "ended" } else { "ends" };
-        let message = format!("the cluster's client certificate for etcd {ends} on {day}");
+        let (day, is_expired) = (expires_at.strftime("%Y-%m-%d"), expires_at <= now);
+        let verb = if is_expired { "ended" } else { "ends" };
+        let message = format!("the cluster's client certificate for etcd {verb} on {day}");
         let cure = "replace the files in mesoform_quorum_cert_file and mesoform_quorum_key_file, \
             then run `mesoform up`";
         let problem = HealthProblem { permanent: is_expired, ..HealthProblem::new(message, cure) };

@@ -4,7 +4,7 @@ use super::{Health, HealthProblem, Views};
 use crate::report::Leader;
 use crate::{ClusterSpec, Service};
 
-const WAIT: &str = "wait some seconds; if the problem remains, check the quorum";
+const WAIT_THEN_CHECK_QUORUM: &str = "wait some seconds; if the problem remains, check the quorum";
 
 /// A host that answered, and the leader that it knows.
 pub(super) type KnownLeader<'a> = (&'a str, Option<&'a Leader>);
@@ -12,9 +12,9 @@ pub(super) type KnownLeader<'a> = (&'a str, Option<&'a Leader>);
 impl Health {
     pub(super) fn check_schedulers(&mut self, spec: &ClusterSpec, views: &Views) {
         let Some((host, view)) = views.schedulers.iter().find(|(_, view)| view.leading) else {
-            let known = views.schedulers.iter().map(|(host, view)| (*host, view.leader.as_ref()));
-            let known: Vec<KnownLeader> = known.collect();
-            return self.report_missing_leader(spec, views, Service::Scheduler, &known);
+            let known_leaders = views.schedulers.iter().map(|(host, view)| (*host, view.leader.as_ref()));
+            let known_leaders: Vec<KnownLeader> = known_leaders.collect();
+            return self.report_missing_leader(spec, views, Service::Scheduler, &known_leaders);
         };
         self.leading_scheduler = Some((*host).to_owned());
         self.scheduler_connected = view.connected_master.is_some();
@@ -29,35 +29,35 @@ impl Health {
         }
         if let Some(cause) = &view.refused {
             let message = format!("the leading scheduler refuses changes: {cause}");
-            self.problems.push(HealthProblem::new(message, WAIT).with_service(Service::Scheduler));
+            self.problems.push(HealthProblem::new(message, WAIT_THEN_CHECK_QUORUM).with_service(Service::Scheduler));
         }
     }
 
-    /// Reports why no host in `known` leads. With --limit, the leader may run on a host that was
-    /// not asked; then only hosts that know no leader are reported.
+    /// Reports why no host in `known_leaders` is the leader. With --limit, the leader may run on a host that was
+    /// not queried; then only hosts that know no leader are reported.
     pub(super) fn report_missing_leader(
         &mut self,
         spec: &ClusterSpec,
         views: &Views,
         service: Service,
-        known: &[KnownLeader],
+        known_leaders: &[KnownLeader],
     ) {
         let includes_all =
             |hosts: &[&str]| spec.hosts_with(service).all(|h| hosts.contains(&h.name.as_str()));
         let is_listed =
             |leader: &Leader| spec.hosts_with(service).any(|host| host.hostname == leader.host);
         let unlisted_leader =
-            known.iter().filter_map(|(_, leader)| *leader).find(|leader| !is_listed(leader));
+            known_leaders.iter().filter_map(|(_, leader)| *leader).find(|leader| !is_listed(leader));
         // An instance whose state is unknown may lead. `check_service` has reported it.
-        if known.is_empty() || views.with_unknown_state.contains(&service) {
+        if known_leaders.is_empty() || views.with_unknown_state.contains(&service) {
             return;
         }
         if !includes_all(&views.queried) {
-            self.report_hosts_without_leader(spec, service, known);
+            self.report_hosts_without_leader(spec, service, known_leaders);
         } else if let Some(unlisted_leader) = unlisted_leader {
             self.report_unlisted_leader(spec, service, unlisted_leader);
         } else if includes_all(&views.answered) {
-            let problem = HealthProblem::new(format!("there is no leading {service}"), WAIT);
+            let problem = HealthProblem::new(format!("there is no leading {service}"), WAIT_THEN_CHECK_QUORUM);
             self.problems.push(problem.with_service(service));
         } else {
             let message = format!("there is no leading {service} among the hosts that answered");
@@ -66,21 +66,21 @@ impl Health {
         }
     }
 
-    /// A host that names itself counts as one without a leader: it was elected, but does not lead
-    /// yet.
+    /// A host that reports itself as the leader counts as having no leader: it was elected, but has
+    /// not taken over yet.
     fn report_hosts_without_leader(
         &mut self,
         spec: &ClusterSpec,
         service: Service,
-        known: &[KnownLeader],
+        known_leaders: &[KnownLeader],
     ) {
         for host in spec.hosts_with(service) {
             let knows_no_leader = |(name, leader): &KnownLeader| {
                 *name == host.name && leader.is_none_or(|leader| leader.host == host.hostname)
             };
-            if known.iter().any(knows_no_leader) {
+            if known_leaders.iter().any(knows_no_leader) {
                 let message = format!("its {service} knows no leading {service}");
-                let problem = HealthProblem::new(message, WAIT).on_host(&host.name);
+                let problem = HealthProblem::new(message, WAIT_THEN_CHECK_QUORUM).on_host(&host.name);
                 self.problems.push(problem.with_service(service));
             }
         }

@@ -26,8 +26,8 @@ impl fmt::Display for LostQuorum {
     }
 }
 
-/// Returns a problem if the voters with data are no majority. Neither waiting nor a restart helps
-/// then.
+/// Returns a problem if the voters that still have their data are not a majority. Neither waiting
+/// nor a restart fixes this.
 pub(super) fn lost_majority(views: &Views) -> Option<HealthProblem> {
     let has_data =
         |(_, view): &&(&str, &QuorumView)| view.cluster_id != 0 && !view.roster.is_empty();
@@ -64,8 +64,8 @@ pub(super) fn lost_majority(views: &Views) -> Option<HealthProblem> {
     Some(HealthProblem::new(message, &cure))
 }
 
-/// Returns a problem if the voters on hosts that answer are no majority. A restart of these voters
-/// does not help then.
+/// Returns a problem if the voters on reachable hosts are not a majority. Restarting them does not
+/// fix this.
 pub(super) fn unreachable_majority(spec: &ClusterSpec, views: &Views) -> Option<HealthProblem> {
     let voters = spec.voters();
     let names = voters.iter().map(|voter| voter.name.as_str());

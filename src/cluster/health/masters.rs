@@ -16,9 +16,9 @@ impl Health {
         self.agents_wanted = spec.hosts_with(Service::Agent).count();
         let Some((host, view)) = views.masters.iter().find(|(_, view)| view.leading) else {
             self.check_agents_without_master(spec, views);
-            let known = views.masters.iter().map(|(host, view)| (*host, view.leader.as_ref()));
-            let known: Vec<KnownLeader> = known.collect();
-            return self.report_missing_leader(spec, views, Service::Master, &known);
+            let known_leaders = views.masters.iter().map(|(host, view)| (*host, view.leader.as_ref()));
+            let known_leaders: Vec<KnownLeader> = known_leaders.collect();
+            return self.report_missing_leader(spec, views, Service::Master, &known_leaders);
         };
         self.leading_master = Some((*host).to_owned());
         for host in spec.hosts_with(Service::Agent) {
@@ -73,8 +73,8 @@ impl Health {
         }
     }
 
-    /// With --limit, the leading master may not have been asked. Then the agents tell whether they
-    /// are registered.
+    /// With --limit, the leading master may not have been queried. In that case, uses the
+    /// registration state that each agent reports.
     fn check_agents_without_master(&mut self, spec: &ClusterSpec, views: &Views) {
         if spec.hosts_with(Service::Master).all(|host| views.queried.contains(&host.name.as_str()))
         {
@@ -88,8 +88,8 @@ impl Health {
         }
     }
 
-    /// A fenced agent accepts only messages from the masters of another quorum. Only the operator
-    /// can change this.
+    /// A fenced agent rejects the leading master because it has seen the masters of another quorum.
+    /// Only the operator can resolve this.
     fn report_fenced_agent(&mut self, host: &HostSpec, agent: &FencedEntry, view: &MasterView) {
         let or_unknown =
             |quorum: &Option<String>| quorum.clone().unwrap_or_else(|| "unknown".into());
@@ -117,7 +117,7 @@ impl Health {
         self.problems.push(problem.with_service(Service::Agent).made_permanent());
     }
 
-    /// The tasks of a disconnected framework use resources until its failover time-out ends.
+    /// The tasks of a disconnected framework use resources until its failover timeout expires.
     fn report_orphaned_tasks(&mut self, framework: &FrameworkEntry, view: &MasterView) {
         if !framework.recovered || framework.connected || framework.tasks == 0 {
             return;

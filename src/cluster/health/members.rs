@@ -12,9 +12,9 @@ impl Health {
         if competing_quorums(&views.quorum).is_some() {
             return;
         }
-        let knows = |view: &&QuorumView| view.leader_id != 0 && !view.roster.is_empty();
+        let knows_members = |view: &&QuorumView| view.leader_id != 0 && !view.roster.is_empty();
         let voters = views.quorum.iter().map(|(_, view)| *view);
-        let Some(newest) = voters.filter(knows).max_by_key(|view| view.raft_index) else { return };
+        let Some(newest) = voters.filter(knows_members).max_by_key(|view| view.raft_index) else { return };
         for host in spec.hosts_with(Service::Quorum) {
             let Some((_, view)) = views.quorum.iter().find(|(name, _)| *name == host.name) else {
                 continue;
@@ -27,7 +27,7 @@ impl Health {
                 }
                 Some(_) => {}
                 None if view.cluster_id != 0 && view.cluster_id != newest.cluster_id => {
-                    // Drop the voter's own message, which names manual steps: `up` does the same.
+                    // Drop the voter's own message. It lists manual steps that `up` performs automatically.
                     let is_from_voter = |problem: &HealthProblem| {
                         problem.service == Some(Service::Quorum)
                             && problem.host.as_ref() == Some(&host.name)

@@ -30,7 +30,7 @@ impl Accounts {
         }
     }
 
-    /// Permissions for files that belong to root, or to the current user without root.
+    /// Permissions for files that belong to root, or to the current user in a local cluster.
     pub fn root_ownership(self, mode: u32) -> Ownership {
         Ownership::new(self.root(), self.root(), mode)
     }

@@ -32,11 +32,11 @@ fn remove_packages_unit() -> Vec<Step> {
     ]
 }
 
-/// Keeps the engine and its packages, since others may use them, and removes everything that only
-/// mesoform uses.
+/// Removes everything that only mesoform uses. Keeps the engine and its packages, since other
+/// software may use them.
 pub(super) fn remove_mesoform_files() -> Vec<Step> {
     let mut steps = remove_packages_unit();
-    // Docker's settings file may also have settings of others; Podman's is only for mesoform.
+    // Docker's settings file may also hold settings that mesoform did not write. Podman's does not.
     let settings = ContainerEngine::Podman.settings_file().map(Path::to_owned);
     steps.extend(settings.map(|path| Step::Absent { path, recursive: false }));
     steps

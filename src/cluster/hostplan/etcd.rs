@@ -14,7 +14,7 @@ use std::path::PathBuf;
 const CLIENT_SERVICES: [Service; 2] = [Service::Master, Service::Scheduler];
 
 /// File that marks the host of a cluster with an external etcd, and contains the prefix of its
-/// keys. `up` refuses to change the kind of quorum or the prefix, since the data would stay behind.
+/// keys. `up` refuses to change the kind of quorum or the prefix, since the data is not migrated.
 pub(crate) fn marker_file(paths: &HostPaths) -> PathBuf {
     paths.etc.join("etcd")
 }

@@ -79,7 +79,7 @@ fn drop_in_folder(name: &str) -> PathBuf {
     unit_file(&format!("{}.d", unit_name(name)))
 }
 
-/// Removes all additions except folders, which may contain other files.
+/// Removes the operator's extra files and units. Keeps folders, which may contain other files.
 pub(super) fn remove(host: &HostSpec, paths: &HostPaths) -> Vec<Step> {
     let extras = &host.extras;
     let units = || extras.units.iter().map(|unit| &unit.name).rev();

@@ -1,4 +1,4 @@
-//! Folders, the binary and its links, certificates and credentials.
+//! Folders, the binary and its symlinks, certificates and credentials.
 
 use super::accounts::Accounts;
 use super::{BinaryRef, HostContext, PlanBuilder, renewal};
@@ -35,10 +35,10 @@ pub(super) fn directories(host: &HostSpec, paths: &HostPaths, accounts: Accounts
 
 /// Folder with the prepared data of an aborted restore, which the next restore creates again. The
 /// name is defined in the crate `quorum`.
-const STAGED: &str = ".staged";
+const STAGED_RESTORE_DIR: &str = ".staged";
 
 pub(super) fn remove_staged_restore(host: &HostSpec, paths: &HostPaths) -> Option<Step> {
-    let path = paths.var.join(Service::Quorum.name()).join(STAGED);
+    let path = paths.var.join(Service::Quorum.name()).join(STAGED_RESTORE_DIR);
     host.runs(Service::Quorum).then_some(Step::Absent { path, recursive: true })
 }
 
@@ -71,7 +71,7 @@ pub(super) fn remove_first_boot_units() -> Vec<Step> {
     steps
 }
 
-/// Each service has its own link to a version, so that services upgrade one by one.
+/// Each service has its own symlink to a version, so that services upgrade one by one.
 pub(super) fn service_link(paths: &HostPaths, service: Service) -> std::path::PathBuf {
     paths.bin.join(format!("mesoform-{service}"))
 }

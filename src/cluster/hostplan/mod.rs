@@ -33,7 +33,7 @@ const SPARE_VERSIONS: usize = 2;
 /// The binary for a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BinaryRef {
-    /// In hexadecimal digits.
+    /// Hex-encoded.
     pub sha256: String,
     /// In bytes.
     pub size: u64,

@@ -5,14 +5,14 @@ use mesoform_plan::{Plan, Step};
 pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Plan {
     let paths = HostPaths::system();
     let absent = |path: std::path::PathBuf| Step::Absent { path, recursive: true };
-    // These units come first: the services wait for them, and one would download the binary again.
+    // These units come first: the services wait for them, and the fetch unit would download the binary again.
     let mut steps = super::layout::remove_first_boot_units();
     let services = Service::ALL.iter().rev();
     steps.extend(services.map(|service| Step::UnitAbsent { name: service.unit() }));
     steps.extend(super::renewal::remove_units(&paths));
     steps.extend(super::extras::remove(host, &paths));
     steps.extend(super::engine::remove_mesoform_files());
-    // Tasks survive the end of their agent, so stop their slices as well.
+    // Tasks outlive their agent, so stop their slices as well.
     for slice in ["mesoform-tasks.slice", "mesoform.slice"] {
         steps.push(Step::UnitAbsent { name: slice.into() });
     }

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 const TIMER: &str = "mesoform-certificates.timer";
 const SERVICE: &str = "mesoform-certificates.service";
-/// In the order of their removal: the timer would start the service again.
+/// In removal order: the timer comes first, since it would start the service again.
 pub(super) const UNITS: [&str; 2] = [TIMER, SERVICE];
 
 /// The CA of a master. Its key is generated on the host and belongs to the master's user.
@@ -32,7 +32,7 @@ pub(super) fn issuer(
 }
 
 pub(super) fn issuer_files(paths: &HostPaths) -> [PathBuf; 2] {
-    ["crt", "key"].map(|ending| paths.pki.join(format!("{}.{ending}", Role::Issuer)))
+    ["crt", "key"].map(|extension| paths.pki.join(format!("{}.{extension}", Role::Issuer)))
 }
 
 pub(super) fn steps(

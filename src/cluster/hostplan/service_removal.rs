@@ -6,7 +6,7 @@ use mesoform_plan::{Plan, Step};
 use std::path::PathBuf;
 
 /// Prefix of old data that was moved aside when a new quorum started. It may be the last copy.
-const LAST_COPY: &str = ".replaced-";
+const LAST_COPY_PREFIX: &str = ".replaced-";
 
 /// Files that show that a service is or was installed: its unit file, which is removed when the
 /// service is stopped, and its settings, which are removed last. After an interruption, one of them
@@ -25,7 +25,7 @@ pub(crate) fn stop_plan(cluster: &str, host: &str, service: Service) -> Plan {
     Plan::new(cluster, host, units.into_iter().map(|name| Step::UnitAbsent { name }).collect())
 }
 
-/// Removes a stopped service from a host that stays in the cluster. `data` lists the names in its
+/// Removes a stopped service from a host that stays in the cluster. `data` lists the entries of its
 /// data folder. The settings are removed last, so that the next run completes an interrupted removal.
 pub(crate) fn service_removal_plan(
     cluster: &str,
@@ -64,7 +64,7 @@ pub(crate) fn last_copies(service: Service, data: &[String]) -> Vec<PathBuf> {
 }
 
 fn is_last_copy(name: &str) -> bool {
-    name.starts_with(LAST_COPY)
+    name.starts_with(LAST_COPY_PREFIX)
 }
 
 #[cfg(test)]

@@ -180,8 +180,8 @@ impl HostContext<'_> {
     }
 }
 
-/// The wildcard address: services listen on all addresses of the host. The one of IPv6 includes IPv4, but some hosts
-/// have no IPv6. A name counts as IPv4: plans must not depend on the DNS of the machine that makes them.
+/// The wildcard address: services listen on all addresses of the host. `::` also accepts IPv4, but some hosts
+/// have no IPv6. A hostname counts as IPv4, since plans must not depend on DNS on the operator's machine.
 pub(crate) fn all_addresses(host: &HostSpec) -> IpAddr {
     match host.address.parse() {
         Ok(IpAddr::V6(_)) => Ipv6Addr::UNSPECIFIED.into(),

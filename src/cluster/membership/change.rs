@@ -36,9 +36,9 @@ impl fmt::Display for MembershipChange {
     }
 }
 
-/// Returns the changes after which exactly the hosts in `wanted`, the voters in the inventory,
-/// vote. Without `prune`, other members stay. Returns nothing if the quorum does not exist yet,
-/// since it is formed automatically.
+/// Returns the changes needed so that the voting members are exactly `wanted`, the voters in the
+/// inventory. Without `prune`, other members stay. Returns nothing if the quorum does not exist
+/// yet, since it is formed automatically.
 pub fn membership_changes(
     wanted: &BTreeSet<String>,
     prune: bool,

@@ -6,7 +6,7 @@ use std::fmt;
 /// One change of the quorum's members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberStep {
-    /// A learner that has caught up gets a vote. It replaces a voter of the same name.
+    /// Promotes a learner that has caught up. It replaces any voter of the same name.
     Promote {
         id: u64,
         name: String,
@@ -47,7 +47,7 @@ pub enum NextStep {
     Do(MemberStep),
     /// Check again, because these voters are about to join.
     Wait(BTreeSet<String>),
-    /// The step would end consensus, or create a second quorum.
+    /// The step would lose the majority, or create a second quorum.
     Refuse(String),
     Done,
 }
@@ -81,7 +81,7 @@ pub fn next_step(wanted: &BTreeSet<String>, prune: bool, quorum: &QuorumState) -
 }
 
 /// Returns an error message if no member of the quorum is in `wanted`, the voters in the inventory.
-/// These would form a quorum of their own.
+/// The wanted voters would then form a second quorum.
 pub fn no_common_voter(wanted: &BTreeSet<String>, quorum: &QuorumState) -> Option<String> {
     if quorum.members.is_empty()
         || quorum.members.iter().any(|member| wanted.contains(&member.name))
@@ -138,7 +138,7 @@ fn stale_learner<'s>(
 }
 
 /// The next member to remove: learners first, then dead voters. Live voters stay until all wanted
-/// ones vote.
+/// voters are voting members.
 fn next_removal<'s>(
     wanted: &BTreeSet<String>,
     quorum: &'s QuorumState,

@@ -28,7 +28,7 @@ impl From<&QuorumView> for RunningVoter {
 }
 
 impl QuorumState {
-    /// Builds the state from the reports of the hosts. These do not tell which members are alive,
+    /// Builds the state from the reports of the hosts. Reports do not say which members are alive,
     /// so none counts as alive.
     pub fn of(reports: &Reports) -> Self {
         let views: Vec<(&String, &QuorumView)> = quorum_views(reports).collect();

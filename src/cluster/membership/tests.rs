@@ -205,7 +205,7 @@ fn simulations() -> impl Strategy<Value = (Simulation, BTreeSet<String>)> {
 }
 
 proptest! {
-    /// From any state, every step keeps a majority alive, the steps end, and then either all wanted
+    /// From any state, every step keeps a majority alive, the steps terminate, and then either all wanted
     /// voters vote or there is an error.
     #[test]
     fn membership_changes_end_and_keep_majority((simulation, wanted) in simulations(), prune: bool) {

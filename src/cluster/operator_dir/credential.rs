@@ -89,17 +89,17 @@ impl AdminCredential {
         let text = read_secret(path)?;
         let file: AdminFile =
             serde_saphyr::from_str(text.expose()).map_err(|e| malformed(path, &e))?;
-        let wrong = |cause: &str| malformed(path, &cause);
+        let invalid = |cause: &str| malformed(path, &cause);
         match (file.password, file.salt, file.line) {
             (Some(password), Some(salt), None) => {
-                let salt = hex::decode(&salt).map_err(|_| wrong("the salt is not hexadecimal"))?;
+                let salt = hex::decode(&salt).map_err(|_| invalid("the salt is not hexadecimal"))?;
                 if file.user.is_empty() || file.user.contains(':') {
-                    return Err(wrong("the user is empty or contains a colon"));
+                    return Err(invalid("the user is empty or contains a colon"));
                 }
                 Ok(Some(Self::new(file.user, Secret::new(password), &salt)))
             }
-            (None, None, Some(line)) => Self::of_line(&line).map(Some).map_err(wrong),
-            _ => Err(wrong("the file needs password and salt, or line")),
+            (None, None, Some(line)) => Self::of_line(&line).map(Some).map_err(invalid),
+            _ => Err(invalid("the file needs password and salt, or line")),
         }
     }
 

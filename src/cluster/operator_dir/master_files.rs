@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Prefix of the folder to which `mesoform adopt` moves the files of another cluster.
-const REPLACED: &str = "replaced-";
+const REPLACED_PREFIX: &str = "replaced-";
 
 /// Files of a master's host, read over SSH by an operator without the key of the root CA.
 #[derive(Debug)]
@@ -31,10 +31,10 @@ impl MasterFiles {
     fn authority(&self, ca_pem: &str) -> Result<Authority, OperatorDirError> {
         let authority =
             Authority::with_master_ca(ca_pem, &self.master_ca_pem, &self.master_ca_key)?;
-        // Certificates expire with the CA that signed them at the latest.
-        let end = inspect(&self.master_ca_pem, ca_pem)?.not_after;
-        if end <= Timestamp::now() {
-            return Err(OperatorDirError::MasterCaExpired(end));
+        // A certificate cannot outlive the CA that signed it.
+        let expires_at = inspect(&self.master_ca_pem, ca_pem)?.not_after;
+        if expires_at <= Timestamp::now() {
+            return Err(OperatorDirError::MasterCaExpired(expires_at));
         }
         Ok(authority)
     }
@@ -47,14 +47,14 @@ impl OperatorDir {
     /// returned.
     ///
     /// # Errors
-    /// The files in `found` do not belong together, or the folder cannot be written to.
+    /// The files in `files` do not belong together, or the folder cannot be written to.
     pub(crate) fn adopt(
         dir: &Path,
         cluster: &str,
-        found: &MasterFiles,
+        files: &MasterFiles,
         new_password: bool,
     ) -> Result<(Self, Option<PathBuf>), OperatorDirError> {
-        let signer = found.authority(&found.ca_pem)?;
+        let signer = files.authority(&files.ca_pem)?;
         make_folder(dir)?;
         let lock = lock_folder(dir)?;
         let is_same = |old: CaInfo| old.fingerprint == signer.fingerprint();
@@ -63,7 +63,7 @@ impl OperatorDir {
         let replaced = is_foreign.then(|| move_aside(dir)).transpose()?;
         let file = credential_file(dir);
         let kept = AdminCredential::load(&file).ok().flatten();
-        let credential = match &found.credentials {
+        let credential = match &files.credentials {
             _ if new_password => AdminCredential::generate(),
             Some(line) => match kept.filter(|kept| kept.line().trim() == line.trim()) {
                 Some(kept) => kept,
@@ -82,10 +82,10 @@ impl OperatorDir {
     /// is due.
     ///
     /// # Errors
-    /// The files in `found` do not belong together or have expired, or the folder cannot be written
+    /// The files in `files` do not belong together or have expired, or the folder cannot be written
     /// to.
-    pub(crate) fn with_master_ca(&self, found: &MasterFiles) -> Result<Self, OperatorDirError> {
-        let authority = found.authority(self.certificate_pem())?;
+    pub(crate) fn with_master_ca(&self, files: &MasterFiles) -> Result<Self, OperatorDirError> {
+        let authority = files.authority(self.certificate_pem())?;
         authority.issue_operator(&self.dir)?;
         let (dir, credential) = (self.dir.clone(), self.credential.clone());
         Ok(Self { dir, authority: Arc::new(authority), credential, is_new: self.is_new })
@@ -93,28 +93,28 @@ impl OperatorDir {
 }
 
 fn make_folder(dir: &Path) -> Result<(), OperatorDirError> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(dir);
-    made.map_err(|source| IdentityError::Write { path: dir.to_owned(), source }.into())
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(dir);
+    created.map_err(|source| IdentityError::Write { path: dir.to_owned(), source }.into())
 }
 
 /// Moves the CA, certificates and password of another cluster to a new subfolder, and returns its
 /// path.
 fn move_aside(dir: &Path) -> Result<PathBuf, OperatorDirError> {
     let now = Timestamp::now().strftime("%Y%m%dT%H%M%SZ");
-    let aside = dir.join(format!("{REPLACED}{now}"));
-    make_folder(&aside)?;
+    let backup_dir = dir.join(format!("{REPLACED_PREFIX}{now}"));
+    make_folder(&backup_dir)?;
     // `ca.crt` is moved last: until then, the folder belongs to the other cluster, and a new
     // attempt moves the rest.
     for name in ["admin.yml", "operator.crt", "operator.key", "ca.key", "ca.crt"] {
         let path = dir.join(name);
-        match std::fs::rename(&path, aside.join(name)) {
+        match std::fs::rename(&path, backup_dir.join(name)) {
             Err(source) if source.kind() != ErrorKind::NotFound => {
                 return Err(OperatorDirError::Move { path, source });
             }
             _ => {}
         }
     }
-    Ok(aside)
+    Ok(backup_dir)
 }
 
 #[cfg(test)]
@@ -132,7 +132,7 @@ mod tests {
         master_files_with(operator_dir, Grant::new(Role::Issuer, "h1"))
     }
 
-    /// Same as [`master_files`], with this content of the certificate of the master's CA.
+    /// Same as [`master_files`], but issues the master's CA certificate with `grant`.
     fn master_files_with(operator_dir: &OperatorDir, grant: Grant) -> MasterFiles {
         let request = KeyRequest::generate().unwrap();
         MasterFiles {
@@ -146,13 +146,13 @@ mod tests {
     #[test]
     fn adopted_folder_has_no_root_key() {
         let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let made = OperatorDir::open_or_create(first.path(), "c").unwrap();
+        let created = OperatorDir::open_or_create(first.path(), "c").unwrap();
         let (adopted, replaced) =
-            OperatorDir::adopt(second.path(), "c", &master_files(&made), KEEP_PASSWORD).unwrap();
+            OperatorDir::adopt(second.path(), "c", &master_files(&created), KEEP_PASSWORD).unwrap();
         assert_eq!(replaced, None);
         for operator_dir in [adopted, OperatorDir::open_or_create(second.path(), "c").unwrap()] {
-            assert_eq!(operator_dir.certificate_pem(), made.certificate_pem());
-            assert_eq!(operator_dir.credential.line(), made.credential.line());
+            assert_eq!(operator_dir.certificate_pem(), created.certificate_pem());
+            assert_eq!(operator_dir.credential.line(), created.credential.line());
             assert!(
                 operator_dir.credential.password.is_none() && !operator_dir.authority.has_key()
             );
@@ -161,35 +161,35 @@ mod tests {
             !second.path().join("ca.key").exists() && !second.path().join("issuer.key").exists()
         );
         let (changed, _) =
-            OperatorDir::adopt(second.path(), "c", &master_files(&made), NEW_PASSWORD).unwrap();
+            OperatorDir::adopt(second.path(), "c", &master_files(&created), NEW_PASSWORD).unwrap();
         assert!(changed.credential.password.is_some());
         // An operator who has the folder keeps the CA's key and the password.
         let (same, _) =
-            OperatorDir::adopt(first.path(), "c", &master_files(&made), KEEP_PASSWORD).unwrap();
+            OperatorDir::adopt(first.path(), "c", &master_files(&created), KEEP_PASSWORD).unwrap();
         assert!(same.authority.has_key() && same.credential.password.is_some());
     }
 
     #[test]
     fn expired_master_ca_is_refused() {
         let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let made = OperatorDir::open_or_create(first.path(), "c").unwrap();
+        let created = OperatorDir::open_or_create(first.path(), "c").unwrap();
         let expired = Grant { lifetime: Duration::ZERO, ..Grant::new(Role::Issuer, "h1") };
-        let found = master_files_with(&made, expired);
+        let files = master_files_with(&created, expired);
         let error =
-            OperatorDir::adopt(second.path(), "c", &found, KEEP_PASSWORD).unwrap_err().to_string();
+            OperatorDir::adopt(second.path(), "c", &files, KEEP_PASSWORD).unwrap_err().to_string();
         assert!(error.contains("on the machine that has the key"), "{error}");
         assert!(!OperatorDir::exists(second.path()));
-        assert!(matches!(made.with_master_ca(&found), Err(OperatorDirError::MasterCaExpired(_))));
+        assert!(matches!(created.with_master_ca(&files), Err(OperatorDirError::MasterCaExpired(_))));
     }
 
     #[test]
     fn files_of_another_cluster_are_moved_aside() {
         let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let made = OperatorDir::open_or_create(first.path(), "c").unwrap();
+        let created = OperatorDir::open_or_create(first.path(), "c").unwrap();
         OperatorDir::open_or_create(second.path(), "c").unwrap();
         let (adopted, replaced) =
-            OperatorDir::adopt(second.path(), "c", &master_files(&made), KEEP_PASSWORD).unwrap();
-        assert_eq!(adopted.authority.fingerprint(), made.authority.fingerprint());
+            OperatorDir::adopt(second.path(), "c", &master_files(&created), KEEP_PASSWORD).unwrap();
+        assert_eq!(adopted.authority.fingerprint(), created.authority.fingerprint());
         assert!(!adopted.authority.has_key());
         assert!(replaced.unwrap().join("ca.key").exists());
     }

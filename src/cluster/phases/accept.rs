@@ -54,7 +54,7 @@ pub async fn accept_quorum(
     Ok(run.summary.clone())
 }
 
-/// Gets the agents that refuse the leading master from the report of this master.
+/// Finds the agents that refuse the leading master, using that master's report.
 fn find_refusing_agents(run: &Run, reports: &Reports) -> Result<QuorumAcceptance, RunError> {
     let (master, view) = leading_master(reports).ok_or_else(|| {
         RunError::Refused(
@@ -88,8 +88,8 @@ fn leading_master(reports: &Reports) -> Option<(&str, &MasterView)> {
     })
 }
 
-/// Whether `text` is a number of 64 bits in hexadecimal digits. The id of a quorum is checked, since
-/// it comes from one host and is written to others.
+/// Whether `text` is a 64-bit number in hex. A quorum id needs validation, since it comes from one
+/// host and is written to others.
 fn is_quorum_id(text: &str) -> bool {
     (1..=16).contains(&text.len()) && text.chars().all(|c| c.is_ascii_hexdigit())
 }

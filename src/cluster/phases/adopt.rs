@@ -1,6 +1,6 @@
 //! Gets credentials for a running cluster from the host of a master. This gives no new permissions:
-//! root on that host can already sign certificates with the master's CA. The key of the root CA is
-//! on no host, so it cannot be restored.
+//! root on that host can already sign certificates with the master's CA. No host stores the root
+//! CA's key, so it cannot be recovered.
 
 use super::{connect, master_ca};
 use crate::operator_dir::OperatorDir;
@@ -60,13 +60,13 @@ async fn adopt_from(
     host: &HostRun,
     new_password: bool,
 ) -> Result<AdoptResult, RunError> {
-    let mut found = master_ca::read_master_files(host).await?;
+    let mut master_files = master_ca::read_master_files(host).await?;
     if run.spec.options.auth == Auth::Basic {
         let credentials = HostPaths::system().credentials(Service::Master);
-        found.credentials = Some(master_ca::read_file(host, &credentials).await?);
+        master_files.credentials = Some(master_ca::read_file(host, &credentials).await?);
     }
     let (dir, cluster) = (&run.operator_dir.dir, &run.spec.name);
-    let (operator_dir, replaced) = OperatorDir::adopt(dir, cluster, &found, new_password)
+    let (operator_dir, replaced) = OperatorDir::adopt(dir, cluster, &master_files, new_password)
         .map_err(|error| RunError::Refused(error.to_string()))?;
     Ok(AdoptResult {
         host: host.spec.name.clone(),

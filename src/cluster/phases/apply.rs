@@ -133,7 +133,7 @@ fn report_changes(host: &HostRun, observer: &dyn RunObserver, is_done: fn(&Chang
     }
 }
 
-/// Whether the change is done when a session is open: the binary and its folders.
+/// Whether opening a session has already made the change: installing the binary and creating its folders.
 fn is_done_by_session(change: &Change) -> bool {
     let is_parent_folder = || Path::new(VERSIONS_DIR).starts_with(&change.subject);
     match change.resource {
@@ -143,7 +143,7 @@ fn is_done_by_session(change: &Change) -> bool {
     }
 }
 
-/// Whether the change is done when the host is locked: the folder of the lock file.
+/// Whether locking the host has already made the change: creating the lock file's folder.
 fn is_done_by_lock(change: &Change) -> bool {
     let is_new_folder =
         change.resource == ResourceKind::Directory && change.kind == ChangeKind::Create;
@@ -164,7 +164,7 @@ pub(super) async fn lock(run: &mut Run) -> Result<(), RunError> {
 /// Another run has locked the first host. No host is locked.
 pub(super) async fn lock_usable(run: &mut Run) -> Result<(), RunError> {
     let is_usable = |host: &HostRun| host.failure.is_none() && host.session.is_some();
-    // If the first host fails for another reason, the next one takes its place.
+    // If the first host fails for another reason, the next host is tried first instead.
     while let Some(first) = run.hosts.iter().position(is_usable) {
         let first_name = run.hosts[first].spec.name.clone();
         lock_selected(run, |name| name == first_name).await;

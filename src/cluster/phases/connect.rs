@@ -104,7 +104,7 @@ async fn query_hosts(run: &mut Run, names: &BTreeSet<String>) {
                 query.paths.insert(path.clone(), PathDetail::Stat);
             }
             // For other plans, the host compares the binary with this checksum. That is faster than
-            // to compute its SHA-256.
+            // computing its SHA-256.
             query.checksums.extend(expected_checksum(host));
             query.names.extend(names.iter().cloned());
             query.users.insert(task_user.to_string());
@@ -157,7 +157,7 @@ async fn start_session_if_installed(
     let connection = host.connection()?;
     let target = connection.target();
     if target.sudo.is_none() && target.user != "root" {
-        // Another user name can also have root's id. Only the inspection finds that out.
+        // A user with another name may still have uid 0, but only the inspection detects that.
         return Ok(());
     }
     let started = connection.session(&artifact.binary, UploadMode::Never, &|_, _| ()).await;
@@ -295,7 +295,7 @@ fn continue_with_consensus(run: &mut Run) -> Result<(), RunError> {
     let is_voter = |host: &&HostRun| host.spec.runs(Service::Quorum);
     let can_vote = |host: &&HostRun| {
         let unit = host.observed.units.get(&Service::Quorum.unit());
-        // Also count starting voters, which may wait for the others, and stopped ones, which this
+        // Also count starting voters, which may be waiting for peers, and stopped ones, which this
         // run starts. A voter with `started_inputs` has run before.
         let can_run =
             |unit: &UnitState| unit.is_up() || unit.loaded && unit.started_inputs.is_some();

@@ -16,17 +16,17 @@ pub(super) enum IncompleteCopy {
     Sink(io::Error),
 }
 
-/// Copies everything up to the end of `source`.
+/// Copies `source` to `sink` until EOF.
 pub(super) async fn copy_stream(
     source: &mut (impl AsyncRead + Unpin),
     sink: &mut (impl AsyncWrite + Unpin),
 ) -> Result<(), IncompleteCopy> {
     let mut chunk = vec![0; CHUNK_SIZE];
     loop {
-        let read = in_time("no data arrived", source.read(&mut chunk)).await;
+        let read = with_chunk_timeout("no data arrived", source.read(&mut chunk)).await;
         match read.map_err(IncompleteCopy::Source)? {
             0 => return sink.flush().await.map_err(IncompleteCopy::Sink),
-            read => in_time("no data was accepted", sink.write_all(&chunk[..read]))
+            read => with_chunk_timeout("no data was accepted", sink.write_all(&chunk[..read]))
                 .await
                 .map_err(IncompleteCopy::Sink)?,
         }
@@ -34,7 +34,7 @@ pub(super) async fn copy_stream(
 }
 
 /// Fails with `problem` after [`CHUNK_TIMEOUT`].
-async fn in_time<T>(problem: &str, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+async fn with_chunk_timeout<T>(problem: &str, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     timeout(CHUNK_TIMEOUT, step).await.unwrap_or_else(|_| {
         let message = format!("{problem} for {} s", CHUNK_TIMEOUT.as_secs());
         Err(io::Error::new(io::ErrorKind::TimedOut, message))

@@ -9,7 +9,7 @@ use mesoform_plan::{Change, changes};
 /// Removed resources, by host.
 pub type Removals = Vec<(String, Vec<Change>)>;
 
-/// Removes the cluster from its hosts. `confirm` receives the list of removals, and may refuse. Then
+/// Removes the cluster from its hosts. `confirm` receives the list of removals, and may cancel. Then
 /// `move_instances` is called, which may move instances to hosts that stay. It returns the names of
 /// the hosts that it has drained.
 ///

@@ -15,22 +15,22 @@ use tokio::time::Instant;
 /// Interval at which the scheduler is asked whether instances are left.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Interval at which an unchanged number of instances is reported again, with the current reasons.
-/// Reasons are not compared, since some count the seconds until the next launch.
+/// Reasons are not compared, since some contain a countdown to the next launch.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The scheduler's answer about a drained host.
+/// The scheduler's response about a drained host.
 #[derive(Debug, Deserialize)]
-struct Drained {
+struct DrainStatus {
     /// Ids of the instances that are still there.
     #[serde(default)]
     instances: Vec<String>,
     /// Apps whose instances cannot be replaced yet.
     #[serde(default)]
-    waiting: Vec<Waiting>,
+    waiting: Vec<BlockedApp>,
 }
 
 #[derive(Debug, Deserialize)]
-struct Waiting {
+struct BlockedApp {
     app: String,
     reason: String,
 }
@@ -78,7 +78,7 @@ pub(super) async fn move_instances(run: &Run, hosts: &[AgentHost]) -> Result<(),
     Ok(())
 }
 
-/// Lets instances run on `hosts` again. These may have been removed from the inventory since they
+/// Lets instances run on `hosts` again. The hosts may have been removed from the inventory since they
 /// were drained.
 ///
 /// # Errors
@@ -117,13 +117,13 @@ pub(super) async fn allow_instances(run: &Run, hosts: &[AgentHost]) -> Result<()
 
 /// The agents with these names.
 fn find_agents(run: &Run, hosts: &[String]) -> Result<Vec<AgentHost>, RunError> {
-    let known = |name: &String| {
+    let find_agent = |name: &String| {
         find_host(run, name)
             .filter(|host| host.runs(Service::Agent))
             .map(|host| (host.name.clone(), host.hostname.clone()))
             .ok_or_else(|| RunError::Refused(format!("{name} is not an agent of this cluster")))
     };
-    hosts.iter().map(known).collect()
+    hosts.iter().map(find_agent).collect()
 }
 
 fn find_host<'r>(run: &'r Run, name: &str) -> Option<&'r HostSpec> {
@@ -146,7 +146,7 @@ async fn wait_until_empty(
     name: &str,
     deadline: Instant,
     observer: &dyn RunObserver,
-    mut query: impl AsyncFnMut() -> Result<Drained, RunError>,
+    mut query: impl AsyncFnMut() -> Result<DrainStatus, RunError>,
 ) -> Result<(), RunError> {
     let report = |text| observer.on_event(RunEvent::Host { host: name.to_owned(), text });
     // Numbers of instances and of waiting apps.
@@ -161,16 +161,16 @@ async fn wait_until_empty(
         if Instant::now() >= deadline {
             return Err(RunError::Failed(drained.failure(name)));
         }
-        let numbers = (drained.instances.len(), drained.waiting.len());
-        if reported != numbers || Instant::now() >= next_report {
+        let counts = (drained.instances.len(), drained.waiting.len());
+        if reported != counts || Instant::now() >= next_report {
             report(drained.progress());
-            (reported, next_report) = (numbers, Instant::now() + REPORT_INTERVAL);
+            (reported, next_report) = (counts, Instant::now() + REPORT_INTERVAL);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-impl Drained {
+impl DrainStatus {
     /// The number of remaining instances, and why one of them cannot be replaced yet.
     fn progress(&self) -> String {
         let left = match self.instances.len() {
@@ -183,22 +183,22 @@ impl Drained {
         }
     }
 
-    /// The message for the end of the time limit.
+    /// The error message for a drain that timed out.
     fn failure(&self, name: &str) -> String {
         let remaining = self.instances.join(", ");
-        let reasons: Vec<String> = self.waiting.iter().map(Waiting::to_string).collect();
-        let why = match &reasons[..] {
+        let reasons: Vec<String> = self.waiting.iter().map(BlockedApp::to_string).collect();
+        let reason = match &reasons[..] {
             [] => String::new(),
             reasons => format!(" ({})", reasons.join("; ")),
         };
         format!(
-            "{name}: these instances are still running: {remaining}{why}; they are replaced as soon \
+            "{name}: these instances are still running: {remaining}{reason}; they are replaced as soon \
              as that is possible; `mesoform undrain {name}` lets them stay"
         )
     }
 }
 
-impl fmt::Display for Waiting {
+impl fmt::Display for BlockedApp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.app, self.reason)
     }
@@ -206,19 +206,19 @@ impl fmt::Display for Waiting {
 
 /// Runs `mesoform drained` on the host of a scheduler, which forwards the request to the leading
 /// scheduler.
-async fn run_drained_command(run: &Run, action: &str, hostname: &str) -> Result<Drained, RunError> {
+async fn run_drained_command(run: &Run, action: &str, hostname: &str) -> Result<DrainStatus, RunError> {
     let program = HostPaths::system().bin.join("mesoform");
     let quoted = shlex::try_quote(hostname)
         .map_err(|_| RunError::Refused(format!("{hostname:?} is not a valid host name")))?;
     let command = format!("{} drained {action} -- {quoted}", program.display());
-    let mut last = RunError::Unreachable("no host with a scheduler can be reached".to_owned());
+    let mut last_error = RunError::Unreachable("no host with a scheduler can be reached".to_owned());
     let schedulers = run.hosts.iter().filter(|host| host.spec.runs(Service::Scheduler));
     for host in schedulers.filter(|host| host.failure.is_none()) {
         let answer = host.connection()?.exec_as_root(&command, b"").await;
         let output = match answer {
             Ok(output) => output,
             Err(error) => {
-                last = RunError::from(error).on_host(&host.spec.name);
+                last_error = RunError::from(error).on_host(&host.spec.name);
                 continue;
             }
         };
@@ -228,12 +228,12 @@ async fn run_drained_command(run: &Run, action: &str, hostname: &str) -> Result<
                     .map_err(|e| RunError::Failed(format!("{}: {e}", host.spec.name)));
             }
             exit => {
-                let why = voter::failure_message(&exit, &output.stderr);
-                last = RunError::Failed(why).on_host(&host.spec.name);
+                let reason = voter::failure_message(&exit, &output.stderr);
+                last_error = RunError::Failed(reason).on_host(&host.spec.name);
             }
         }
     }
-    Err(last)
+    Err(last_error)
 }
 
 #[cfg(test)]
@@ -254,14 +254,14 @@ mod tests {
         }
     }
 
-    /// Drains a host, of which the scheduler reports these states, one in each second. Returns the
-    /// result and the progress.
+    /// Drains a host while the fake scheduler reports one of `states` per second. Returns the result
+    /// and the progress messages.
     async fn drain_host(states: &[&str]) -> (Result<(), RunError>, Vec<String>) {
         let observer = RecordedProgress::default();
         let deadline = Instant::now() + Duration::from_secs(25);
         let mut states = states.iter();
         let query = async || {
-            let state: Drained = serde_json::from_str(states.next().unwrap()).unwrap();
+            let state: DrainStatus = serde_json::from_str(states.next().unwrap()).unwrap();
             Ok::<_, RunError>(state)
         };
         let result = wait_until_empty("h1", deadline, &observer, query).await;

@@ -1,4 +1,4 @@
-//! Checks whether hosts fit the inventory's kind of quorum: mesoform's own, or an external etcd.
+//! Checks whether hosts match the inventory's kind of quorum: mesoform's own, or an external etcd.
 
 use crate::hostplan::etcd::{marker_file, marker_text};
 use crate::preflight::PreflightProblem;
@@ -46,7 +46,7 @@ impl EtcdQuery {
 /// Reads the certificate files before any host is contacted.
 pub(super) fn read_files(spec: &ClusterSpec) -> Result<Option<EtcdFiles>, RunError> {
     let files = spec.etcd.as_ref().map(EtcdSpec::read_files).transpose();
-    files.map(Option::flatten).map_err(|mistakes| RunError::Refused(mistakes.to_string()))
+    files.map(Option::flatten).map_err(|errors| RunError::Refused(errors.to_string()))
 }
 
 /// The data folder of a voter.

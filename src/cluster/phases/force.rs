@@ -1,4 +1,4 @@
-//! Starts a new quorum from one voter of a quorum that has lost its majority for good.
+//! Starts a new quorum from one voter of a quorum that has permanently lost its majority.
 
 use super::rebuild::{Source, start_new_quorum};
 use super::{apply, connect, host_reports, membership, preflight, restart, voter_data};

@@ -8,8 +8,8 @@ use mesoform_transport::Connection;
 use std::sync::atomic::{AtomicU32, Ordering};
 use tokio::sync::Mutex;
 
-/// Number of documents that this process has sent. Each has its own run id, also after a new
-/// connection to the host.
+/// Number of documents that this process has sent. Gives each document a unique run id, even
+/// across reconnects.
 static DOCUMENT_COUNT: AtomicU32 = AtomicU32::new(0);
 
 /// A connected and locked host, which applies documents one after the other: `#cloud-config`, or
@@ -55,11 +55,11 @@ pub async fn connect_hosts(run: &mut Run) -> Vec<(String, Result<HostConnection,
     run.hosts.iter_mut().map(connection).collect()
 }
 
-/// Why a document has no result.
+/// Applying a document failed.
 #[derive(Debug)]
 pub struct DocumentError {
     pub error: RunError,
-    /// If the connection was lost: the document, which the host continues to apply.
+    /// Set if the connection was lost. The host keeps applying the document, and the caller can resume from here.
     pub position: Option<DocumentPosition>,
 }
 

@@ -8,7 +8,7 @@ use crate::{HostPaths, Reports, Service};
 use futures::StreamExt;
 use mesoform_transport::{Connection, Exit};
 
-/// Exit code of a shell for an unknown command.
+/// The shell's exit code for "command not found".
 const COMMAND_NOT_FOUND: u32 = 127;
 
 /// Returns the report of each host of the run, or the reason why there is none.
@@ -31,9 +31,9 @@ pub(super) async fn query_voters(run: &mut Run) -> Reports {
     let unit = Service::Quorum.unit();
     let voter_may_run =
         |host: &HostRun| host.observed.units.get(&unit).is_some_and(|u| u.active != "inactive");
-    let is_known = run.hosts.iter().any(voter_may_run);
+    let has_active_voter = run.hosts.iter().any(voter_may_run);
     let has_mesoform = |host: &HostRun| host.facts.cluster.is_some();
-    query_where(run, |host| if is_known { voter_may_run(host) } else { has_mesoform(host) }).await
+    query_where(run, |host| if has_active_voter { voter_may_run(host) } else { has_mesoform(host) }).await
 }
 
 /// Uses an open session if there is one, since a new command may call sudo again.
@@ -48,7 +48,7 @@ async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
     }
     match (&host.connection, &host.failure) {
         // The first command on the host failed, and another would fail in the same way. It could
-        // also repeat a wrong password.
+        // also send a wrong password again.
         (Some(_), Some(failure)) if !host.is_observed() => Err(failure.clone()),
         (Some(connection), _) => query_by_command(connection).await,
         (None, Some(failure)) => Err(failure.clone()),

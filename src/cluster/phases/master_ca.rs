@@ -9,7 +9,7 @@ use mesoform_settings::PkiPaths;
 use std::path::Path;
 
 /// Lets this run sign with the CA of a master, if certificates have to be signed and the key of the
-/// root CA is not here. The key of the master's CA is kept in memory only.
+/// root CA is missing. The key of the master's CA is kept in memory only.
 ///
 /// # Errors
 /// No master has a CA that can be used.

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A step that the quorum still refuses after this time has failed.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(20);
-/// A voter must be missing among the members for this long before its data is moved aside. Other
+/// A voter must be absent from the member list for this long before its data is moved aside. Other
 /// voters may learn of a new member a moment later.
 const CONFIRM_DURATION: Duration = Duration::from_secs(3);
 
@@ -37,8 +37,8 @@ pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     let wanted = wanted_voters(run);
     let unselected = unselected_hosts::inspect(run, &quorum).await;
     // The selected hosts may be new, and know no quorum.
-    let known = if quorum.members.is_empty() { &unselected.quorum } else { &quorum };
-    if let Some(message) = no_common_voter(&wanted, known) {
+    let known_quorum = if quorum.members.is_empty() { &unselected.quorum } else { &quorum };
+    if let Some(message) = no_common_voter(&wanted, known_quorum) {
         return Err(RunError::Refused(message + role_moves::remedy_for_voters(run, &wanted)));
     }
     let mut changes = membership_changes(&wanted, run.prune, &quorum);
@@ -58,7 +58,7 @@ pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     }
     run.membership_changes = changes;
     remove_services::compare(run, &quorum);
-    role_moves::compare(run, known, &unselected)
+    role_moves::compare(run, known_quorum, &unselected)
 }
 
 /// If several quorums have leaders, the operator has to choose one.
@@ -70,7 +70,8 @@ fn refuse_competing_quorums(reports: &Reports) -> Result<(), RunError> {
     })
 }
 
-/// Refuses to replace the binary by one whose voters cannot read the quorum's data.
+/// Refuses a downgrade to a binary that cannot read the quorum's data. A level is a version of the on-disk format,
+/// and `newest` is the highest one that the new binary supports.
 fn check_format_level(newest: Option<u32>, reports: &Reports) -> Result<(), RunError> {
     let voters = reports.values().flatten().filter_map(|report| {
         let view = report.quorum()?;
@@ -234,7 +235,7 @@ fn host_with_leader<'r>(run: &'r Run, quorum: &QuorumState) -> Option<&'r HostRu
     })
 }
 
-/// Makes one step. Returns the reason if the step is refused for now.
+/// Executes one step. Returns [`StepError::Temporary`] if it should be retried.
 async fn make_step(
     run: &mut Run,
     step: &MemberStep,
@@ -277,7 +278,7 @@ enum StepError {
     Fatal(RunError),
 }
 
-/// How long the same step has been tried.
+/// Tracks how long the same step has been retried.
 #[derive(Default)]
 struct StepAttempts {
     /// The last step, and the time of its first attempt.

@@ -70,7 +70,7 @@ async fn plan_local_binary(run: &mut Run) {
     plan_binaries(run);
 }
 
-/// Inspects the hosts again that need another binary than this machine's.
+/// Re-inspects the hosts that need a different binary than this machine's.
 async fn plan_missing_binaries(run: &mut Run) -> Result<(), RunError> {
     connect::choose_binaries(run).await?;
     plan_binaries(run);
@@ -157,7 +157,7 @@ mod tests {
     #[tokio::test]
     async fn interrupted_document_may_start_services() {
         let mut run = limited_run("[masters]\nh1\n", &["h1"]);
-        // The host reports an event, and never the end.
+        // The host reports an event, and never finishes.
         let session = session_with_answers(&[HELLO, EVENT, EVENT]).await.unwrap();
         run.hosts[0].session = Some(session);
         let text = Secret::new("#cloud-config");

@@ -57,7 +57,7 @@ pub(super) async fn start_new_quorum(
 async fn prepare(run: &mut Run, host: &str, source: Source<'_>) -> Result<NewQuorum, RunError> {
     let prepared = match source {
         Source::Backup(file) => {
-            // The copy takes long, so the voters still run. If it fails, they continue.
+            // The copy is slow, so the voters are stopped only after it has succeeded.
             let file = tokio::fs::File::open(file)
                 .await
                 .map_err(|e| RunError::Failed(format!("cannot read {}: {e}", file.display())))?;
@@ -161,8 +161,8 @@ async fn restart_old_voters(run: &mut Run) {
     }
 }
 
-/// Names the voters that run again with their old data, and the causes why others do not. A time-out
-/// is no error of this run: there may have been no consensus before, either.
+/// Lists the voters that were restarted with their old data, and why the rest were not. A timeout does
+/// not fail this run, since the quorum may have had no consensus before it either.
 fn restart_messages(started: &[(String, Result<(), RunError>)]) -> Vec<String> {
     let restarted = started.iter().filter(|(_, result)| result.is_ok());
     let restarted: Vec<&str> = restarted.map(|(host, _)| host.as_str()).collect();

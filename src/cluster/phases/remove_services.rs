@@ -53,14 +53,14 @@ fn removal_event(host: &str, service: Service) -> RunEvent {
 }
 
 fn not_removed_message(host: &str, service: Service) -> String {
-    let with = if service == Service::Agent { ", with its tasks" } else { "" };
+    let suffix = if service == Service::Agent { ", with its tasks" } else { "" };
     format!(
         "{host}: the {service} is still installed, but not in the inventory; `mesoform up \
-         --prune` removes it{with}"
+         --prune` removes it{suffix}"
     )
 }
 
-/// Removes these services after all others run.
+/// Removes the services that [`compare`] found. Called after all other services have started.
 pub(super) async fn remove_all(run: &mut Run) -> Result<(), RunError> {
     let agents = removed_agents(run);
     run.drained = agents.iter().map(|(name, _)| name.clone()).collect();
@@ -78,14 +78,14 @@ pub(super) async fn remove_all(run: &mut Run) -> Result<(), RunError> {
             }
         }
     }
-    // The hosts may become agents again. If this fails, `status` names the remedy.
+    // Undrain the hosts, since they may become agents again. If this fails, `status` suggests the fix.
     if drain::allow_instances(run, &agents).await.is_ok() {
         run.drained.clear();
     }
     run.check_reachable_hosts()
 }
 
-/// The hosts whose agents are removed while others stay.
+/// The hosts whose agents are being removed. Empty if no agent remains in the cluster.
 fn removed_agents(run: &Run) -> Vec<AgentHost> {
     if run.spec.hosts_with(Service::Agent).next().is_none() {
         return Vec::new();
@@ -95,8 +95,8 @@ fn removed_agents(run: &Run) -> Vec<AgentHost> {
     removed.map(|host| (host.spec.name.clone(), host.spec.hostname.clone())).collect()
 }
 
-/// Starts the instances on other hosts first, so that clients see no gap. Instances that no other
-/// host can run end with their agent.
+/// Starts the instances on other hosts first, so that clients see no downtime. Instances that no
+/// other host can run are stopped with their agent.
 async fn move_instances_away(run: &Run, agents: &[AgentHost]) {
     if agents.is_empty() {
         return;
@@ -133,7 +133,7 @@ pub(super) async fn remove_service(
     Ok(())
 }
 
-/// The names in a service's data folder.
+/// Lists the entries of a service's data folder.
 async fn list_data(host: &HostRun, service: Service) -> Result<Vec<String>, RunError> {
     let folder = HostPaths::system().var.join(service.name());
     let folder = folder.display();

@@ -1,4 +1,4 @@
-//! Restarts a service on one host after the other.
+//! Rolling restart of a service.
 
 use super::{apply, connect, preflight, start, units, voter_data, wait_healthy};
 use crate::health::LostQuorum;

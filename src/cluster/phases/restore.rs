@@ -23,7 +23,7 @@ pub struct RestorePreview {
     pub unreachable: Vec<String>,
 }
 
-/// Permissions that a restore needs beyond the default.
+/// Overrides for the safety checks of a restore.
 #[derive(Debug, Clone, Default)]
 pub struct RestoreOptions {
     /// Existing data of voters may be moved aside.
@@ -106,8 +106,8 @@ async fn check_old_quorum_can_be_stopped(
     check_names(without, &members, &wanted)?;
     let stoppable = run.hosts.iter().filter(|host| has_reachable_voter(host));
     let stoppable: BTreeSet<String> = stoppable.map(|host| host.spec.name.clone()).collect();
-    // If no voter answers, `members` is empty and passes, and the old quorum had the voters in the
-    // inventory. So these are always checked, too.
+    // If no voter answers, `members` is empty and passes the check. So also check the inventory's
+    // voters, which are then assumed to be the old quorum.
     [members, wanted].into_iter().try_for_each(|old| check_no_majority(&old, &stoppable, without))
 }
 
@@ -126,8 +126,8 @@ fn check_names(
     )))
 }
 
-/// Checks that the voters in `old` have no majority without those in `stoppable`. The others
-/// count as running unless `without` names them.
+/// Checks that `old` loses its majority once the voters in `stoppable` are stopped. The remaining
+/// voters count as running unless `without` names them.
 fn check_no_majority(
     old: &BTreeSet<String>,
     stoppable: &BTreeSet<String>,

@@ -57,8 +57,8 @@ pub(super) fn compare(
     )))
 }
 
-/// The remedy if a group that the first release ignored, such as `[zookeeper]`, selects none of the
-/// present voters.
+/// The suggested fix if a group that the first release ignored, such as `[zookeeper]`, selects none of
+/// the current voters.
 pub(super) fn remedy_for_voters(run: &Run, wanted: &BTreeSet<String>) -> &'static str {
     match &run.spec.former_roles {
         Some(former) if former.voters != *wanted => {

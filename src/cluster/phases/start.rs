@@ -17,16 +17,16 @@ pub(super) async fn start_in_waves(run: &mut Run) -> Result<(), RunError> {
     for wave in waves {
         let services: Vec<Service> = wave.iter().filter_map(|name| name.parse().ok()).collect();
         // Start stopped voters together first, since no voter becomes ready without a majority.
-        all_at_once(run, &services, Instances::Stopped).await?;
+        start_in_parallel(run, &services, Instances::Stopped).await?;
         if services.contains(&Service::Quorum) {
             membership::make_changes(run).await?;
         }
         for service in services {
             match service {
                 // Tasks survive a restart of their agent, so all agents can restart at once.
-                Service::Agent => all_at_once(run, &[service], Instances::Running).await?,
+                Service::Agent => start_in_parallel(run, &[service], Instances::Running).await?,
                 // One host at a time, so that the service stays available.
-                _ => one_after_the_other(run, service).await?,
+                _ => rolling_restart(run, service).await?,
             }
         }
     }
@@ -57,7 +57,7 @@ enum Instances {
 }
 
 /// Starts or restarts these instances of `services` on all hosts in parallel.
-async fn all_at_once(
+async fn start_in_parallel(
     run: &mut Run,
     services: &[Service],
     instances: Instances,
@@ -79,7 +79,7 @@ async fn all_at_once(
     run.check_reachable_hosts()
 }
 
-/// Refuses the restart of a voter if some voters are unreachable and the others are just a
+/// Refuses the restart of a voter if some voters are unreachable and the rest are a bare
 /// majority.
 fn check_majority_without_one(run: &Run) -> Result<(), RunError> {
     let voters = run.hosts.iter().filter(|host| host.spec.runs(Service::Quorum));
@@ -120,7 +120,7 @@ pub(super) fn check_planned_voter_restarts(run: &Run) -> Result<(), RunError> {
 }
 
 /// Restarts `service` host by host, and stops at the first failure.
-async fn one_after_the_other(run: &mut Run, service: Service) -> Result<(), RunError> {
+async fn rolling_restart(run: &mut Run, service: Service) -> Result<(), RunError> {
     if service == Service::Quorum {
         check_planned_voter_restarts(run)?;
     }

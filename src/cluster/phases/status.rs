@@ -21,8 +21,8 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
         run.observer = observer;
         let reports = host_reports::query_all(run).await;
         let health = Health::of(&run.spec, &reports);
-        let of_operator = run.operator_dir.certificates();
-        let health = health.with_certificates(&reports, &of_operator, Timestamp::now());
+        let operator_certs = run.operator_dir.certificates();
+        let health = health.with_certificates(&reports, &operator_certs, Timestamp::now());
         let health = health.with_clocks(&clock_skews(run));
         let has_key = run.operator_dir.authority.has_key();
         Ok((if has_key { health } else { health.without_ca_key() }, reports))
@@ -30,7 +30,7 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
     .await
 }
 
-/// The hosts whose clocks are wrong, with the seconds by which they are ahead.
+/// Maps each host with a wrong clock to its skew in seconds (positive if ahead).
 fn clock_skews(run: &Run) -> BTreeMap<String, i64> {
     let observed = run.hosts.iter().filter(|host| host.is_observed());
     let skews = observed.filter_map(|host| {

@@ -23,7 +23,7 @@ pub(super) async fn start(
     start_or_restart(host, units, restart, deadline, observer).await
 }
 
-/// Restarts `units`, also those with unchanged input files, and reports the changes.
+/// Restarts `units`, including those with unchanged input files, and reports the changes.
 pub(super) async fn restart(
     host: &mut HostRun,
     units: Vec<StartUnit>,
@@ -48,8 +48,8 @@ async fn start_or_restart(
     let on_event = event_reporter(&host.spec.name, observer, BTreeMap::new());
     let started = host.session()?.start(units, restart, deadline, &on_event).await?;
     for unit in started.into_iter().filter(|unit| unit.changed) {
-        let known = host.changes.iter().find(|c| c.kind.is_start() && c.subject == unit.unit);
-        let change = match known {
+        let planned = host.changes.iter().find(|c| c.kind.is_start() && c.subject == unit.unit);
+        let change = match planned {
             Some(change) => change.to_string(),
             None => format!("{} unit {}", ChangeKind::Restart.as_str(), unit.unit),
         };

@@ -1,5 +1,5 @@
 //! Reads the state of hosts that `--limit` excludes, if a run starts voters or schedulers: the
-//! cluster may already have them on these hosts. They are never changed.
+//! cluster may already have them on these hosts. The run never changes these hosts.
 
 use super::status::WithoutFailures;
 use super::{connect, host_reports};
@@ -24,7 +24,7 @@ pub(super) async fn inspect(run: &mut Run, known_quorum: &QuorumState) -> Unsele
     if others.is_empty() {
         return UnselectedHosts::default();
     }
-    // The steps below work on the hosts of a run.
+    // The functions below operate on `run.hosts`, so swap in the excluded hosts temporarily.
     let selected = std::mem::replace(&mut run.hosts, others);
     let observer = Arc::clone(&run.observer);
     run.observer = Arc::new(WithoutFailures(Arc::clone(&observer)));

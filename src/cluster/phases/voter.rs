@@ -11,9 +11,9 @@ use std::time::Duration;
 use tokio::fs::File;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-/// Time limit for operations on data of any size, without its transfer.
+/// Timeout for operations whose duration depends on the size of the data. Excludes the transfer.
 const TIMEOUT: Duration = Duration::from_secs(1800);
-/// Bytes; limit for the output.
+/// Maximum size of the output in bytes.
 const MAX_OUTPUT: u64 = 64 * 1024;
 /// Exit code for unknown arguments.
 const UNKNOWN_ARGUMENTS: u32 = 5;
@@ -52,7 +52,7 @@ pub(super) async fn run_with_input(
     let mut output = Vec::new();
     let mut stdout = stdout.take(MAX_OUTPUT);
     let timeout_error = |_| RunError::Failed(format!("{name}: `mesoform voter {args}` timed out"));
-    // The time limit begins after the input.
+    // The timeout starts after the input has been sent.
     let read = match select(pin!(send_input), pin!(stdout.read_to_end(&mut output))).await {
         Either::Left(((), reading)) => tokio::time::timeout(TIMEOUT, reading).await.map(drop),
         Either::Right(_) => Ok(()),

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 /// The quorum data of a voter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VoterData {
-    /// Id of the quorum in hexadecimal digits, if it is known.
+    /// Id of the quorum in hex, if it is known.
     pub quorum: Option<String>,
     /// Revision and log index, if the voter runs.
     pub position: Option<LogPosition>,
@@ -28,13 +28,13 @@ pub struct LogPosition {
 }
 
 impl VoterData {
-    /// Whether it contains data that `other` lacks; `None` if that is unknown. Both the log and the
+    /// Whether this voter has data that `other` lacks; `None` if that is unknown. Both the log and the
     /// applied revision are compared, because a voter with a longer log may have applied less of
     /// it.
     pub fn has_more_than(&self, other: &Self) -> Option<bool> {
-        let (here, there) = (self.position?, other.position?);
+        let (ours, theirs) = (self.position?, other.position?);
         let is_same_quorum = self.quorum.is_some() && self.quorum == other.quorum;
-        let has_more = here.revision > there.revision || here.log_index > there.log_index;
+        let has_more = ours.revision > theirs.revision || ours.log_index > theirs.log_index;
         is_same_quorum.then_some(has_more)
     }
 
@@ -81,12 +81,12 @@ pub(super) async fn read_all(run: &mut Run) -> Result<BTreeMap<String, VoterData
     let reads = futures::stream::iter(reads).buffer_unordered(run.options.forks);
     let found: BTreeMap<String, Option<VoterData>> = reads.try_collect().await?;
     let running: BTreeMap<&String, &QuorumView> = quorum_views(&reports).collect();
-    let known = |host: String, data: Option<VoterData>| match running.get(&host) {
+    let prefer_live_report = |host: String, data: Option<VoterData>| match running.get(&host) {
         // A voter may know a quorum without having any of its data.
         Some(view) => (view.raft_index > 0).then(|| (host, VoterData::from(*view))),
         None => Some((host, data?)),
     };
-    Ok(found.into_iter().filter_map(|(host, data)| known(host, data)).collect())
+    Ok(found.into_iter().filter_map(|(host, data)| prefer_live_report(host, data)).collect())
 }
 
 /// Returns all voters if none of them has quorum data and one that ran before is stopped: starting
@@ -143,26 +143,26 @@ fn data_dir() -> PathBuf {
 
 /// Files in a voter's data folder, as defined in the crate `quorum`. `.begun` contains data whose
 /// installation is not finished.
-const RECORD: &str = "voter.json";
+const RECORD_FILE: &str = "voter.json";
 const DATA_FILES: [&str; 3] = ["state.redb", "log.redb", ".begun"];
 
 fn query(dir: &Path) -> StateQuery {
     let mut query = StateQuery::default();
     // An empty hash never matches, so the content is always sent.
-    query.add_path(&dir.join(RECORD), PathDetail::Text { wanted: String::new() });
+    query.add_path(&dir.join(RECORD_FILE), PathDetail::Text { wanted: String::new() });
     DATA_FILES.iter().for_each(|name| query.add_path(&dir.join(name), PathDetail::Stat));
     query
 }
 
 /// Whether a voter's data directory on this machine has data of a quorum.
 pub fn has_quorum_data(dir: &Path) -> bool {
-    let text = std::fs::read_to_string(dir.join(RECORD)).ok();
+    let text = std::fs::read_to_string(dir.join(RECORD_FILE)).ok();
     data_from_files(text.as_deref(), |name| dir.join(name).exists()).is_some()
 }
 
 fn stored_data(dir: &Path, observed: &HostState) -> Option<VoterData> {
     let found = |name: &str| observed.paths.get(&dir.join(name));
-    let text = found(RECORD).and_then(|file| file.text.as_deref());
+    let text = found(RECORD_FILE).and_then(|file| file.text.as_deref());
     data_from_files(text, |name| found(name).is_some())
 }
 
@@ -182,7 +182,7 @@ fn data_from_files(record: Option<&str>, found: impl Fn(&str) -> bool) -> Option
             Some(VoterData { quorum: Some(format!("{cluster_id:x}")), position: None })
         }
         _ => {
-            let has_files = found(RECORD) || DATA_FILES.iter().any(|name| found(name));
+            let has_files = found(RECORD_FILE) || DATA_FILES.iter().any(|name| found(name));
             has_files.then(VoterData::default)
         }
     }
@@ -214,7 +214,7 @@ mod tests {
         let path = dir.path();
         assert_eq!(read_folder(&path.join("none")), None);
         assert_eq!(read_folder(path), None);
-        let record = |text: &str| std::fs::write(path.join(RECORD), text).unwrap();
+        let record = |text: &str| std::fs::write(path.join(RECORD_FILE), text).unwrap();
         record(r#"{"format": 1, "cluster": "c", "node_id": 5, "cluster_id": 0}"#);
         assert_eq!(read_folder(path), None, "it has never been in a quorum");
         record(
@@ -226,7 +226,7 @@ mod tests {
         let unknown = "data of an unknown quorum, voter not running";
         record("{");
         assert_eq!(read_folder(path).unwrap().to_string(), unknown);
-        std::fs::remove_file(path.join(RECORD)).unwrap();
+        std::fs::remove_file(path.join(RECORD_FILE)).unwrap();
         std::fs::write(path.join("log.redb"), "").unwrap();
         assert_eq!(read_folder(path).unwrap().to_string(), unknown);
         std::fs::remove_file(path.join("log.redb")).unwrap();

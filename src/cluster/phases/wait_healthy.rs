@@ -36,7 +36,7 @@ pub(super) async fn record_baseline(run: &Run, service: Service) -> (HealthBasel
     (HealthBaseline::new(service, hosts, &evaluate(run, &reports)), reports)
 }
 
-/// Waits until the restarted service and the services that depend on it are no worse than before: a
+/// Waits until the restarted service and the services that depend on it are as healthy as before: a
 /// new leader was elected, and the agents are registered again.
 pub(super) async fn wait_until_as_before(
     run: &mut Run,
@@ -48,7 +48,7 @@ pub(super) async fn wait_until_as_before(
     .await
 }
 
-/// Waits until `awaited` returns no problems. The error after a time-out starts with `summary`.
+/// Waits until `awaited` returns no problems. The error after a timeout starts with `summary`.
 async fn wait(
     run: &mut Run,
     summary: &str,
@@ -90,8 +90,8 @@ async fn check_health(
 }
 
 fn evaluate(run: &Run, reports: &Reports) -> Health {
-    let (of_operator, now) = (run.operator_dir.certificates(), jiff::Timestamp::now());
-    Health::of(&run.spec, reports).with_certificates(reports, &of_operator, now)
+    let (operator_certs, now) = (run.operator_dir.certificates(), jiff::Timestamp::now());
+    Health::of(&run.spec, reports).with_certificates(reports, &operator_certs, now)
 }
 
 fn timeout_error(run: &Run, summary: &str, health: &Health) -> RunError {

@@ -18,7 +18,7 @@ pub struct CertificateView {
     pub role: String,
     /// Expiry date.
     pub not_after: Option<Timestamp>,
-    /// Why the certificate is not usable, whatever its expiry date.
+    /// Set if the certificate is unusable for a reason other than expiry.
     pub error: Option<String>,
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DrainedHost {
-    /// As its agent reports it.
+    /// The host name that the agent reports.
     pub host: String,
     pub since: Option<Timestamp>,
     /// How many instances are left there.
@@ -37,8 +37,8 @@ pub fn foreign_tasks(reports: &Reports, hostname: &str) -> Vec<ForeignTasks> {
     let counts = agents.flat_map(|agent| &agent.frameworks);
     let foreign = counts.filter(|(id, _)| !scheduler_ids.contains(&id.as_str()));
     let name = |id: &String| {
-        let known = master.frameworks.iter().find(|framework| framework.id == *id);
-        known.map_or_else(|| id.clone(), |framework| framework.name.clone())
+        let entry = master.frameworks.iter().find(|framework| framework.id == *id);
+        entry.map_or_else(|| id.clone(), |framework| framework.name.clone())
     };
     let tasks = foreign.map(|(id, tasks)| ForeignTasks {
         framework: id.clone(),

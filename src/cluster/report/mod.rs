@@ -76,24 +76,24 @@ pub struct ServiceReport {
     /// Status text of the service.
     pub status: String,
     pub view: Option<View>,
-    /// Why `view` is missing.
+    /// The query for `view` failed with this error.
     pub error: Option<String>,
     /// The full chain of causes of `error`.
     pub detail: Option<String>,
     /// The service did not answer in time. It may hang.
     pub timed_out: bool,
-    /// `error` is not about a missing answer: the service sent something else than its state, or the
-    /// settings for the query are invalid.
+    /// `error` is not a connection failure: the service's response was invalid, or the settings for
+    /// the query are invalid.
     pub unreadable: bool,
     /// The folder with the data of an agent, if its disk is full.
     pub full_disk: Option<PathBuf>,
-    /// The service still runs with older settings than those in its file, from which its address
-    /// was taken.
+    /// The settings file, which supplied the address for the query, has changed since the service
+    /// started.
     pub outdated: bool,
 }
 
 impl ServiceReport {
-    /// Without systemd, the service's own answer counts.
+    /// Also true if systemd does not know the service, in which case only its response shows its state.
     pub fn is_up(&self) -> bool {
         matches!(self.active.as_str(), "active" | "")
     }
@@ -139,7 +139,7 @@ pub struct QuorumView {
     pub applied: u64,
     /// 0 if the voter does not belong to a quorum yet.
     pub cluster_id: u64,
-    /// Format level that all voters support; 0 if the voter's version does not report it.
+    /// The on-disk format version ("level") that all voters support; 0 if the voter's version does not report it.
     pub level: u32,
     /// The newest level that this voter supports.
     pub newest_level: u32,
@@ -187,7 +187,7 @@ pub struct AgentEntry {
     pub id: String,
     pub hostname: String,
     pub registered: bool,
-    /// How many tasks it has of each framework, by the framework's id.
+    /// Number of tasks on the agent, by framework id.
     pub frameworks: BTreeMap<String, usize>,
 }
 
@@ -250,7 +250,7 @@ pub struct AgentView {
     pub agent_id: Option<String>,
     pub registered: bool,
     pub master: Option<String>,
-    /// Set if the agent is not registered.
+    /// The reason why the agent is not registered.
     pub trouble: Option<String>,
     /// The agent refuses the messages of the leading master.
     pub fenced: bool,

@@ -20,7 +20,7 @@ impl RenewalView {
         serde_json::from_str(&std::fs::read_to_string(path).ok()?).ok()
     }
 
-    /// The result of a new attempt, after the previous result `previous`.
+    /// Builds the result of a new attempt with the errors in `trouble`. Carries over `failing_since` from `previous`.
     pub fn after(previous: Option<Self>, at: Timestamp, trouble: Vec<String>) -> Self {
         let since = previous.and_then(|previous| previous.failing_since).unwrap_or(at);
         let failing_since = (!trouble.is_empty()).then_some(since);

@@ -47,9 +47,9 @@ impl RunError {
         self.without_host(name).map_message(|text| format!("{name}: {text}"))
     }
 
-    /// Appends `more` to the message.
-    pub(crate) fn with_suffix(self, more: &str) -> Self {
-        self.map_message(|text| text + more)
+    /// Appends `suffix` to the message.
+    pub(crate) fn with_suffix(self, suffix: &str) -> Self {
+        self.map_message(|text| text + suffix)
     }
 
     /// Removes the name of the host from the start of the message, for output that shows it

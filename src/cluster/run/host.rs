@@ -18,10 +18,10 @@ pub(crate) struct HostRun {
     pub artifact: Option<Artifact>,
     /// Differences between the plan and the host.
     pub changes: Vec<Change>,
-    /// Clock of this machine when `facts` and `observed` were read. 1970 if they have not been read
-    /// for the current plan.
+    /// This machine's time when `facts` and `observed` were read. The Unix epoch if they have not been
+    /// read for the current plan.
     pub observed_at: jiff::Timestamp,
-    /// Why the host has failed. The run then ignores it.
+    /// Set if the host has failed. The rest of the run skips the host.
     pub failure: Option<RunError>,
     /// This host takes part in a change of the quorum's members.
     pub in_membership_change: bool,
@@ -67,7 +67,7 @@ impl HostRun {
     }
 
     /// Sets the binary. If it replaces another one, discards the plan, which refers to the old
-    /// binary. Without a plan, the state has to be read again, since each plan needs other state.
+    /// binary. Without a plan, the state has to be read again, since the query depends on the plan.
     pub fn change_binary(&mut self, artifact: Artifact) {
         if self.artifact.replace(artifact).is_some() {
             self.plan = None;
@@ -112,9 +112,9 @@ pub(crate) fn event_reporter(
             Event::ChangeStarted { change } => RunEvent::Host { host, text: change.to_string() },
             Event::ChangeDone { change } => {
                 // The same step may also create parent folders, which have no diff.
-                let known =
+                let planned_diff =
                     diffs.get(&change.step).filter(|_| change.resource == ResourceKind::File);
-                let diff = known.cloned().or_else(|| change.unified_diff());
+                let diff = planned_diff.cloned().or_else(|| change.unified_diff());
                 RunEvent::Change { host, change: change.to_string(), diff }
             }
             Event::Progress { text } => RunEvent::Host { host, text: text.clone() },

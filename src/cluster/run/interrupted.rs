@@ -3,7 +3,7 @@
 use super::Run;
 
 impl Run {
-    /// Describes what an interruption at this moment leaves undone, with the remedy.
+    /// Describes what an interruption at this moment leaves undone, and how to continue.
     pub fn interruption_message(&self) -> String {
         let working = self.hosts.iter().filter(|h| h.failure.is_none() && h.session.is_some());
         let names: Vec<&str> = working.map(|host| host.spec.name.as_str()).collect();
@@ -24,7 +24,7 @@ impl Run {
         }
     }
 
-    /// Names the hosts that may still be drained, with the remedy; `None` if there are none.
+    /// Names the hosts that may still be drained, and how to undrain them; `None` if there are none.
     pub fn drained_hosts_message(&self) -> Option<String> {
         let (names, arguments) = (self.drained.join(", "), self.drained.join(" "));
         (!names.is_empty()).then(|| {
@@ -38,51 +38,51 @@ impl Run {
 
 /// The names of the phases are part of the JSON events, and cannot change.
 fn remaining_work(phase: &str, hosts: &str) -> String {
-    const AGAIN: &str = "run the same command again to continue";
+    const RERUN_HINT: &str = "run the same command again to continue";
     match phase {
         // Uploads the binary.
-        "carry" => format!("hosts may have received the binary, but do not use it yet; {AGAIN}"),
+        "carry" => format!("hosts may have received the binary, but do not use it yet; {RERUN_HINT}"),
         // `mesoform down` may have moved instances before.
-        "open" => format!("no service was changed; {AGAIN}"),
-        "lock" => format!("no service was changed, and the hosts are unlocked; {AGAIN}"),
+        "open" => format!("no service was changed; {RERUN_HINT}"),
+        "lock" => format!("no service was changed, and the hosts are unlocked; {RERUN_HINT}"),
         "apply" => format!(
             "plans that have started on {hosts} will be completed there; no service was started \
-             or restarted; {AGAIN}"
+             or restarted; {RERUN_HINT}"
         ),
         // `mesoform push`, whose phase is also named `apply`.
         "document" => format!(
             "a document that has started on {hosts} will be completed there, and may start or \
-             restart services; {AGAIN}"
+             restart services; {RERUN_HINT}"
         ),
         "remove" => format!(
             "removals that have started on {hosts} will be completed there; \
-            {AGAIN}"
+            {RERUN_HINT}"
         ),
         "start" => format!(
             "services that are starting will continue; the services of later waves were not \
-             started or restarted; {AGAIN}"
+             started or restarted; {RERUN_HINT}"
         ),
         "restart" => format!(
             "a restart that has begun will be completed; the remaining hosts were not restarted; \
-             {AGAIN}"
+             {RERUN_HINT}"
         ),
         // `mesoform restore` starts a new quorum from a backup.
         "restore" => format!(
             "the voters on {hosts} may be stopped or joining a new quorum; no data is lost: the \
-             old data is in its place or was moved aside; {AGAIN}, with --overwrite"
+             old data is in its place or was moved aside; {RERUN_HINT}, with --overwrite"
         ),
         // `mesoform restart quorum --force-new-cluster` starts a new quorum from one voter.
         "force" => format!(
             "the voters on {hosts} may be stopped or joining a new quorum; no data is lost: the \
-             old data is in its place or was moved aside; {AGAIN}"
+             old data is in its place or was moved aside; {RERUN_HINT}"
         ),
         // `mesoform restart agent --accept-quorum` makes agents accept a new quorum.
-        "accept" => format!("agents may have been updated and may be restarting; {AGAIN}"),
+        "accept" => format!("agents may have been updated and may be restarting; {RERUN_HINT}"),
         "drain" => format!(
-            "the hosts are drained, and their instances continue to move to other hosts; {AGAIN}, \
+            "the hosts are drained, and their instances continue to move to other hosts; {RERUN_HINT}, \
              or `mesoform undrain` to let instances run there again"
         ),
-        "undrain" => format!("some hosts may still be drained; {AGAIN}"),
+        "undrain" => format!("some hosts may still be drained; {RERUN_HINT}"),
         // `mesoform backup` copies the quorum's data.
         "copy" => "no backup was written; an existing file was not changed".to_owned(),
         "verify" => "all changes were made, but the health of the cluster was not checked; see \

@@ -1,4 +1,4 @@
-//! A run over the hosts of a cluster: its state, and how it visits the hosts.
+//! The state of one command's run, and helpers that execute its phases on the hosts in parallel.
 
 mod change_counter;
 mod error;
@@ -122,8 +122,8 @@ impl Run {
         Self { prune, ..self }
     }
 
-    /// Refuses to continue if the quorum's data has a higher format level, which voters of this
-    /// version cannot read.
+    /// Sets the newest on-disk format version ("level") that this binary can read. The run refuses to
+    /// continue if the quorum's data has a higher level.
     #[must_use]
     pub fn with_newest_format_level(self, level: u32) -> Self {
         Self { newest_format_level: Some(level), ..self }
@@ -164,14 +164,14 @@ impl Run {
     /// query.
     pub(crate) async fn local_artifact(&mut self) -> Option<Artifact> {
         let arch = std::env::consts::ARCH;
-        if let Some(known) = self.artifacts.get(arch) {
-            return known.clone().ok();
+        if let Some(cached) = self.artifacts.get(arch) {
+            return cached.clone().ok();
         }
         let found = self.search_local_artifact().await?;
         self.cache_artifact(arch, Ok(found)).ok()
     }
 
-    /// The search of [`Self::local_artifact`]. It can take place while hosts are connected.
+    /// The search behind [`Self::local_artifact`]. Does not borrow the run, so it can overlap with connecting.
     pub(crate) fn search_local_artifact(&self) -> impl Future<Output = Option<Artifact>> + use<> {
         let (binaries, observer) = (self.binaries.clone(), Arc::clone(&self.observer));
         async move {
@@ -187,8 +187,8 @@ impl Run {
 
     /// The binary for hosts of `arch`. Searched once per run.
     pub(crate) async fn artifact(&mut self, arch: &str) -> Result<Artifact, RunError> {
-        if let Some(known) = self.artifacts.get(arch) {
-            return known.clone();
+        if let Some(cached) = self.artifacts.get(arch) {
+            return cached.clone();
         }
         let url = self.spec.options.artifact_url.as_ref();
         let found =
@@ -219,7 +219,7 @@ impl Run {
         self.hosts.iter().any(|host| host.spec.name == name && host.failure.is_none())
     }
 
-    /// Runs `work` for all hosts without errors, `forks` at the same time. Reports and records
+    /// Runs `work` on all hosts that have not failed, `forks` at a time. Reports and records
     /// errors.
     pub(crate) async fn for_each_host<F>(&mut self, work: F)
     where
@@ -258,7 +258,7 @@ impl Run {
         Ok(result)
     }
 
-    /// Runs `work`, for which [`Self::interruption_message`] is that of `phase`. Reports no phase.
+    /// Runs `work` without emitting phase events. While it runs, [`Self::interruption_message`] describes `phase`.
     pub(crate) async fn describe_interruptions_as<T>(
         &mut self,
         phase: &'static str,

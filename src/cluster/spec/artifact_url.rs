@@ -9,7 +9,7 @@ pub struct ArtifactUrl(String);
 
 impl ArtifactUrl {
     /// Description of valid values.
-    pub(super) const WANTED: &str = "a URL (http:// or https://, without a password, with special \
+    pub(super) const VALID_VALUES: &str = "a URL (http:// or https://, without a password, with special \
         characters as %20) that may contain {arch}, {sha256} and {version}, or that ends with a \
         slash";
 

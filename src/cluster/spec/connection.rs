@@ -8,24 +8,24 @@ use mesoform_transport::{BecomeMethod, ConnectionKind, HostKeyChecking, TargetOp
 pub(super) fn target_options(
     inventory: &Inventory,
     host: &Host,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> TargetOptions {
     let vars = match inventory.connection(host.name()) {
         Ok(vars) => vars,
         Err(errors) => {
-            mistakes.extend(errors);
+            spec_errors.extend(errors);
             return TargetOptions::default();
         }
     };
-    let (sudo_method, sudo_exe) = become_method(host, &vars, mistakes);
+    let (sudo_method, sudo_exe) = become_method(host, &vars, spec_errors);
     TargetOptions {
         name: host.name().to_owned(),
         kind: Some(match vars.connection {
             Connection::Ssh => ConnectionKind::Ssh,
             Connection::Local => ConnectionKind::Local,
         }),
-        ssh_arguments: ssh_arguments(host, &vars, mistakes),
-        host_key_checking: host_key_checking(host, &vars, mistakes),
+        ssh_arguments: ssh_arguments(host, &vars, spec_errors),
+        host_key_checking: host_key_checking(host, &vars, spec_errors),
         host_keys: Vec::new(),
         address: Some(vars.address),
         port: vars.port,
@@ -47,7 +47,7 @@ pub(super) fn target_options(
 fn become_method(
     host: &Host,
     vars: &ConnectionVars,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> (BecomeMethod, Option<String>) {
     let exe = vars.elevation.exe.clone();
     let method = vars.elevation.method.as_deref().unwrap_or("sudo");
@@ -63,7 +63,7 @@ fn become_method(
                 &["ansible_become_method"],
                 cause,
                 "set it to sudo, su or doas",
-                mistakes,
+                spec_errors,
             );
             (BecomeMethod::Sudo, exe)
         }
@@ -74,13 +74,13 @@ fn become_method(
         let [common, of_method] = BecomeVariables::of(method).user;
         let name = if host.var(of_method).is_some() { of_method } else { common };
         let cause = format!("{name} is {user}, but mesoform needs root");
-        report_at(host, &[name], cause, "set it to root, or remove it", mistakes);
+        report_at(host, &[name], cause, "set it to root, or remove it", spec_errors);
     }
     (program, exe)
 }
 
 /// The arguments for `ssh`.
-fn ssh_arguments(host: &Host, vars: &ConnectionVars, mistakes: &mut SpecErrors) -> Vec<String> {
+fn ssh_arguments(host: &Host, vars: &ConnectionVars, spec_errors: &mut SpecErrors) -> Vec<String> {
     let all = [
         ("ansible_ssh_args", &vars.ssh_args),
         ("ansible_ssh_common_args", &vars.ssh_common_args),
@@ -93,7 +93,7 @@ fn ssh_arguments(host: &Host, vars: &ConnectionVars, mistakes: &mut SpecErrors) 
             Some(split) => args.extend(split),
             None => {
                 let cause = format!("{name} contains an unclosed quote");
-                report_at(host, &[name], cause, "close the quote", mistakes);
+                report_at(host, &[name], cause, "close the quote", spec_errors);
             }
         }
     }
@@ -117,7 +117,7 @@ fn smart_card_options(provider: &str) -> Vec<String> {
 fn host_key_checking(
     host: &Host,
     vars: &ConnectionVars,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> Option<HostKeyChecking> {
     let name = "mesoform_host_key_checking";
     let Some(var) = host.var(name) else {
@@ -131,14 +131,14 @@ fn host_key_checking(
         _ => {}
     }
     let cause = format!("{name} is {}", var.value);
-    report_at(host, &[name], cause, "set it to strict or accept-new", mistakes);
+    report_at(host, &[name], cause, "set it to strict or accept-new", spec_errors);
     None
 }
 
 /// Reports an error at the position of the first variable in `names` that is set, or of the host.
-fn report_at(host: &Host, names: &[&str], cause: String, cure: &str, mistakes: &mut SpecErrors) {
+fn report_at(host: &Host, names: &[&str], cause: String, cure: &str, spec_errors: &mut SpecErrors) {
     let var = names.iter().find_map(|name| host.var(name));
-    mistakes.add(var.map_or(host.origin(), |var| &var.origin), cause, cure);
+    spec_errors.add(var.map_or(host.origin(), |var| &var.origin), cause, cure);
 }
 
 #[cfg(test)]
@@ -152,19 +152,19 @@ mod tests {
         let text = format!("h1 {vars}\n");
         let inventory =
             Inventory::parse(&text, Path::new("hosts.ini"), &ExtraVars::default()).unwrap();
-        let mut mistakes = SpecErrors::default();
-        let options = target_options(&inventory, inventory.host("h1").unwrap(), &mut mistakes);
-        (options, mistakes.to_string())
+        let mut spec_errors = SpecErrors::default();
+        let options = target_options(&inventory, inventory.host("h1").unwrap(), &mut spec_errors);
+        (options, spec_errors.to_string())
     }
 
     #[test]
     fn ansible_variables_are_supported() {
-        let (options, mistakes) = read(
+        let (options, spec_errors) = read(
             "ansible_ssh_host=10.0.0.7 ansible_port=2222 ansible_user=ann ansible_ssh_pass=geheim \
              ansible_ssh_private_key_file=/keys/one ansible_become=yes ansible_become_pass=sesame \
              ansible_ssh_common_args=\"-o ProxyCommand='ssh -W %h:%p jump' -J a,b\" ansible_timeout=30",
         );
-        assert_eq!(mistakes, "");
+        assert_eq!(spec_errors, "");
         assert_eq!(options.address.as_deref(), Some("10.0.0.7"));
         assert_eq!((options.port, options.user.as_deref()), (Some(2222), Some("ann")));
         assert_eq!(options.key, Some("/keys/one".into()));
@@ -178,9 +178,9 @@ mod tests {
 
     #[test]
     fn pin_of_a_smart_card_is_no_password() {
-        let (options, mistakes) =
+        let (options, spec_errors) =
             read("ansible_ssh_pkcs11_provider=/lib/card.so ansible_ssh_args=-C");
-        assert_eq!(mistakes, "");
+        assert_eq!(spec_errors, "");
         let arguments = options.ssh_arguments.join(" ");
         assert!(arguments.starts_with("-o PKCS11Provider=\"/lib/card.so\" -o "), "{arguments}");
         for option in ["PasswordAuthentication=no", "KbdInteractiveAuthentication=no"] {
@@ -200,8 +200,8 @@ mod tests {
             (all.to_owned(), Some("b"), Some("ansible_sudo_pass")),
             ("ansible_su_pass=a".to_owned(), None, None),
         ] {
-            let (options, mistakes) = read(&vars);
-            assert_eq!(mistakes, "");
+            let (options, spec_errors) = read(&vars);
+            assert_eq!(spec_errors, "");
             assert_eq!(options.sudo_password, password.map(Secret::new), "{vars}");
             let found = options.sudo_password_from.as_deref().and_then(|it| it.split(' ').next());
             assert_eq!(found, from, "{vars}");
@@ -223,8 +223,8 @@ mod tests {
                 Some(HostKeyChecking::Strict),
             ),
         ] {
-            let (options, mistakes) = read(vars);
-            assert_eq!((options.host_key_checking, mistakes.as_str()), (expected, ""), "{vars}");
+            let (options, spec_errors) = read(vars);
+            assert_eq!((options.host_key_checking, spec_errors.as_str()), (expected, ""), "{vars}");
         }
     }
 
@@ -241,10 +241,10 @@ mod tests {
             "ansible_timeout=soon",
             "mesoform_host_key_checking=off",
         ] {
-            let (_, mistakes) = read(vars);
+            let (_, spec_errors) = read(vars);
             let name = vars.split('=').next().unwrap();
-            assert!(mistakes.starts_with("hosts.ini:1:4: "), "{mistakes}");
-            assert!(mistakes.contains(name), "{mistakes}");
+            assert!(spec_errors.starts_with("hosts.ini:1:4: "), "{spec_errors}");
+            assert!(spec_errors.contains(name), "{spec_errors}");
         }
     }
 }

@@ -19,7 +19,7 @@ const CONFIG: &str = "mesoform_registry_config";
 pub struct ContainerOptions {
     /// Sockets to try, in this order; `None` for the default ones.
     pub sockets: Option<Vec<PathBuf>>,
-    /// Additional rights for apps.
+    /// Additional privileges for apps.
     pub allow: Vec<ContainerRight>,
 }
 
@@ -59,15 +59,15 @@ fn container_right(text: &str) -> Option<ContainerRight> {
     serde_json::from_value(text.into()).ok()
 }
 
-/// Also accepts the form of `DOCKER_HOST`.
+/// Also accepts a `unix://` URL, as in `DOCKER_HOST`.
 fn socket(text: &str) -> Option<PathBuf> {
     let path = text.strip_prefix("unix://").unwrap_or(text);
     let is_valid = path.starts_with('/') && path.len() > 1 && !path.contains(char::is_control);
     is_valid.then(|| path.into())
 }
 
-/// Reads Docker's `config.json` with the credentials of private registries. Relative paths start
-/// from `folder`.
+/// Reads Docker's `config.json` with the credentials of private registries. Resolves a relative
+/// path against `folder`.
 pub(super) fn registry_config(reader: &mut Reader, folder: &Path) -> Option<RegistryConfig> {
     let var = reader.get(CONFIG)?;
     let Some(text) = var.as_text().filter(|text| !text.trim().is_empty()) else {
@@ -82,13 +82,13 @@ pub(super) fn registry_config(reader: &mut Reader, folder: &Path) -> Option<Regi
         Ok(()) => Ok(RegistryConfig { path: path.clone(), content }),
         Err((cause, cure)) => Err((format!("{}: {cause}", path.display()), cure)),
     });
-    read.map_err(|(cause, cure)| reader.mistakes.add(&var.origin, cause, cure)).ok()
+    read.map_err(|(cause, cure)| reader.spec_errors.add(&var.origin, cause, cure)).ok()
 }
 
 /// Checks that the content of a `config.json` has credentials.
 ///
 /// # Errors
-/// Cause and remedy, without any content of the file.
+/// The cause and a suggested fix. Neither quotes the file's content.
 fn check_credentials(text: &str) -> Result<(), (&'static str, &'static str)> {
     let login = "create it with `docker --config FOLDER login REGISTRY`";
     let Ok(config) = serde_json::from_str::<Value>(text) else {
@@ -110,5 +110,5 @@ fn check_credentials(text: &str) -> Result<(), (&'static str, &'static str)> {
 
 fn report_invalid(reader: &mut Reader, name: &str, var: &Var, wanted: &str) {
     let cause = format!("{name} is {}", var.value);
-    reader.mistakes.add(&var.origin, cause, format!("set it to {wanted}"));
+    reader.spec_errors.add(&var.origin, cause, format!("set it to {wanted}"));
 }

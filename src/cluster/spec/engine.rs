@@ -9,11 +9,11 @@ const REGISTRIES: &str = "mesoform_docker_registries";
 const MANAGER: &str = "mesoform_package_manager";
 
 /// Registry settings for the engine on `host`. `None` if the host needs no engine.
-pub(super) fn read(host: &Host, mistakes: &mut SpecErrors) -> Option<Registries> {
+pub(super) fn read(host: &Host, spec_errors: &mut SpecErrors) -> Option<Registries> {
     let docker = host.non_null_var(DOCKER);
     let wanted = docker.and_then(Var::as_bool);
     if let (Some(var), None) = (docker, wanted) {
-        mistakes.add(&var.origin, format!("{DOCKER} is {}", var.value), "set it to yes or no");
+        spec_errors.add(&var.origin, format!("{DOCKER} is {}", var.value), "set it to yes or no");
     }
     let Some(var) = host.non_null_var(REGISTRIES) else {
         return (wanted == Some(true)).then(Registries::default);
@@ -22,25 +22,25 @@ pub(super) fn read(host: &Host, mistakes: &mut SpecErrors) -> Option<Registries>
         let cure = "write host:port of registries without TLS, separated by commas, or a \
             dictionary: {'insecure': ['10.0.0.1:5000'], 'mirrors': \
             ['https://mirror.example.org']}";
-        mistakes.add(&var.origin, format!("{REGISTRIES} {cause}"), cure);
+        spec_errors.add(&var.origin, format!("{REGISTRIES} {cause}"), cure);
         Registries::default()
     });
     if docker.is_none() {
         let cause = format!("{REGISTRIES} is set without {DOCKER}");
         let cure = "set mesoform_docker=yes, so that the registries are added to the settings of the \
              engine";
-        mistakes.add(&var.origin, cause, cure);
+        spec_errors.add(&var.origin, cause, cure);
     }
     (wanted == Some(true)).then_some(registries)
 }
 
 /// The package manager of `host`, for the documents of `mesoform render`. `up` detects it.
-pub(super) fn package_manager(host: &Host, mistakes: &mut SpecErrors) -> PackageManager {
+pub(super) fn package_manager(host: &Host, spec_errors: &mut SpecErrors) -> PackageManager {
     let Some(var) = host.non_null_var(MANAGER) else { return PackageManager::Apt };
     let manager = var.as_text().and_then(|text| text.to_lowercase().parse().ok());
     manager.unwrap_or_else(|| {
         let cause = format!("{MANAGER} is {}", var.value);
-        mistakes.add(&var.origin, cause, "set it to apt, dnf, yum or apk");
+        spec_errors.add(&var.origin, cause, "set it to apt, dnf, yum or apk");
         PackageManager::Apt
     })
 }
@@ -48,7 +48,7 @@ pub(super) fn package_manager(host: &Host, mistakes: &mut SpecErrors) -> Package
 /// Parses the value of [`REGISTRIES`].
 ///
 /// # Errors
-/// What is wrong, as continuation of a sentence that starts with the variable's name.
+/// A message that the caller prefixes with the variable's name.
 fn registries(var: &Var) -> Result<Registries, String> {
     let Value::Object(map) = &var.value else {
         return Ok(Registries { insecure: insecure(&var.value)?, mirrors: Vec::new() });
@@ -101,7 +101,7 @@ fn is_host_and_port(text: &str) -> bool {
     !host.is_empty() && is_host && port.is_none_or(is_port)
 }
 
-/// The items of a list or of a comma-separated text.
+/// Parses each item of a list or a comma-separated string.
 fn parse_items(
     value: &Value,
     read: impl Fn(&str) -> Result<String, &'static str>,

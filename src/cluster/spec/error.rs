@@ -1,13 +1,13 @@
 use mesoform_inventory::{InventoryError, InventoryErrors, Origin};
 use std::fmt;
 
-/// An error in the inventory, with its position, cause and remedy.
+/// An error in the inventory, with its position, cause and suggested fix.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SpecError {
-    /// A line, or the whole inventory.
+    /// The position of the error: a line, or the whole inventory.
     pub origin: Origin,
     pub cause: String,
-    /// Empty if the cause includes the remedy.
+    /// The suggested fix. Empty if `cause` already includes it.
     pub cure: String,
 }
 
@@ -66,10 +66,10 @@ impl SpecErrors {
         self
     }
 
-    /// Returns `made` if there are no errors, else the sorted errors.
-    pub(super) fn conclude<T>(self, made: T) -> Result<T, Self> {
+    /// Returns `value` if there are no errors, else the sorted errors.
+    pub(super) fn into_result<T>(self, value: T) -> Result<T, Self> {
         let all = self.sorted();
-        if all.errors.is_empty() { Ok(made) } else { Err(all) }
+        if all.errors.is_empty() { Ok(value) } else { Err(all) }
     }
 }
 
@@ -77,11 +77,11 @@ impl std::error::Error for SpecErrors {}
 
 impl fmt::Display for SpecErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (i, mistake) in self.errors.iter().enumerate() {
+        for (i, error) in self.errors.iter().enumerate() {
             if i > 0 {
                 writeln!(f)?;
             }
-            write!(f, "{mistake}")?;
+            write!(f, "{error}")?;
         }
         self.notes.iter().try_for_each(|note| write!(f, "\nnote: {note}"))
     }

@@ -1,4 +1,4 @@
-//! Reads mesoform's variables for single hosts.
+//! Reads mesoform's per-host variables.
 
 use super::{HostSpec, SpecErrors, engine, extras};
 use crate::Service;
@@ -12,32 +12,32 @@ pub(super) fn spec(
     host: &Host,
     services: BTreeSet<Service>,
     slot: Option<u8>,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> HostSpec {
-    let target_options = super::connection::target_options(inventory, host, mistakes);
+    let target_options = super::connection::target_options(inventory, host, spec_errors);
     // Only agents run containers.
-    let engine = engine::read(host, mistakes).filter(|_| services.contains(&Service::Agent));
+    let engine = engine::read(host, spec_errors).filter(|_| services.contains(&Service::Agent));
     let folder = super::paths::inventory_folder(inventory);
-    let extras = extras::read(host, &services, engine.as_ref(), &folder, mistakes);
+    let extras = extras::read(host, &services, engine.as_ref(), &folder, spec_errors);
     HostSpec {
         name: host.name().to_owned(),
         // With the domain, since `web.a.org` and `web.b.org` are different hosts.
         hostname: host.name().to_owned(),
-        address: address(host, mistakes),
+        address: address(host, spec_errors),
         slot,
-        attributes: attributes(host, mistakes),
-        resources: resources(host, mistakes),
-        arch: arch(host, mistakes),
-        package_manager: engine::package_manager(host, mistakes),
+        attributes: attributes(host, spec_errors),
+        resources: resources(host, spec_errors),
+        arch: arch(host, spec_errors),
+        package_manager: engine::package_manager(host, spec_errors),
         engine,
         extras,
-        extra_cloud_config: extra_cloud_config(host, mistakes),
+        extra_cloud_config: extra_cloud_config(host, spec_errors),
         services,
         connection: target_options,
     }
 }
 
-fn address(host: &Host, mistakes: &mut SpecErrors) -> String {
+fn address(host: &Host, spec_errors: &mut SpecErrors) -> String {
     let names = ["mesoform_address", "ansible_ssh_host", "ansible_host"];
     let set = |name: &&'static str| Some((*name, host.non_null_var(name)?));
     let Some((name, var)) = names.iter().find_map(set) else { return host.name().to_owned() };
@@ -58,13 +58,13 @@ fn address(host: &Host, mistakes: &mut SpecErrors) -> String {
             true => "set it to an IP address or a DNS name, and the port with ansible_port",
             false => "set it to an IP address or a DNS name",
         };
-        mistakes.add(&var.origin, cause, cure);
+        spec_errors.add(&var.origin, cause, cure);
     }
     text
 }
 
 /// Reads a dictionary, or the format of Mesos: `rack:a;zone:b`.
-fn attributes(host: &Host, mistakes: &mut SpecErrors) -> Vec<Attribute> {
+fn attributes(host: &Host, spec_errors: &mut SpecErrors) -> Vec<Attribute> {
     let Some(var) = host.var("mesoform_attributes") else { return Vec::new() };
     let pairs: Option<Vec<(String, String)>> = match &var.value {
         Value::Object(map) => {
@@ -75,7 +75,7 @@ fn attributes(host: &Host, mistakes: &mut SpecErrors) -> Vec<Attribute> {
     };
     let Some(pairs) = pairs else {
         let cause = "mesoform_attributes is not valid";
-        mistakes.add(&var.origin, cause, "use the format of Mesos: 'rack:a;zone:b'");
+        spec_errors.add(&var.origin, cause, "use the format of Mesos: 'rack:a;zone:b'");
         return Vec::new();
     };
     pairs.into_iter().map(|(name, value)| Attribute { name, value }).collect()
@@ -87,33 +87,33 @@ fn pair(text: &str) -> Option<(String, String)> {
     (!name.is_empty() && !value.is_empty()).then_some((name, value))
 }
 
-fn arch(host: &Host, mistakes: &mut SpecErrors) -> String {
-    /// Names of the architectures with released binaries.
-    const KNOWN: [(&str, &str); 4] =
+fn arch(host: &Host, spec_errors: &mut SpecErrors) -> String {
+    /// Accepted names, and the canonical name of each architecture that has released binaries.
+    const ARCH_ALIASES: [(&str, &str); 4] =
         [("x86_64", "x86_64"), ("amd64", "x86_64"), ("aarch64", "aarch64"), ("arm64", "aarch64")];
-    let Some(var) = host.var("mesoform_arch") else { return KNOWN[0].1.to_owned() };
+    let Some(var) = host.var("mesoform_arch") else { return ARCH_ALIASES[0].1.to_owned() };
     let text = var.as_text().unwrap_or_default();
-    match KNOWN.iter().find(|(name, _)| *name == text) {
+    match ARCH_ALIASES.iter().find(|(name, _)| *name == text) {
         Some((_, arch)) => (*arch).to_owned(),
         None => {
-            report_invalid("mesoform_arch", var, "x86_64 or aarch64", mistakes);
+            report_invalid("mesoform_arch", var, "x86_64 or aarch64", spec_errors);
             text
         }
     }
 }
 
-fn extra_cloud_config(host: &Host, mistakes: &mut SpecErrors) -> Option<Value> {
+fn extra_cloud_config(host: &Host, spec_errors: &mut SpecErrors) -> Option<Value> {
     let var = host.non_null_var("mesoform_extra_cloud_config")?;
     if !var.value.is_object() {
         let cause = "mesoform_extra_cloud_config is not a dictionary";
         let cure = "write modules of cloud-init as its keys, in group_vars or host_vars";
-        mistakes.add(&var.origin, cause, cure);
+        spec_errors.add(&var.origin, cause, cure);
     }
     // Other types would replace mesoform's own lists.
     for key in ["users", "write_files", "runcmd"] {
         if var.value.get(key).is_some_and(|value| !value.is_array()) {
             let cause = format!("{key} in mesoform_extra_cloud_config is not a list");
-            mistakes.add(&var.origin, cause, "write a list; it is appended to mesoform's");
+            spec_errors.add(&var.origin, cause, "write a list; it is appended to mesoform's");
         }
     }
     Some(var.value.clone())
@@ -123,32 +123,32 @@ fn scalar(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Number(number) => Some(number.to_string()),
-        Value::Bool(truth) => Some(truth.to_string()),
+        Value::Bool(flag) => Some(flag.to_string()),
         _ => None,
     }
 }
 
-fn resources(host: &Host, mistakes: &mut SpecErrors) -> ResourceSettings {
+fn resources(host: &Host, spec_errors: &mut SpecErrors) -> ResourceSettings {
     ResourceSettings {
-        cpus: amount(host, "mesoform_cpus", mistakes),
-        mem: amount(host, "mesoform_mem", mistakes),
-        disk: amount(host, "mesoform_disk", mistakes),
-        ports: ports(host, mistakes),
+        cpus: amount(host, "mesoform_cpus", spec_errors),
+        mem: amount(host, "mesoform_mem", spec_errors),
+        disk: amount(host, "mesoform_disk", spec_errors),
+        ports: ports(host, spec_errors),
     }
 }
 
-fn amount(host: &Host, name: &str, mistakes: &mut SpecErrors) -> Option<f64> {
+fn amount(host: &Host, name: &str, spec_errors: &mut SpecErrors) -> Option<f64> {
     let var = host.var(name)?;
     let number = var.as_text().and_then(|text| text.trim().parse::<f64>().ok());
     let number = number.filter(|n| n.is_finite() && *n >= 0.0);
     if number.is_none() {
-        report_invalid(name, var, "a number of at least 0 (disk and mem in MiB)", mistakes);
+        report_invalid(name, var, "a number of at least 0 (disk and mem in MiB)", spec_errors);
     }
     number
 }
 
 /// Reads port ranges, such as `31000-32000,8000-8100`.
-fn ports(host: &Host, mistakes: &mut SpecErrors) -> Option<Vec<(u16, u16)>> {
+fn ports(host: &Host, spec_errors: &mut SpecErrors) -> Option<Vec<(u16, u16)>> {
     let var = host.var("mesoform_ports")?;
     let range = |part: &str| {
         let (begin, end) = part.trim().split_once('-')?;
@@ -158,14 +158,14 @@ fn ports(host: &Host, mistakes: &mut SpecErrors) -> Option<Vec<(u16, u16)>> {
     let ranges =
         var.as_text().and_then(|text| text.split(',').map(range).collect::<Option<Vec<_>>>());
     if ranges.is_none() {
-        report_invalid("mesoform_ports", var, "port ranges, for example 31000-32000", mistakes);
+        report_invalid("mesoform_ports", var, "port ranges, for example 31000-32000", spec_errors);
     }
     ranges
 }
 
 /// The message does not contain the host's name, so that an error in a group variable is reported
 /// once.
-fn report_invalid(name: &str, var: &Var, wanted: &str, mistakes: &mut SpecErrors) {
+fn report_invalid(name: &str, var: &Var, wanted: &str, spec_errors: &mut SpecErrors) {
     let cause = format!("{name} is {}", var.value);
-    mistakes.add(&var.origin, cause, format!("set it to {wanted}"));
+    spec_errors.add(&var.origin, cause, format!("set it to {wanted}"));
 }

@@ -14,7 +14,7 @@ pub fn check_keys(
     spec: &ClusterSpec,
     is_selected: impl Fn(&str) -> bool,
 ) -> SpecErrors {
-    let mut mistakes = SpecErrors::default();
+    let mut spec_errors = SpecErrors::default();
     let by_ssh =
         spec.hosts.iter().filter(|host| host.connection.kind != Some(ConnectionKind::Local));
     for host in by_ssh.filter(|host| is_selected(&host.name)) {
@@ -26,7 +26,7 @@ pub fn check_keys(
         let prefix = format!("{}: ", host.name);
         let text = text.strip_prefix(&prefix).unwrap_or(&text);
         let (cause, cure) = text.split_once("; ").unwrap_or((text, ""));
-        mistakes.add(var.map_or(found.origin(), |var| &var.origin), cause, cure);
+        spec_errors.add(var.map_or(found.origin(), |var| &var.origin), cause, cure);
     }
-    mistakes.sorted()
+    spec_errors.sorted()
 }

@@ -1,6 +1,6 @@
 use mesoform_inventory::Value;
 
-/// The items of a list or a comma-separated text; `None` for other types.
+/// The items of a list or a comma-separated string; `None` for other types.
 pub(super) fn list_items(value: &Value) -> Option<Vec<String>> {
     match value {
         Value::String(text) => {

@@ -1,5 +1,5 @@
 //! Hosts that join by themselves. They are treated as lines of the inventory, so that `up` changes
-//! nothing after the lines were added.
+//! nothing once the operator has added those lines.
 
 use super::roles::{self, MASTERS};
 use mesoform_inventory::{Inventory, Source};
@@ -49,8 +49,8 @@ pub fn has_member(inventory: &Inventory, name: &str) -> bool {
 
 /// Whether the inventory has a host in a group of masters.
 pub fn has_masters(inventory: &Inventory) -> bool {
-    let filled = |name: &&str| inventory.group(name).is_some_and(|group| !group.is_empty());
-    is_host_list(inventory) || MASTERS.iter().any(filled)
+    let has_hosts = |name: &&str| inventory.group(name).is_some_and(|group| !group.is_empty());
+    is_host_list(inventory) || MASTERS.iter().any(has_hosts)
 }
 
 /// Returns the lines that add these hosts to `inventory`, with the inventory's group names.
@@ -64,7 +64,7 @@ pub fn new_host_lines(inventory: &Inventory, hosts: &[NewHost]) -> String {
     };
     let full_line = |host: &NewHost| format!("{} ansible_host={}", host.name, host.address);
     section(masters, hosts.iter().filter(|host| host.is_master).map(full_line).collect());
-    // The address of a master is already in its line of the other group.
+    // A master's address is already set in the masters group.
     let agent_line =
         |host: &NewHost| if host.is_master { host.name.clone() } else { full_line(host) };
     section(agents, hosts.iter().filter(|host| host.is_agent).map(agent_line).collect());
@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(voters, masters.map(|(_, address)| address));
     }
 
-    /// In a list of hosts without groups, each host has all roles. A new host has only its own.
+    /// In a list of hosts without groups, each host has all roles. A new host gets only the roles it joins with.
     #[test]
     fn agent_joins_list_of_hosts() {
         let extra = ExtraVars::default();

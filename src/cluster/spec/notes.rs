@@ -1,6 +1,6 @@
-//! Settings in an inventory that have no effect, but are no errors.
+//! Settings in an inventory that have no effect, but are not errors.
 
-use super::roles::{GROUPS, is_filled};
+use super::roles::{GROUPS, group_has_hosts};
 use super::variables::unknown_variables;
 use super::voters::MAX_VOTERS;
 use super::{ClusterSpec, HostSpec};
@@ -8,25 +8,25 @@ use crate::Service;
 use mesoform_inventory::{Group, Host, Inventory, Origin, closest_name};
 use std::collections::{HashMap, HashSet};
 
-/// Words in the names of groups that mean a role in other playbooks, as [`singular`] returns them:
-/// `primarie` is from `primaries`.
+/// Words that indicate a role in the group names of other playbooks. They are stemmed with [`singular`]:
+/// `primaries` becomes `primarie`.
 const ROLE_WORDS: [(Service, &[&str]); 4] = [
     (Service::Master, &["master", "primary", "primarie", "leader"]),
     (Service::Agent, &["agent", "slave", "worker", "minion"]),
     (Service::Quorum, &["quorum", "zookeeper", "zk", "voter", "etcd"]),
     (Service::Scheduler, &["scheduler", "marathon"]),
 ];
-/// Words that can stand beside [`ROLE_WORDS`] without naming another program.
+/// Words that may accompany [`ROLE_WORDS`] in a group name without referring to other software.
 const NEUTRAL_WORDS: &[&str] =
     &["mesos", "mesoform", "dcos", "cluster", "node", "server", "host", "machine", "group"];
 
 /// Returns one text per ignored setting, with its position.
 pub fn ignored_settings(inventory: &Inventory, spec: &ClusterSpec) -> Vec<String> {
-    ignored_in_draft(inventory, spec, spec.etcd.is_none())
+    find_ignored_settings(inventory, spec, spec.etcd.is_none())
 }
 
-/// Same as [`ignored_settings`] for a cluster with errors, whose external etcd may be missing in `spec`.
-pub(super) fn ignored_in_draft(
+/// Same as [`ignored_settings`], but also works for an invalid inventory, whose external etcd may be missing in `spec`.
+pub(super) fn find_ignored_settings(
     inventory: &Inventory,
     spec: &ClusterSpec,
     has_voters: bool,
@@ -37,8 +37,8 @@ pub(super) fn ignored_in_draft(
     let mut notes: Vec<(Origin, String)> = inventory.groups().filter_map(note).collect();
     let mut reported = HashSet::new();
     let mut add = |origin: &Origin, name: &str, text: String| {
-        // A group variable is one setting, whichever host is named. Its name distinguishes
-        // variables of inventory scripts, whose positions have no lines.
+        // Report a group variable once, not once per host. The key includes the name, since the
+        // variables of an inventory script have no line numbers.
         if reported.insert((origin.clone(), name.to_owned())) {
             notes.push((origin.clone(), text));
         }
@@ -51,13 +51,13 @@ pub(super) fn ignored_in_draft(
             && (has_voters || spec.etcd.is_some())
         {
             ignored_ids += 1;
-            // With an external etcd, all have the same cause.
+            // With an external etcd, every `zoo_id` is ignored for the same reason, so report only one.
             if ignored_ids == 1 || has_voters {
                 add(&var.origin, "zoo_id", ignored_zoo_id(host, spec));
             }
         }
     }
-    // For hosts of the cluster, these are errors.
+    // On the cluster's own hosts, unknown variables are errors, and are reported elsewhere.
     let others = inventory.hosts().filter(|host| !members.contains_key(host.name()));
     for (name, var, cure) in unknown_variables(others) {
         add(&var.origin, name, format!("the variable {name} does not exist; {cure}"));
@@ -91,7 +91,7 @@ fn note_about_group(
 ) -> Option<(Origin, String)> {
     let (origin, name) = (group.origin()?, group.name());
     let role = role_of(name).or_else(|| suggested_role(name));
-    let (service, known) = role.filter(|(role, _)| *role != Service::Quorum || has_voters)?;
+    let (service, canonical) = role.filter(|(role, _)| *role != Service::Quorum || has_voters)?;
     let has_role =
         |host: &&Host| members.get(host.name()).is_some_and(|member| member.runs(service));
     let without: Vec<&str> =
@@ -101,33 +101,33 @@ fn note_about_group(
         0 => (*first).to_owned(),
         more => format!("{first} and {more} more"),
     };
-    if service == Service::Quorum && role_of(name).is_some() && !is_filled(inventory, known) {
+    if service == Service::Quorum && role_of(name).is_some() && !group_has_hosts(inventory, canonical) {
         let text = format!(
             "the group [{name}] gives {hosts} no vote, since the number of voters must be odd, and \
-             at most {MAX_VOTERS}; add or remove a host, or list the voters in a group [{known}]"
+             at most {MAX_VOTERS}; add or remove a host, or list the voters in a group [{canonical}]"
         );
         return Some((origin.clone(), text));
     }
     if role_of(name).is_some() {
-        let text = format!("the group [{name}] has no effect on {hosts}, since there is [{known}]");
+        let text = format!("the group [{name}] has no effect on {hosts}, since there is [{canonical}]");
         return Some((origin.clone(), text));
     }
     let text = format!(
-        "the group [{name}] gives its hosts no role ({hosts}); rename it to [{known}], or list it \
-         in [{known}:children]"
+        "the group [{name}] gives its hosts no role ({hosts}); rename it to [{canonical}], or list it \
+         in [{canonical}:children]"
     );
     Some((origin.clone(), text))
 }
 
-/// The role of a group, and the usual group of that role.
+/// The role of a group, and the canonical group name of that role.
 fn role_of(group: &str) -> Option<(Service, &'static str)> {
     let (service, names) = GROUPS.iter().find(|(_, names)| names.contains(&group))?;
     names.first().map(|name| (*service, *name))
 }
 
-/// The role that the name of a group suggests, and the usual group of that role.
+/// The role that the name of a group suggests, and the canonical group name of that role.
 fn suggested_role(name: &str) -> Option<(Service, &'static str)> {
-    let usual = |service| {
+    let with_canonical_group = |service| {
         let (_, names) = GROUPS.iter().find(|(role, _)| *role == service)?;
         names.first().map(|name| (service, *name))
     };
@@ -143,7 +143,7 @@ fn suggested_role(name: &str) -> Option<(Service, &'static str)> {
         let is_for_mesos = NEUTRAL_WORDS.contains(first)
             || role(first).is_some()
             || closest_name(first, ["mesos"].into_iter()).is_some();
-        return is_for_mesos.then(|| usual(service)).flatten();
+        return is_for_mesos.then(|| with_canonical_group(service)).flatten();
     }
     // A short name is similar to many others.
     if name.len() <= 4 {

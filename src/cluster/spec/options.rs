@@ -146,18 +146,18 @@ mod tests {
     fn tasks_of_a_dead_host_are_replaced_within_15_seconds() {
         let timing = Timing::default();
         // For messages, the registry, offers, and the start of the new tasks.
-        let rest = Duration::from_secs(2);
+        let overhead = Duration::from_secs(2);
         let agent_lost =
             Duration::from_millis(timing.agent_ping * u64::from(timing.agent_ping_misses));
-        assert!(agent_lost + rest <= Duration::from_secs(15), "{agent_lost:?}");
+        assert!(agent_lost + overhead <= Duration::from_secs(15), "{agent_lost:?}");
 
         // The leading master and the quorum's leader were on the dead host. An election starts after 1.5
-        // time-outs at most, and the new leader gives all leases their full time again.
+        // timeouts at most, and the new leader resets all leases to their full TTL.
         let master_elected =
             Duration::from_millis(timing.election_timeout * 3 / 2 + timing.leadership_ttl);
         // Agents may try to reach the dead master twice: from their list, and after a redirect.
         let others_registered = CONNECT_TIMEOUT * 2;
         let agent_lost = master_elected + SILENT_HOST_TIMEOUT.max(others_registered);
-        assert!(agent_lost + rest <= Duration::from_secs(15), "{agent_lost:?}");
+        assert!(agent_lost + overhead <= Duration::from_secs(15), "{agent_lost:?}");
     }
 }

@@ -3,10 +3,10 @@ use mesoform_inventory::{Host, Origin, Var};
 use std::ops::RangeInclusive;
 
 /// Reads variables that must have the same value for all hosts, and reports errors in them. The
-/// methods with a `&mut` argument keep its value if the variable is not set or not valid.
+/// methods with a `&mut` argument leave it unchanged if the variable is not set or not valid.
 pub(super) struct Reader<'a, 'm> {
     pub hosts: &'a [&'a Host],
-    pub mistakes: &'m mut SpecErrors,
+    pub spec_errors: &'m mut SpecErrors,
 }
 
 impl<'a> Reader<'a, '_> {
@@ -18,7 +18,7 @@ impl<'a> Reader<'a, '_> {
         let differs = |host: &&&'a Host| value(host.var(name)) != value(wanted);
         let Some(other) = others.iter().find(differs) else { return wanted };
         let var = other.var(name).or(wanted);
-        self.mistakes.add(
+        self.spec_errors.add(
             var.map_or(other.origin(), |var| &var.origin),
             format!("{name} differs between {} and {}", first.name(), other.name()),
             "it applies to the whole cluster; set it in [all:vars]",
@@ -52,13 +52,12 @@ impl<'a> Reader<'a, '_> {
         }
     }
 
-    /// Sets `value` to the meaning of the word in the variable. `values` has the words and their
-    /// meanings.
+    /// Reads a variable with a fixed set of choices. `values` maps each accepted word to its value.
     pub fn word<T: Copy>(&mut self, name: &str, values: &[(&str, T)], value: &mut T) {
         let Some(var) = self.get(name) else { return };
         let text = var.as_text();
         match values.iter().find(|(word, _)| text.as_deref() == Some(word)) {
-            Some((_, meaning)) => *value = *meaning,
+            Some((_, choice)) => *value = *choice,
             None => {
                 let values: Vec<_> = values.iter().map(|(word, _)| *word).collect();
                 self.report_invalid(name, var, &values.join(" or "));
@@ -69,7 +68,7 @@ impl<'a> Reader<'a, '_> {
     pub fn flag(&mut self, name: &str, value: &mut bool) {
         let Some(var) = self.get(name) else { return };
         match var.as_bool() {
-            Some(truth) => *value = truth,
+            Some(parsed) => *value = parsed,
             None => self.report_invalid(name, var, "yes or no"),
         }
     }
@@ -92,7 +91,7 @@ impl<'a> Reader<'a, '_> {
         let var = self.get(name)?;
         let url = ArtifactUrl::of(var);
         if url.is_none() {
-            self.report_invalid(name, var, ArtifactUrl::WANTED);
+            self.report_invalid(name, var, ArtifactUrl::VALID_VALUES);
         }
         url
     }
@@ -101,13 +100,13 @@ impl<'a> Reader<'a, '_> {
         let var = self.get(name)?;
         let url = JoinUrl::of(var);
         if url.is_none() {
-            self.report_invalid(name, var, JoinUrl::WANTED);
+            self.report_invalid(name, var, JoinUrl::VALID_VALUES);
         }
         url
     }
 
     fn report_invalid(&mut self, name: &str, var: &Var, wanted: &str) {
         let cause = format!("{name} is {}", var.value);
-        self.mistakes.add(&var.origin, cause, format!("set it to {wanted}"));
+        self.spec_errors.add(&var.origin, cause, format!("set it to {wanted}"));
     }
 }

@@ -1,6 +1,6 @@
 //! Validates an inventory, and describes its cluster.
 
-use super::notes::ignored_in_draft;
+use super::notes::find_ignored_settings;
 use super::paths::{inventory_folder, resolve_path};
 use super::reader::Reader;
 use super::roles::{FormerRoles, Roles};
@@ -23,23 +23,23 @@ const CLUSTER_NAME: &str = "mesoform_cluster_name";
 /// # Errors
 /// All errors in the inventory.
 pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
-    let mut mistakes = SpecErrors::default();
-    let mut roles = Roles::of(inventory, &mut mistakes);
+    let mut spec_errors = SpecErrors::default();
+    let mut roles = Roles::of(inventory, &mut spec_errors);
     roles.without_voters = inventory.hosts().any(|host| host.var(ENDPOINTS).is_some());
     let members: Vec<(&Host, BTreeSet<Service>)> =
         inventory.hosts().map(|h| (h, roles.services(h))).filter(|(_, s)| !s.is_empty()).collect();
     let cluster_hosts: Vec<&Host> = members.iter().map(|(host, _)| *host).collect();
-    variables::report_unknown(&cluster_hosts, &mut mistakes);
-    mistakes.extend(cluster_hosts.iter().flat_map(|host| host.template_errors()));
-    let options = variables::options(&cluster_hosts, &mut mistakes);
-    check_privileged_ports(&cluster_hosts, &options.ports, &mut mistakes);
-    let name = name(inventory, &cluster_hosts, &mut mistakes);
-    let etcd = etcd(inventory, &cluster_hosts, &name, &mut mistakes);
-    let hosts = hosts(inventory, members, roles.has_shared_quorum(), &mut mistakes);
-    check_addresses(inventory, &hosts, &mut mistakes);
+    variables::report_unknown(&cluster_hosts, &mut spec_errors);
+    spec_errors.extend(cluster_hosts.iter().flat_map(|host| host.template_errors()));
+    let options = variables::options(&cluster_hosts, &mut spec_errors);
+    check_privileged_ports(&cluster_hosts, &options.ports, &mut spec_errors);
+    let name = name(inventory, &cluster_hosts, &mut spec_errors);
+    let etcd = etcd(inventory, &cluster_hosts, &name, &mut spec_errors);
+    let hosts = hosts(inventory, members, roles.has_shared_quorum(), &mut spec_errors);
+    check_addresses(inventory, &hosts, &mut spec_errors);
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);
-    let templates = templates(&cluster_hosts, &inventory_folder(inventory), &mut mistakes);
-    let mut reader = Reader { hosts: &cluster_hosts, mistakes: &mut mistakes };
+    let templates = templates(&cluster_hosts, &inventory_folder(inventory), &mut spec_errors);
+    let mut reader = Reader { hosts: &cluster_hosts, spec_errors: &mut spec_errors };
     let registry_config = containers::registry_config(&mut reader, &inventory_folder(inventory));
     let secrets = secrets::read(&mut reader, &inventory_folder(inventory));
     let spec = ClusterSpec {
@@ -53,10 +53,10 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
         secrets,
         state_dir,
     };
-    if !mistakes.errors.is_empty() {
-        mistakes.notes = ignored_in_draft(inventory, &spec, !roles.without_voters);
+    if !spec_errors.errors.is_empty() {
+        spec_errors.notes = find_ignored_settings(inventory, &spec, !roles.without_voters);
     }
-    mistakes.conclude(spec)
+    spec_errors.into_result(spec)
 }
 
 /// Describes all hosts of an inventory without assigning services, for commands that do not need a
@@ -65,13 +65,13 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
 /// # Errors
 /// All errors in the connection variables.
 pub fn resolve_hosts(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
-    let mut mistakes = SpecErrors::default();
-    let name = only_cluster(inventory).unwrap_or_else(|| name_of_file(inventory));
+    let mut spec_errors = SpecErrors::default();
+    let name = common_cluster_name(inventory).unwrap_or_else(|| name_from_file(inventory));
     let members = inventory.hosts().map(|host| (host, BTreeSet::new())).collect();
     let has_shared_quorum = false;
-    let hosts = hosts(inventory, members, has_shared_quorum, &mut mistakes);
+    let hosts = hosts(inventory, members, has_shared_quorum, &mut spec_errors);
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);
-    mistakes.conclude(ClusterSpec {
+    spec_errors.into_result(ClusterSpec {
         name,
         hosts,
         former_roles: None,
@@ -88,14 +88,14 @@ fn hosts(
     inventory: &Inventory,
     members: Vec<(&Host, BTreeSet<Service>)>,
     has_shared_quorum: bool,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> Vec<HostSpec> {
     let votes = |services: &BTreeSet<Service>| services.contains(&Service::Quorum);
     let voting: Vec<&Host> = members.iter().filter(|(_, s)| votes(s)).map(|(h, _)| *h).collect();
-    let slots = voters::slots(&voting, has_shared_quorum, mistakes);
+    let slots = voters::slots(&voting, has_shared_quorum, spec_errors);
     let mut spec = |(host, services): (&Host, _)| {
         let slot = slots.get(host.name()).copied();
-        host_variables::spec(inventory, host, services, slot, mistakes)
+        host_variables::spec(inventory, host, services, slot, spec_errors)
     };
     members.into_iter().map(&mut spec).collect()
 }
@@ -104,24 +104,24 @@ fn etcd(
     inventory: &Inventory,
     hosts: &[&Host],
     cluster: &str,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> Option<EtcdSpec> {
     let voters = inventory.hosts().filter(|host| host.in_group("quorum")).map(Host::name);
     let folder = inventory_folder(inventory);
     let wanted = etcd::InventoryContext { cluster, folder: &folder, voters: voters.collect() };
-    etcd::read(&mut Reader { hosts, mistakes }, &wanted)
+    etcd::read(&mut Reader { hosts, spec_errors }, &wanted)
 }
 
 /// Only root can listen on lower ports, and of all services only the agent runs as root.
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
-fn check_privileged_ports(hosts: &[&Host], ports: &Ports, mistakes: &mut SpecErrors) {
+fn check_privileged_ports(hosts: &[&Host], ports: &Ports, spec_errors: &mut SpecErrors) {
     let needs_root = |(port, service, _): &(u16, Service, _)| {
         *port < FIRST_UNPRIVILEGED_PORT && *service != Service::Agent
     };
     for (port, service, variable) in ports.all().into_iter().filter(needs_root) {
         let name = format!("mesoform_{variable}");
-        let origin = Reader { hosts, mistakes }.origin(&[&name]);
+        let origin = Reader { hosts, spec_errors }.origin(&[&name]);
         let cause = format!(
             "{name} is {port}, but the {service} does not run as root and cannot use ports below \
              {FIRST_UNPRIVILEGED_PORT}"
@@ -130,44 +130,44 @@ fn check_privileged_ports(hosts: &[&Host], ports: &Ports, mistakes: &mut SpecErr
             "set it to {FIRST_UNPRIVILEGED_PORT} or higher; if clients need {port}, use a proxy or a port \
              redirection"
         );
-        mistakes.add(&origin, cause, cure);
+        spec_errors.add(&origin, cause, cure);
     }
 }
 
-fn templates(hosts: &[&Host], folder: &Path, mistakes: &mut SpecErrors) -> Option<PathBuf> {
-    let var = Reader { hosts, mistakes }.get("mesoform_templates")?;
+fn templates(hosts: &[&Host], folder: &Path, spec_errors: &mut SpecErrors) -> Option<PathBuf> {
+    let var = Reader { hosts, spec_errors }.get("mesoform_templates")?;
     let text = var.as_text().filter(|text| !text.is_empty());
     if text.is_none() {
         let cause = format!("mesoform_templates is {}", var.value);
-        mistakes.add(&var.origin, cause, "set it to a folder with the structure of templates/");
+        spec_errors.add(&var.origin, cause, "set it to a folder with the structure of templates/");
     }
     Some(resolve_path(&text?, folder))
 }
 
 /// `mesoform_cluster_name`, or the name of the inventory file without its extension.
-fn name(inventory: &Inventory, hosts: &[&Host], mistakes: &mut SpecErrors) -> String {
-    let set = Reader { hosts, mistakes }.get(CLUSTER_NAME);
+fn name(inventory: &Inventory, hosts: &[&Host], spec_errors: &mut SpecErrors) -> String {
+    let set = Reader { hosts, spec_errors }.get(CLUSTER_NAME);
     if let Some(var) = set {
         let text = var.as_text().unwrap_or_default();
         if !is_valid(&text) {
             let cause = format!("{CLUSTER_NAME} is {}", var.value);
-            mistakes.add(&var.origin, cause, "use 1 to 63 letters, digits, - and _");
+            spec_errors.add(&var.origin, cause, "use 1 to 63 letters, digits, - and _");
         }
         return text;
     }
-    name_of_file(inventory)
+    name_from_file(inventory)
 }
 
-/// The value of `mesoform_cluster_name`, if all hosts with this variable have the same one. Others may belong to no
-/// cluster.
-fn only_cluster(inventory: &Inventory) -> Option<String> {
+/// The value of `mesoform_cluster_name`, if all hosts with this variable have the same value. Hosts without it may
+/// belong to no cluster.
+fn common_cluster_name(inventory: &Inventory) -> Option<String> {
     let named = inventory.hosts().filter_map(|host| host.var(CLUSTER_NAME)?.as_text());
     let mut names: BTreeSet<String> = named.collect();
     names.pop_first().filter(|name| names.is_empty() && is_valid(name))
 }
 
 /// The name of the inventory file without its extension.
-fn name_of_file(inventory: &Inventory) -> String {
+fn name_from_file(inventory: &Inventory) -> String {
     let stem = inventory.source().path().and_then(Path::file_stem);
     let name: String = stem
         .map_or("cluster".into(), |stem| stem.to_string_lossy())
@@ -185,7 +185,7 @@ fn is_valid(name: &str) -> bool {
 }
 
 /// Refuses hosts with the same address, and addresses that have a meaning on the local machine only.
-fn check_addresses(inventory: &Inventory, hosts: &[HostSpec], mistakes: &mut SpecErrors) {
+fn check_addresses(inventory: &Inventory, hosts: &[HostSpec], spec_errors: &mut SpecErrors) {
     let mut addresses = BTreeMap::new();
     for host in hosts {
         let Some(origin) = inventory.host(&host.name).map(Host::origin) else { continue };
@@ -193,7 +193,7 @@ fn check_addresses(inventory: &Inventory, hosts: &[HostSpec], mistakes: &mut Spe
             let cause = format!("{} and {first} have the same address {}", host.name, host.address);
             let cure = "give each host its own address (ansible_host, or mesoform_address if the \
                 cluster uses another network)";
-            mistakes.add(origin, cause, cure);
+            spec_errors.add(origin, cause, cure);
         }
         let zoned = host.address.split_once('%');
         if zoned.is_some_and(|(ip, _)| ip.parse::<IpAddr>().is_ok()) {
@@ -202,13 +202,13 @@ fn check_addresses(inventory: &Inventory, hosts: &[HostSpec], mistakes: &mut Spe
                 host.name, host.address
             );
             let cure = "set mesoform_address to an address that the other hosts can reach";
-            mistakes.add(origin, cause, cure);
+            spec_errors.add(origin, cause, cure);
         }
         if hosts.len() > 1 && is_loopback(&host.address) {
             let cause =
                 format!("the address {1} of {0} means the local machine", host.name, host.address);
             let cure = "set mesoform_address to an address that the other hosts can reach";
-            mistakes.add(origin, cause, cure);
+            spec_errors.add(origin, cause, cure);
         }
     }
 }
@@ -220,7 +220,7 @@ fn is_loopback(address: &str) -> bool {
     name == "localhost" || name.ends_with(".localhost") || ip.is_ok_and(|ip| ip.is_loopback())
 }
 
-/// The same text for equal addresses: DNS names may differ in case, and IPv6 addresses in notation.
+/// Normalizes an address for comparison: DNS names may differ in case, and IPv6 addresses in notation.
 fn canonical(address: &str) -> String {
     match address.parse::<IpAddr>() {
         Ok(ip) => ip.to_canonical().to_string(),

@@ -59,7 +59,7 @@ pub(super) fn group_names(inventory: &Inventory) -> [&'static str; 2] {
 
 /// Group names that the first release ignored. A cluster that it installed may have its voters and
 /// schedulers on other hosts than these groups select.
-const ADDED_NAMES: &[&str] = &[
+const GROUPS_ADDED_AFTER_FIRST_RELEASE: &[&str] = &[
     "mesos_primaries",
     "mesos-primaries",
     "mesos_workers",
@@ -73,7 +73,7 @@ const ADDED_NAMES: &[&str] = &[
 pub(super) struct Roles {
     /// In a list of hosts (`-i 'h1,h2,'`), which has no groups, each host runs all services.
     is_host_list: bool,
-    /// Names without a role.
+    /// Group names that assign no role.
     ignored: &'static [&'static str],
     /// The groups of voters; without one, masters vote.
     quorum: &'static [&'static str],
@@ -86,10 +86,10 @@ pub(super) struct Roles {
 }
 
 impl Roles {
-    pub fn of(inventory: &Inventory, mistakes: &mut SpecErrors) -> Self {
+    pub fn of(inventory: &Inventory, spec_errors: &mut SpecErrors) -> Self {
         let roles = Self::without(&[], inventory);
-        if !roles.is_host_list && !MASTERS.iter().any(|name| is_filled(inventory, name)) {
-            mistakes.add(
+        if !roles.is_host_list && !MASTERS.iter().any(|name| group_has_hosts(inventory, name)) {
+            spec_errors.add(
                 &origin_of(inventory),
                 "there is no master",
                 "add one, three or five hosts to the group [masters] (or [mesos_masters])",
@@ -99,11 +99,11 @@ impl Roles {
     }
 
     /// Determines the roles as if groups with the names in `ignored` had none. The first release
-    /// ignored [`ADDED_NAMES`].
+    /// ignored [`GROUPS_ADDED_AFTER_FIRST_RELEASE`].
     fn without(ignored: &'static [&'static str], inventory: &Inventory) -> Self {
-        let filled = |name: &&str| !ignored.contains(name) && is_filled(inventory, name);
-        // Mesoform's own name has priority over those of other playbooks.
-        let groups_of_role = |names: &'static [&'static str]| match names.iter().position(filled) {
+        let has_hosts = |name: &&str| !ignored.contains(name) && group_has_hosts(inventory, name);
+        // Mesoform's own group name takes precedence over the names that other playbooks use.
+        let groups_of_role = |names: &'static [&'static str]| match names.iter().position(has_hosts) {
             Some(0) => &names[..1],
             Some(_) => names,
             None => &[],
@@ -112,7 +112,7 @@ impl Roles {
         let groups = quorum.iter().filter(|name| !ignored.contains(name));
         let groups = groups.filter_map(|name| inventory.group(name));
         let non_voters = match quorum.len() {
-            // Mesoform's own group must have the right number of hosts.
+            // The group `[quorum]` is not trimmed: an invalid number of hosts is an error.
             0 | 1 => BTreeSet::new(),
             _ => voters::non_voters(groups.flat_map(|group| group.hosts())),
         };
@@ -173,26 +173,26 @@ pub struct FormerRoles {
 }
 
 impl FormerRoles {
-    /// Returns `None` if they are the same in this release.
+    /// Returns `None` if this release chooses the same hosts.
     pub(super) fn of(inventory: &Inventory, roles: &Roles) -> Option<Self> {
-        if !ADDED_NAMES.iter().any(|name| is_filled(inventory, name)) {
+        if !GROUPS_ADDED_AFTER_FIRST_RELEASE.iter().any(|name| group_has_hosts(inventory, name)) {
             return None;
         }
-        let of = |roles: &Roles| Self {
+        let from_roles = |roles: &Roles| Self {
             voters: roles.hosts_with(Service::Quorum, inventory),
             schedulers: roles.hosts_with(Service::Scheduler, inventory),
         };
-        let mut former = Roles::without(ADDED_NAMES, inventory);
+        let mut former = Roles::without(GROUPS_ADDED_AFTER_FIRST_RELEASE, inventory);
         former.without_voters = roles.without_voters;
-        Some(of(&former)).filter(|former| *former != of(roles))
+        Some(from_roles(&former)).filter(|former| *former != from_roles(roles))
     }
 }
 
-pub(super) fn is_filled(inventory: &Inventory, group: &str) -> bool {
+pub(super) fn group_has_hosts(inventory: &Inventory, group: &str) -> bool {
     inventory.group(group).is_some_and(|group| !group.is_empty())
 }
 
-/// The whole inventory.
+/// The position for an error that concerns the whole inventory.
 fn origin_of(inventory: &Inventory) -> Origin {
     match inventory.source() {
         Source::File(path) | Source::Folder(path) => Origin::file(&path.as_path().into()),

@@ -9,11 +9,11 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 const SECRETS: &str = "mesoform_secrets";
-/// In bytes; schedulers refuse larger secrets.
+/// Size limit in bytes. Schedulers refuse larger secrets.
 const MAX_SIZE: u64 = 256 * 1024;
 /// Limited, since all files are sent in one request to a host.
 const MAX_FILES: usize = 1000;
-/// Levels of subfolders.
+/// Maximum depth of subfolders.
 const MAX_DEPTH: usize = 8;
 
 /// A folder with secrets on the operator's machine.
@@ -24,34 +24,34 @@ pub struct SecretsFolder {
     pub files: BTreeMap<String, Secret>,
 }
 
-/// Reads all files in the folder with secrets. Its path may be relative to `folder`, that of the
-/// inventory.
+/// Reads all files in the folder with secrets. Its path may be relative to `folder`, the
+/// inventory's folder.
 pub(super) fn read(reader: &mut Reader, folder: &Path) -> Option<SecretsFolder> {
     let var = reader.get(SECRETS)?;
     let Some(text) = var.as_text().filter(|text| !text.trim().is_empty()) else {
         let cause = format!("{SECRETS} is {}", var.value);
-        reader.mistakes.add(&var.origin, cause, "set it to a folder with one file per secret");
+        reader.spec_errors.add(&var.origin, cause, "set it to a folder with one file per secret");
         return None;
     };
     // Make the path absolute, since services of a local cluster run in other folders.
     let path = resolve_path(text.trim(), folder);
     let path = std::path::absolute(&path).unwrap_or(path);
-    let mut found = SecretsReader { files: BTreeMap::new(), wrong: Vec::new() };
+    let mut found = SecretsReader { files: BTreeMap::new(), errors: Vec::new() };
     found.read_folder(&path, "", 0);
     if found.files.len() > MAX_FILES {
         let cause = format!("{} has more than {MAX_FILES} files", path.display());
-        found.wrong.push((cause, "keep only files that apps refer to"));
+        found.errors.push((cause, "keep only files that apps refer to"));
     }
-    for (cause, cure) in found.wrong {
-        reader.mistakes.add(&var.origin, cause, cure);
+    for (cause, cure) in found.errors {
+        reader.spec_errors.add(&var.origin, cause, cure);
     }
     Some(SecretsFolder { path, files: found.files })
 }
 
 struct SecretsReader {
     files: BTreeMap<String, Secret>,
-    /// Causes and remedies.
-    wrong: Vec<(String, &'static str)>,
+    /// Each error's cause and suggested fix.
+    errors: Vec<(String, &'static str)>,
 }
 
 impl SecretsReader {
@@ -62,18 +62,18 @@ impl SecretsReader {
             Ok(entries) => entries,
             Err(error) => {
                 let cause = format!("{}: {error}", path.display());
-                return self.wrong.push((cause, "use a readable folder"));
+                return self.errors.push((cause, "use a readable folder"));
             }
         };
         for entry in entries.flatten() {
-            // `read` reports an error then.
-            if self.files.len() + self.wrong.len() > MAX_FILES {
+            // Stop early. `read` reports the errors.
+            if self.files.len() + self.errors.len() > MAX_FILES {
                 return;
             }
             let path = entry.path();
             let Some(name) = entry.file_name().to_str().map(str::to_owned) else {
                 let cause = format!("{}: its name is not UTF-8", path.display());
-                self.wrong.push((cause, "rename it"));
+                self.errors.push((cause, "rename it"));
                 continue;
             };
             if name.starts_with('.') {
@@ -84,7 +84,7 @@ impl SecretsReader {
                 true if depth < MAX_DEPTH => self.read_folder(&path, &name, depth + 1),
                 true => {
                     let cause = format!("{} is more than {MAX_DEPTH} folders deep", path.display());
-                    self.wrong.push((cause, "move it to a higher folder"));
+                    self.errors.push((cause, "move it to a higher folder"));
                 }
                 false => self.read_file(&path, name),
             }
@@ -94,7 +94,7 @@ impl SecretsReader {
     fn read_file(&mut self, path: &Path, name: String) {
         match read_secret_up_to(path, MAX_SIZE) {
             Ok(secret) => drop(self.files.insert(name, secret)),
-            Err(error) => self.wrong.push((error.to_string(), "")),
+            Err(error) => self.errors.push((error.to_string(), "")),
         }
     }
 }

@@ -8,11 +8,11 @@ use std::collections::HashSet;
 
 /// Prefix of all variables of mesoform.
 const PREFIX: &str = "mesoform_";
-/// A year in milliseconds; longer times are typing errors.
-const YEAR: u64 = 365 * 24 * 3600 * 1000;
+/// A year in milliseconds; longer durations are assumed to be typos.
+const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
 
 /// All variables without the prefix, to detect misspelt ones.
-const KNOWN: &[&str] = &[
+const KNOWN_VARIABLES: &[&str] = &[
     "address",
     "agent_ping_misses",
     "agent_ping_ms",
@@ -86,36 +86,36 @@ const KNOWN: &[&str] = &[
 ];
 
 /// Reports unknown variables with mesoform's prefix.
-pub(super) fn report_unknown(hosts: &[&Host], mistakes: &mut SpecErrors) {
+pub(super) fn report_unknown(hosts: &[&Host], spec_errors: &mut SpecErrors) {
     for (name, var, cure) in unknown_variables(hosts.iter().copied()) {
-        mistakes.add(&var.origin, format!("the variable {name} does not exist"), cure);
+        spec_errors.add(&var.origin, format!("the variable {name} does not exist"), cure);
     }
 }
 
-/// The unknown variables with mesoform's prefix, and their remedies. A variable that several hosts share is
-/// returned once.
+/// The unknown variables with mesoform's prefix, each with a suggested fix. A variable that several
+/// hosts share is returned once.
 pub(super) fn unknown_variables<'a>(
     hosts: impl Iterator<Item = &'a Host>,
 ) -> Vec<(&'a str, &'a Var, String)> {
     let mut reported = HashSet::new();
     let prefixed = hosts.flat_map(|host| host.vars()).filter(|(name, _)| name.starts_with(PREFIX));
     let new = prefixed.filter(|(_, var)| reported.insert(std::ptr::from_ref::<Var>(*var)));
-    new.filter_map(|(name, var)| Some((name, var, remedy(name)?))).collect()
+    new.filter_map(|(name, var)| Some((name, var, suggested_fix(name)?))).collect()
 }
 
 /// Returns `None` for a variable that exists.
-fn remedy(name: &str) -> Option<String> {
-    let unknown = name.strip_prefix(PREFIX).filter(|name| !KNOWN.contains(name))?;
-    Some(match closest_name(unknown, KNOWN.iter().copied()) {
+fn suggested_fix(name: &str) -> Option<String> {
+    let unknown = name.strip_prefix(PREFIX).filter(|name| !KNOWN_VARIABLES.contains(name))?;
+    Some(match closest_name(unknown, KNOWN_VARIABLES.iter().copied()) {
         Some(known) => format!("did you mean {PREFIX}{known}?"),
         None => format!("remove it; the prefix {PREFIX} is reserved for mesoform's variables"),
     })
 }
 
 /// Reads the options of the cluster. All hosts must have the same values.
-pub(super) fn options(hosts: &[&Host], mistakes: &mut SpecErrors) -> Options {
+pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options {
     let mut options = Options::default();
-    let mut reader = Reader { hosts, mistakes };
+    let mut reader = Reader { hosts, spec_errors };
     ports(&mut options.ports, &mut reader);
     timing(&mut options.timing, &mut reader);
     let http = [("tls", Scheme::Https), ("plain", Scheme::Http)];
@@ -145,7 +145,7 @@ fn ports(ports: &mut Ports, reader: &mut Reader) {
         let (name, other) = (format!("{PREFIX}{name}"), format!("{PREFIX}{other}"));
         let origin = reader.origin(&[&name, &other]);
         let cause = format!("{name} and {other} are both {port}");
-        reader.mistakes.add(&origin, cause, "use different ports");
+        reader.spec_errors.add(&origin, cause, "use different ports");
     }
 }
 
@@ -154,8 +154,8 @@ fn timing(timing: &mut Timing, reader: &mut Reader) {
     reader.number("mesoform_election_timeout_ms", 100..=600_000, &mut timing.election_timeout);
     reader.number("mesoform_leadership_ttl_ms", 1_000..=600_000, &mut timing.leadership_ttl);
     reader.number("mesoform_agent_ping_ms", 100..=600_000, &mut timing.agent_ping);
-    reader.number("mesoform_agent_reregister_ms", 1_000..=YEAR, &mut timing.agent_reregister);
-    reader.number("mesoform_failover_timeout_ms", 0..=YEAR, &mut timing.failover_timeout);
+    reader.number("mesoform_agent_reregister_ms", 1_000..=YEAR_MS, &mut timing.agent_reregister);
+    reader.number("mesoform_failover_timeout_ms", 0..=YEAR_MS, &mut timing.failover_timeout);
     let mut misses = u64::from(timing.agent_ping_misses);
     reader.number("mesoform_agent_ping_misses", 1..=1_000, &mut misses);
     timing.agent_ping_misses = u32::try_from(misses).unwrap_or(u32::MAX);
@@ -167,6 +167,6 @@ fn timing(timing: &mut Timing, reader: &mut Reader) {
         );
         let cure = "set mesoform_election_timeout_ms to at least three times \
             mesoform_heartbeat_ms; ten times is usual";
-        reader.mistakes.add(&origin, cause, cure);
+        reader.spec_errors.add(&origin, cause, cure);
     }
 }

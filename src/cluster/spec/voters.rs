@@ -1,4 +1,4 @@
-//! Selects voters, and assigns their numbers.
+//! Selects the voters (the quorum's Raft members), and assigns each a slot: a number like ZooKeeper's `zoo_id`.
 
 use super::SpecErrors;
 use mesoform_inventory::{Host, Origin, Var};
@@ -33,34 +33,34 @@ fn name_if_unordered(host: &Host) -> Option<&str> {
 pub(super) fn slots<'a>(
     voters: &[&'a Host],
     is_shared: bool,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> BTreeMap<&'a str, u8> {
-    check_count(voters, mistakes);
+    check_count(voters, spec_errors);
     let mut voters = voters.to_vec();
     voters.sort_by_key(|host| name_if_unordered(host));
     let (numbered, unnumbered): (Vec<&Host>, Vec<&Host>) =
         voters.into_iter().partition(|host| host.var("zoo_id").is_some());
     if numbered.is_empty() || is_shared {
-        let mut slots = read_slots(&numbered, mistakes);
+        let mut slots = read_slots(&numbered, spec_errors);
         let taken: BTreeSet<u8> = slots.values().copied().collect();
         let free = (1..=u8::MAX).filter(|slot| !taken.contains(slot));
         slots.extend(unnumbered.iter().map(|host| host.name()).zip(free));
         return slots;
     }
     for host in unnumbered {
-        mistakes.add(
+        spec_errors.add(
             host.origin(),
             format!("the voter {} has no zoo_id, but other voters have one", host.name()),
             "give every voter a different zoo_id (1 to 255), or none",
         );
     }
-    read_slots(&numbered, mistakes)
+    read_slots(&numbered, spec_errors)
 }
 
-fn check_count(voters: &[&Host], mistakes: &mut SpecErrors) {
+fn check_count(voters: &[&Host], spec_errors: &mut SpecErrors) {
     let Some(last) = voters.last() else { return };
     if voters.len().is_multiple_of(2) || voters.len() > MAX_VOTERS {
-        mistakes.add(
+        spec_errors.add(
             last.origin(),
             format!(
                 "the cluster has {} voters: {}",
@@ -73,7 +73,7 @@ fn check_count(voters: &[&Host], mistakes: &mut SpecErrors) {
     }
 }
 
-fn read_slots<'a>(voters: &[&'a Host], mistakes: &mut SpecErrors) -> BTreeMap<&'a str, u8> {
+fn read_slots<'a>(voters: &[&'a Host], spec_errors: &mut SpecErrors) -> BTreeMap<&'a str, u8> {
     let mut slots = BTreeMap::new();
     let mut taken: BTreeMap<u8, (&str, &Origin)> = BTreeMap::new();
     for host in voters {
@@ -82,7 +82,7 @@ fn read_slots<'a>(voters: &[&'a Host], mistakes: &mut SpecErrors) -> BTreeMap<&'
         let Some(slot) = slot else {
             let cause =
                 format!("zoo_id={} of {} is not a number from 1 to 255", var.value, host.name());
-            mistakes.add(&var.origin, cause, "number the voters from 1");
+            spec_errors.add(&var.origin, cause, "number the voters from 1");
             continue;
         };
         if let Some((other, other_origin)) = taken.insert(slot, (host.name(), &var.origin)) {
@@ -90,7 +90,7 @@ fn read_slots<'a>(voters: &[&'a Host], mistakes: &mut SpecErrors) -> BTreeMap<&'
                 "zoo_id={slot} of {} is already used by {other} ({other_origin})",
                 host.name()
             );
-            mistakes.add(&var.origin, cause, "give every voter a different number");
+            spec_errors.add(&var.origin, cause, "give every voter a different number");
         }
         slots.insert(host.name(), slot);
     }

@@ -1,4 +1,4 @@
-//! Compares steps for files, folders and links with the [`ExpectedState`], and updates it.
+//! Compares steps for files, folders and symlinks with the [`ExpectedState`], and updates it.
 
 use super::{Difference, ExpectedState};
 use crate::change::{CONTENT, changes_content};
@@ -57,9 +57,9 @@ impl ExpectedState<'_> {
     }
 
     pub(super) fn apply_absent(&mut self, path: &Path) -> Vec<Difference> {
-        let known = self.host.paths.contains_key(path);
+        let existed = self.host.paths.contains_key(path);
         self.remove_path(path);
-        if known {
+        if existed {
             vec![Difference::new(ChangeKind::Remove, ResourceKind::Path, path.display())]
         } else {
             Vec::new()
@@ -68,8 +68,8 @@ impl ExpectedState<'_> {
 
     /// Removes a path and everything below it from the expected state.
     pub(super) fn remove_path(&mut self, path: &Path) {
-        self.host.paths.retain(|known, _| !known.starts_with(path));
-        self.host.certificates.retain(|known, _| !known.starts_with(path));
+        self.host.paths.retain(|entry, _| !entry.starts_with(path));
+        self.host.certificates.retain(|entry, _| !entry.starts_with(path));
     }
 
     /// Updates the expected state of `path` and returns the difference.

@@ -58,7 +58,7 @@ impl ExpectedState<'_> {
     }
 }
 
-/// A change whose step is not known yet.
+/// A [`Change`] without its step index.
 struct Difference {
     kind: ChangeKind,
     resource: ResourceKind,

@@ -319,7 +319,7 @@ fn unused_versions_beyond_two_are_removed() {
         removed(&host, &wanted),
         ["remove path /opt/versions/d", "remove path /opt/versions/a"]
     );
-    // The end of the process that runs d changes nothing, since d was one of the two newest before, too.
+    // Stopping the process that runs d changes nothing, since d is one of the two newest either way.
     let host = with_versions(&all[1..4], &["d"], "b");
     assert_eq!(removed(&host, &versions_plan("b")), [""; 0]);
     let host = with_versions(&all[1..4], &[], "b");

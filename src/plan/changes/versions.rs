@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 impl ExpectedState<'_> {
-    /// Removes old versions. Of those without a link, the `spare` newest stay, and older ones that a
-    /// process runs. One of the newest may run, too: then the end of its process causes no change in
-    /// the next run.
+    /// Removes old versions. Keeps the symlinked versions, the `spare` newest of the rest, and any
+    /// version that is running. A running version still counts towards `spare`, so that the exit of
+    /// its process causes no change in the next run.
     pub(super) fn apply_versions(&mut self, dir: &Path, spare: usize) -> Vec<Difference> {
         let linked = self.linked(dir);
         let versions = &self.host.versions;
@@ -28,7 +28,7 @@ impl ExpectedState<'_> {
         unused.iter().map(remove).collect()
     }
 
-    /// The versions that links point to after the steps so far.
+    /// The versions that symlinks point to after the steps so far.
     fn linked(&self, dir: &Path) -> BTreeSet<String> {
         let wanted = self.host.paths.values().filter(|state| state.kind == FileKind::Link);
         let wanted = wanted.filter_map(|state| state.target.as_ref());

@@ -5,7 +5,7 @@ use crate::PlanError;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
-/// Bytes; longer texts are ignored.
+/// Size limit in bytes. Longer content is ignored.
 const MAX_TEXT: usize = 64 * 1024;
 
 /// The encoding that the tools of the host support.

@@ -28,8 +28,8 @@ impl Paths {
         self.line = record.line;
         match record.word {
             "path" => self.names.push(decode_path(record)?),
-            "existing" => self.existing = record.numbers()?.into(),
-            "hashed" => self.hashed = record.numbers()?.into(),
+            "existing" => self.existing = record.indexes()?.into(),
+            "hashed" => self.hashed = record.indexes()?.into(),
             "stat" => self.read_stat(record)?,
             "sha" => self.read_hash(record)?,
             "link" => self.state_of(record)?.target = Some(encoding.target(record)?.into()),
@@ -99,7 +99,7 @@ impl Paths {
     }
 
     fn state_of(&mut self, record: &Record<'_>) -> Result<&mut PathState, PlanError> {
-        let id = record.numbers()?.first().copied();
+        let id = record.indexes()?.first().copied();
         let state = id.and_then(|id| self.states.get_mut(&id));
         state.ok_or_else(|| record.error("there is no path with this index"))
     }
@@ -125,7 +125,7 @@ fn stat_fields(text: &str) -> Option<(&str, &str, &str, &str, &str)> {
     Some((mode, uid, gid, user, group))
 }
 
-/// Decodes a path in hexadecimal digits.
+/// Decodes a hex-encoded path.
 fn decode_path(record: &Record<'_>) -> Result<PathBuf, PlanError> {
     let bytes = hex::decode(record.rest).map_err(|e| record.error(e.to_string()))?;
     let path = String::from_utf8(bytes).map_err(|e| record.error(e.to_string()))?;

@@ -1,8 +1,8 @@
-//! Splits the output of the probe script into its results.
+//! Splits the output of the probe script into records.
 
 use crate::PlanError;
 
-/// One result of the script: `@word rest`, and the encoded lines after it.
+/// One record of the script's output: `@word rest`, and the encoded lines after it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record<'a> {
     /// Line number, from 1.
@@ -18,7 +18,7 @@ impl Record<'_> {
     }
 
     /// Parses the rest of the line as path indexes.
-    pub fn numbers(&self) -> Result<Vec<usize>, PlanError> {
+    pub fn indexes(&self) -> Result<Vec<usize>, PlanError> {
         let number = |word: &str| word.parse().map_err(|_| self.error("expected numbers"));
         self.rest.split_whitespace().map(number).collect()
     }

@@ -76,7 +76,7 @@ fn number<T: std::str::FromStr>(record: &Record<'_>) -> Result<T, PlanError> {
     rest.parse().map_err(|_| record.error(format!("{}: {rest:?} is not a number", record.word)))
 }
 
-/// `252` of `252.39-1~deb12u1`.
+/// Extracts `252` from `252.39-1~deb12u1`.
 fn leading_number(text: &str) -> Option<u32> {
     let digits: String = text.chars().take_while(char::is_ascii_digit).collect();
     digits.parse().ok()

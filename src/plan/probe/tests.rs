@@ -154,7 +154,7 @@ fn files_with_known_checksums_are_not_hashed() {
     std::fs::write(&same, "123456789").unwrap();
     std::fs::write(&other, "123456780").unwrap();
     let mut query = query_paths(&[(&same, PathDetail::Hash), (&other, PathDetail::Hash)]);
-    // As printed by `printf 123456789 | cksum`. The hash is not that of the file, to see where it comes from.
+    // As printed by `printf 123456789 | cksum`. The SHA-256 is fake, to show that the script did not compute it.
     let checksum = Checksum { sha256: "ab".repeat(32), cksum: 930_766_865, size: 9 };
     query.checksums = [&same, &other].map(|path| (path.clone(), checksum.clone())).into();
     for shell in shells() {

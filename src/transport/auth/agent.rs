@@ -9,8 +9,8 @@ use russh::keys::agent::client::{AgentClient, AgentStream};
 use super::Auth;
 use crate::target::Target;
 
-/// Time limit for an agent, since one that does not answer must not block the connection.
-const LIMIT: Duration = Duration::from_secs(5);
+/// An unresponsive ssh-agent must not block the connection for longer than this.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 type Client = AgentClient<Box<dyn AgentStream + Send + Unpin + 'static>>;
 
@@ -28,7 +28,7 @@ pub(super) async fn connect(target: &Target, auth: &Auth) -> Option<Agent> {
         let identities = client.request_identities().await?;
         Ok::<_, russh::keys::Error>(Agent { client, identities })
     };
-    match tokio::time::timeout(LIMIT, connecting).await {
+    match tokio::time::timeout(AGENT_TIMEOUT, connecting).await {
         Ok(Ok(agent)) => Some(agent),
         Ok(Err(error)) => {
             tracing::warn!(socket = %socket.display(), %error, "the ssh-agent cannot be used");
@@ -41,8 +41,8 @@ pub(super) async fn connect(target: &Target, auth: &Auth) -> Option<Agent> {
     }
 }
 
-/// Signs with one key of the agent, also if the host was offered a certificate for this key from a
-/// file, which the agent does not have.
+/// Signs with a specific key of the agent. This also works if the host was offered a certificate for
+/// that key from a file, which the agent does not have.
 pub(super) struct AgentSigner<'a> {
     pub client: &'a mut Client,
     pub key: AgentIdentity,
@@ -62,7 +62,7 @@ impl russh::Signer for AgentSigner<'_> {
 }
 
 /// A signer that never signs, to find out whether the host accepts a public key: the host asks for a signature only
-/// then.
+/// for an accepted key.
 pub(super) struct Probe;
 
 impl russh::Signer for Probe {

@@ -57,7 +57,7 @@ pub(super) fn identities_to_offer<'a>(
     list.identities
 }
 
-/// The key files whose private half neither this machine nor the agent has: those of hardware keys and smart cards.
+/// The key files whose private key neither this machine nor the agent has: those of hardware keys and smart cards.
 pub(super) fn files_without_private_key<'a>(
     keys: &'a Keys,
     agent: &[AgentIdentity],
@@ -66,7 +66,7 @@ pub(super) fn files_without_private_key<'a>(
         |key: &PublicKey| agent.iter().any(|identity| is_same_key(&identity.public_key(), key));
     let files = keys.from_inventory.iter().chain(&keys.configured);
     let unusable = files.filter(|file| {
-        matches!(file.private, Private::Elsewhere) && !file.public.as_ref().is_some_and(is_in_agent)
+        matches!(file.private, Private::External) && !file.public.as_ref().is_some_and(is_in_agent)
     });
     unusable.collect()
 }
@@ -86,7 +86,7 @@ impl<'a> IdentityList<'a, '_> {
         let signer = file.public.as_ref().and_then(|key| self.find_in_agent(key));
         let signer = match (signer, &file.private) {
             (Some(identity), _) => Signer::Agent(Box::new(identity)),
-            (None, Private::Elsewhere) => return,
+            (None, Private::External) => return,
             (None, _) => Signer::File(file),
         };
         let offer = file.public.clone().map(AgentIdentity::from);
@@ -102,13 +102,13 @@ impl<'a> IdentityList<'a, '_> {
         let key = PublicKey::new(certificate.public_key().clone(), "");
         let signer = match (self.find_in_agent(&key), file) {
             (Some(identity), _) => Signer::Agent(Box::new(identity)),
-            (None, Some(file)) if !matches!(file.private, Private::Elsewhere) => Signer::File(file),
+            (None, Some(file)) if !matches!(file.private, Private::External) => Signer::File(file),
             _ => return,
         };
         self.add(label, Some(AgentIdentity::from(certificate.clone())), signer);
     }
 
-    /// What the agent has for this key: the plain key, or else a certificate.
+    /// Returns the agent's identity for this key: the plain key, or else a certificate.
     fn find_in_agent(&self, key: &PublicKey) -> Option<AgentIdentity> {
         let mut all = self.agent.iter().filter(|identity| is_same_key(&identity.public_key(), key));
         let plain = |identity: &&AgentIdentity| matches!(identity, AgentIdentity::PublicKey { .. });
@@ -116,13 +116,13 @@ impl<'a> IdentityList<'a, '_> {
     }
 
     fn add(&mut self, label: String, offer: Option<AgentIdentity>, signer: Signer<'a>) {
-        let known = |offer: &AgentIdentity| {
+        let is_duplicate = |offer: &AgentIdentity| {
             self.identities.iter().filter_map(|identity| identity.offer.as_ref()).any(|other| {
                 std::mem::discriminant(other) == std::mem::discriminant(offer)
                     && is_same_key(&other.public_key(), &offer.public_key())
             })
         };
-        if !offer.as_ref().is_some_and(known) {
+        if !offer.as_ref().is_some_and(is_duplicate) {
             self.identities.push(Identity { label, offer, signer });
         }
     }

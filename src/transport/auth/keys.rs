@@ -16,7 +16,7 @@ use super::prompt::Prompt;
 use crate::target::Target;
 use crate::{Result, TransportError};
 
-/// A key file. Its public half is known without the passphrase, so that the passphrase is needed only if
+/// A key file. Its public key is readable without the passphrase, so the passphrase is needed only if
 /// the host accepts the key.
 pub(super) struct KeyFile {
     pub path: PathBuf,
@@ -26,13 +26,13 @@ pub(super) struct KeyFile {
     pub private: Private,
 }
 
-/// The private half of a key file.
+/// The private key of a key file.
 pub(super) enum Private {
-    Open(Arc<PrivateKey>),
+    Unencrypted(Arc<PrivateKey>),
     /// The text of the file.
     Encrypted(Arc<str>),
-    /// An agent or a hardware key has it.
-    Elsewhere,
+    /// The private key is in an ssh-agent or a hardware token.
+    External,
 }
 
 /// Key files for one host.
@@ -111,7 +111,7 @@ fn describe(error: &std::io::Error) -> String {
     }
 }
 
-/// Reads a private key, or a public one (`IdentityFile ~/.ssh/key.pub`) whose private half is elsewhere.
+/// Reads a private key, or a public one (`IdentityFile ~/.ssh/key.pub`) whose private key is external.
 fn load(path: &Path) -> Result<KeyFile, KeyFileError> {
     let public_file = || russh::keys::load_public_key(with_suffix(path, ".pub")).ok();
     let certificate =
@@ -122,7 +122,7 @@ fn load(path: &Path) -> Result<KeyFile, KeyFileError> {
         Err(error) => {
             let public = public_file().filter(|_| error.kind() == ErrorKind::NotFound);
             return match public {
-                Some(public) => Ok(file(Some(public), Private::Elsewhere)),
+                Some(public) => Ok(file(Some(public), Private::External)),
                 None => Err(KeyFileError::Io(error)),
             };
         }
@@ -130,7 +130,7 @@ fn load(path: &Path) -> Result<KeyFile, KeyFileError> {
     if let Some(cipher) = pem::unsupported_cipher(&text) {
         // An agent may have the decrypted key.
         let public = public_file().ok_or_else(|| KeyFileError::Cipher(cipher.to_owned()))?;
-        return Ok(file(Some(public), Private::Elsewhere));
+        return Ok(file(Some(public), Private::External));
     }
     if pem::is_encrypted(&text) {
         return Ok(file(public_file(), Private::Encrypted(text.into())));
@@ -139,22 +139,22 @@ fn load(path: &Path) -> Result<KeyFile, KeyFileError> {
         Ok(key) if !key.is_encrypted() => {
             let public = Some(key.public_key().clone());
             let private =
-                if can_sign(&key) { Private::Open(Arc::new(key)) } else { Private::Elsewhere };
+                if can_sign(&key) { Private::Unencrypted(Arc::new(key)) } else { Private::External };
             Ok(file(public, private))
         }
         Ok(_) | Err(KeyError::KeyIsEncrypted) => {
             // OpenSSH's key format has a readable public part.
-            let inside = PrivateKey::from_openssh(&text).ok().map(|key| key.public_key().clone());
-            Ok(file(inside.or_else(public_file), Private::Encrypted(text.into())))
+            let embedded = PrivateKey::from_openssh(&text).ok().map(|key| key.public_key().clone());
+            Ok(file(embedded.or_else(public_file), Private::Encrypted(text.into())))
         }
         Err(error) => match PublicKey::from_openssh(text.trim()) {
-            Ok(public) => Ok(file(Some(public), Private::Elsewhere)),
+            Ok(public) => Ok(file(Some(public), Private::External)),
             Err(_) => Err(KeyFileError::Format(error)),
         },
     }
 }
 
-/// The file of a hardware key has only a reference to it, and russh is built without DSA.
+/// The file of a hardware key holds only a key handle, and russh is built without DSA.
 fn can_sign(key: &PrivateKey) -> bool {
     use Algorithm::{Dsa, SkEcdsaSha2NistP256, SkEd25519};
     !matches!(key.algorithm(), Dsa | SkEd25519 | SkEcdsaSha2NistP256)

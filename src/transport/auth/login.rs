@@ -18,10 +18,10 @@ use crate::ssh::{Client, HostMessages};
 use crate::target::Target;
 use crate::{Result, TransportError};
 
-/// A host may look up names or ask a directory before it answers.
-pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(60);
+/// A host may query DNS or a directory service before it responds.
+pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A hardware key waits for a touch.
-const SIGN_LIMIT: Duration = Duration::from_secs(90);
+const SIGN_TIMEOUT: Duration = Duration::from_secs(90);
 /// The message of pam_nologin while a host boots or shuts down.
 const NO_LOGIN: &str = "Unprivileged users are not permitted to log in";
 
@@ -64,7 +64,7 @@ pub(super) struct Login<'a> {
     pub target: &'a Target,
     pub auth: &'a Auth,
     agent: Option<Agent>,
-    /// Keys and methods so far, for the error.
+    /// The keys and methods tried so far, for the error message.
     pub tried: Vec<String>,
     /// Methods that the host accepts; `None` before its first answer.
     pub methods: Option<Vec<MethodKind>>,
@@ -72,7 +72,7 @@ pub(super) struct Login<'a> {
     pub needs_another_method: bool,
     /// An encrypted key that the host accepts, and that could not be decrypted.
     locked_key: Option<std::path::PathBuf>,
-    /// Whether the host may get passwords and answers of the operator.
+    /// Whether passwords and the operator's answers may be sent to the host.
     allows_password: bool,
     /// The failure is final: no other password can succeed.
     pub is_final: bool,
@@ -110,7 +110,7 @@ impl Login<'_> {
         if self.methods.is_none() {
             // Returns the methods, and succeeds on hosts that need no authentication.
             let request = self.handle.authenticate_none(&self.target.user);
-            let answer = within(ANSWER_LIMIT, request).await?;
+            let answer = with_timeout(RESPONSE_TIMEOUT, request).await?;
             if self.record_answer(answer) {
                 return Ok(true);
             }
@@ -169,7 +169,7 @@ impl Login<'_> {
         }
     }
 
-    /// Offers a key or certificate to the host. The inner error is that of the signer, after which the login can go on.
+    /// Offers a key or certificate to the host. The inner error comes from the signer, and does not end the login.
     async fn offer<S: russh::Signer<Error = AgentAuthError>>(
         &mut self,
         offer: AgentIdentity,
@@ -188,21 +188,21 @@ impl Login<'_> {
                 }
             }
         };
-        timeout(SIGN_LIMIT, request).await.map_err(|_| russh::Error::ConnectionTimeout)
+        timeout(SIGN_TIMEOUT, request).await.map_err(|_| russh::Error::ConnectionTimeout)
     }
 
-    /// Returns the private key. Asks for its passphrase only after the host has accepted the public half.
+    /// Returns the private key. Asks for its passphrase only after the host has accepted the public key.
     async fn open_private_key(
         &mut self,
         file: &KeyFile,
         offer: Option<&AgentIdentity>,
     ) -> Result<Option<Arc<PrivateKey>>, russh::Error> {
         let text = match &file.private {
-            Private::Open(key) => return Ok(Some(Arc::clone(key))),
-            Private::Elsewhere => return Ok(None),
+            Private::Unencrypted(key) => return Ok(Some(Arc::clone(key))),
+            Private::External => return Ok(None),
             Private::Encrypted(text) => text,
         };
-        // `Probe` never signs, so only a refusal of the key is an answer.
+        // `Probe` never signs, so `Ok` means that the host has rejected the key.
         if let Some(offer) = offer
             && let Ok(answer) = self.offer(offer.clone(), Probe).await?
         {
@@ -251,7 +251,7 @@ impl Login<'_> {
         }
     }
 
-    /// An encrypted key that the host accepts is the most likely cause.
+    /// Builds the error for a failed login. Reports an accepted but still encrypted key first, as the likely cause.
     fn failure(&mut self, messages: &HostMessages) -> TransportError {
         let (host, user) = (self.target.name.clone(), self.target.user.clone());
         if let Some(path) = self.locked_key.take() {
@@ -289,7 +289,7 @@ impl Login<'_> {
         }
     }
 
-    /// What the operator can do without a new key on the host.
+    /// A suggested fix that needs no new key on the host.
     fn other_cure(&self) -> &'static str {
         let is_password = |method: &MethodKind| {
             matches!(method, MethodKind::Password | MethodKind::KeyboardInteractive)
@@ -315,7 +315,7 @@ fn method_name(method: &MethodKind) -> &'static str {
     }
 }
 
-pub(super) async fn within<T>(
+pub(super) async fn with_timeout<T>(
     limit: Duration,
     request: impl Future<Output = Result<T, russh::Error>>,
 ) -> Result<T, russh::Error> {

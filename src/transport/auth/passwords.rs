@@ -7,13 +7,13 @@ use russh::MethodKind;
 use russh::client::{AuthResult, KeyboardInteractiveAuthResponse, Prompt as Question};
 
 use super::Prompt;
-use super::login::{ANSWER_LIMIT, Login, LoginResult, within};
+use super::login::{RESPONSE_TIMEOUT, Login, LoginResult, with_timeout};
 use crate::obstacle::Obstacle;
 use crate::one_line::one_line;
 
-/// Attempts with passwords that the operator types, as in OpenSSH (`NumberOfPasswordPrompts`).
+/// How often the operator may type a password, as in OpenSSH (`NumberOfPasswordPrompts`).
 const ATTEMPTS: usize = 3;
-/// A host may send several messages in one attempt.
+/// Maximum number of keyboard-interactive rounds in one attempt.
 const MAX_MESSAGES: usize = 8;
 
 impl Login<'_> {
@@ -37,7 +37,7 @@ impl Login<'_> {
         Ok(false)
     }
 
-    /// Prompts come first, as in OpenSSH.
+    /// Tries keyboard-interactive before the password method, as OpenSSH does.
     async fn try_password_once(&mut self) -> LoginResult {
         let mut password = self.target.password.clone();
         if self.try_prompts(&mut password).await? {
@@ -73,7 +73,7 @@ impl Login<'_> {
         };
         self.tried.push("the password".to_owned());
         let request = self.handle.authenticate_password(&self.target.user, password.expose());
-        let answer = within(ANSWER_LIMIT, request).await?;
+        let answer = with_timeout(RESPONSE_TIMEOUT, request).await?;
         let succeeds = self.record_answer(answer);
         if typed && !succeeds && !self.needs_another_method {
             self.forget_password().await;
@@ -94,7 +94,7 @@ impl Login<'_> {
         self.tried.push("answers to its prompts".to_owned());
         let user = self.target.user.clone();
         let start = self.handle.authenticate_keyboard_interactive_start(user, None::<String>);
-        let mut response = within(ANSWER_LIMIT, start).await?;
+        let mut response = with_timeout(RESPONSE_TIMEOUT, start).await?;
         for _ in 0..MAX_MESSAGES {
             let (instructions, prompts) = match response {
                 KeyboardInteractiveAuthResponse::Success => return Ok(true),
@@ -133,21 +133,21 @@ impl Login<'_> {
                 answers.push(answer.map_or_else(String::new, |answer| answer.expose().to_owned()));
             }
             let answered = self.handle.authenticate_keyboard_interactive_respond(answers);
-            response = within(ANSWER_LIMIT, answered).await?;
+            response = with_timeout(RESPONSE_TIMEOUT, answered).await?;
         }
         // russh ignores other requests until the last message has an answer.
         self.is_final = true;
         Ok(false)
     }
 
-    /// Whether a prompt is for the password. The first hidden one is, unless the host also accepts the password
-    /// without a prompt. Then its text decides, as for `sshpass`.
+    /// Whether a prompt is for the password. Any prompt without echo is, unless the host also accepts the password
+    /// method. In that case the prompt must contain "assword", as in `sshpass`.
     fn is_for_password(&self, question: &Question) -> bool {
         !question.echo
             && (question.prompt.contains("assword") || !self.accepts(MethodKind::Password))
     }
 
-    /// Asks the operator. The texts come from the host, so they must not contain control characters.
+    /// Asks the operator. The texts come from the host, so control characters are stripped.
     /// Takes `&mut self`, since the agent's connection is not `Sync`, and tasks move between threads.
     async fn answer(&mut self, instructions: &str, question: &Question) -> Option<Secret> {
         let text = format!("{} {}", one_line(instructions), one_line(&question.prompt));
@@ -160,7 +160,7 @@ impl Login<'_> {
         prompt.ask_operator(question).await
     }
 
-    /// Whether the operator types the password. This is a jump host, for which inventories have no password.
+    /// Whether the operator types the password. True only for jump hosts, since inventories have no password for them.
     fn operator_types_password(&self) -> bool {
         self.target.asks_password && self.target.password.is_none() && self.prompt().is_some()
     }

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use cbc::Decryptor;
 use russh::keys::PrivateKey;
 
-/// Whether a key is encrypted together with its public half.
+/// Whether the key is encrypted in a format that also hides the public key.
 pub(super) fn is_encrypted(text: &str) -> bool {
     text.contains("-----BEGIN ENCRYPTED PRIVATE KEY-----") || cipher(text).is_some()
 }

@@ -6,17 +6,17 @@ use mesoform_secret::Secret;
 use russh::keys::PrivateKey;
 use tokio::sync::Mutex;
 
-/// Attempts for a passphrase, as in OpenSSH (`NumberOfPasswordPrompts`).
+/// How often the operator may type a passphrase, as in OpenSSH (`NumberOfPasswordPrompts`).
 const ATTEMPTS: usize = 3;
 
-type Ask = dyn Fn(&str) -> Option<Secret> + Send + Sync;
+type AskFn = dyn Fn(&str) -> Option<Secret> + Send + Sync;
 
-/// Asks the operator questions. The passphrase of a key and the password of a jump host are asked for once, whatever the
-/// number of hosts.
+/// Asks the operator questions. The passphrase of a key and the password of a jump host are asked for only once,
+/// regardless of the number of hosts.
 pub struct Prompt {
-    ask: Box<Ask>,
+    ask: Box<AskFn>,
     /// Held while a question is open. Several hosts may need an answer at the same time.
-    turn: Arc<Mutex<()>>,
+    question_lock: Arc<Mutex<()>>,
     /// Decrypted keys; `None` if the operator did not know the passphrase.
     keys: Mutex<HashMap<PathBuf, Option<Arc<PrivateKey>>>>,
     /// Typed passwords, by user and host.
@@ -30,7 +30,7 @@ impl Prompt {
     pub fn new(ask: impl Fn(&str) -> Option<Secret> + Send + Sync + 'static) -> Arc<Self> {
         Arc::new(Self {
             ask: Box::new(ask),
-            turn: Arc::default(),
+            question_lock: Arc::default(),
             keys: Mutex::default(),
             passwords: Mutex::default(),
         })
@@ -47,12 +47,12 @@ impl Prompt {
 
     /// Asks a question, after all earlier ones are answered.
     pub(super) async fn ask_operator(self: &Arc<Self>, question: String) -> Option<Secret> {
-        let turn = Arc::clone(&self.turn).lock_owned().await;
+        let question_lock = Arc::clone(&self.question_lock).lock_owned().await;
         let prompt = Arc::clone(self);
         let asked = tokio::task::spawn_blocking(move || {
             let answer = (prompt.ask)(&question);
-            // The question stays open if the host gives up, so only its answer ends the turn.
-            drop(turn);
+            // The prompt stays on the terminal even if the caller is cancelled, so hold the lock until it is answered.
+            drop(question_lock);
             answer
         });
         asked.await.ok().flatten().filter(|answer| !answer.expose().is_empty())
@@ -61,15 +61,15 @@ impl Prompt {
     /// Asks for the password of a login, or returns the one that was typed before.
     pub(super) async fn password(self: &Arc<Self>, login: &str, question: &str) -> Option<Secret> {
         let mut passwords = self.passwords.lock().await;
-        if let Some(known) = passwords.get(login) {
-            return Some(known.clone());
+        if let Some(cached) = passwords.get(login) {
+            return Some(cached.clone());
         }
         let typed = self.ask_operator(question.to_owned()).await?;
         passwords.insert(login.to_owned(), typed.clone());
         Some(typed)
     }
 
-    /// Asks again next time, because the host has refused the password.
+    /// Removes a password that the host has refused from the cache.
     pub(super) async fn forget_password(&self, login: &str) {
         self.passwords.lock().await.remove(login);
     }
@@ -81,8 +81,8 @@ impl Prompt {
         open: impl Fn(&Secret) -> Option<PrivateKey> + Clone + Send + 'static,
     ) -> Option<Arc<PrivateKey>> {
         let mut keys = self.keys.lock().await;
-        if let Some(known) = keys.get(path) {
-            return known.clone();
+        if let Some(cached) = keys.get(path) {
+            return cached.clone();
         }
         let mut found = None;
         for _ in 0..ATTEMPTS {

@@ -13,9 +13,9 @@ use crate::{Result, TransportError};
 /// Folder of the mesoform versions on a host. The folder of a version is named after the start of
 /// its hash.
 pub const VERSIONS_DIR: &str = "/opt/mesoform/versions";
-/// Bytes. The parts are compressed in parallel to separate gzip members, which gunzip joins.
+/// Chunk size in bytes. Chunks are compressed in parallel into separate gzip members, which gunzip concatenates.
 const MEMBER_SIZE: usize = 4 * 1024 * 1024;
-/// Maximum size of a binary in bytes. Usual ones have about 30 MB.
+/// Maximum size of a binary in bytes. A typical binary is about 30 MB.
 const MAX_SIZE: u64 = 1 << 30;
 /// Bytes that are read and hashed at once.
 const BUFFER_SIZE: usize = 256 * 1024;
@@ -43,14 +43,14 @@ impl Artifact {
     pub async fn load(path: &Path) -> Result<Self> {
         let path = path.to_path_buf();
         blocking(path.clone(), move || {
-            let Sums { sha256, cksum, size } = Sums::of(&path)?;
+            let Checksums { sha256, cksum, size } = Checksums::of(&path)?;
             let compressed = OnceCell::new();
             Ok(Self { inner: Arc::new(Inner { path, sha256, cksum, size, compressed }) })
         })
         .await
     }
 
-    /// In hexadecimal digits.
+    /// Hex-encoded.
     pub fn sha256(&self) -> &str {
         &self.inner.sha256
     }
@@ -90,8 +90,8 @@ impl Artifact {
         let make = || {
             blocking(inner.path.clone(), move || {
                 let cache = cache_path(&inner.path, &inner.sha256);
-                if let Ok(kept) = std::fs::read(&cache) {
-                    return Ok(Arc::new(kept));
+                if let Ok(cached) = std::fs::read(&cache) {
+                    return Ok(Arc::new(cached));
                 }
                 let content = read(&inner.path)?;
                 if hex::encode(Sha256::digest(&content)) != inner.sha256 {
@@ -107,14 +107,14 @@ impl Artifact {
 }
 
 /// Checksums and size of a file.
-struct Sums {
+struct Checksums {
     sha256: String,
     cksum: u32,
     size: u64,
 }
 
-impl Sums {
-    /// Reads the file in pieces, without a buffer for all of it.
+impl Checksums {
+    /// Reads the file in chunks, without loading all of it into memory.
     fn of(path: &Path) -> Result<Self, String> {
         let text = |error: std::io::Error| error.to_string();
         let mut file = std::fs::File::open(path).map_err(text)?.take(MAX_SIZE + 1);
@@ -127,10 +127,10 @@ impl Sums {
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => return Err(text(error)),
             };
-            let piece = &mut buffer[..length];
-            sha256.update(&*piece);
-            // Must be last, since it changes the bytes of `piece`.
-            cksum.update_and_reverse(piece);
+            let chunk = &mut buffer[..length];
+            sha256.update(&*chunk);
+            // Must be last, since it changes the bytes of `chunk`.
+            cksum.update_and_reverse(chunk);
         }
         let size = cksum.length();
         check_size(size)?;
@@ -155,7 +155,7 @@ fn compress(content: &[u8]) -> std::io::Result<Vec<u8>> {
     let parts: Vec<std::io::Result<Vec<u8>>> = std::thread::scope(|scope| {
         let members: Vec<_> = content
             .chunks(MEMBER_SIZE)
-            .map(|piece| scope.spawn(move || compress_member(piece)))
+            .map(|chunk| scope.spawn(move || compress_member(chunk)))
             .collect();
         members
             .into_iter()
@@ -168,9 +168,9 @@ fn compress(content: &[u8]) -> std::io::Result<Vec<u8>> {
     })
 }
 
-fn compress_member(piece: &[u8]) -> std::io::Result<Vec<u8>> {
-    let mut encoder = GzEncoder::new(Vec::with_capacity(piece.len() / 2), Compression::new(6));
-    encoder.write_all(piece)?;
+fn compress_member(chunk: &[u8]) -> std::io::Result<Vec<u8>> {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(chunk.len() / 2), Compression::new(6));
+    encoder.write_all(chunk)?;
     encoder.finish()
 }
 

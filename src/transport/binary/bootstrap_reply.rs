@@ -13,16 +13,16 @@ pub(super) const OFFERS: &str = "offers";
 /// Maximum number of bytes that a login shell may print before the message.
 const MAX_LOGIN_OUTPUT: usize = 64 * 1024;
 /// Time limit for a message. The host may first have to verify the binary, and to move it to its folder.
-const LIMIT: Duration = Duration::from_secs(120);
-/// Time limit for the end of a command that has closed its output without a message.
-const EXIT_LIMIT: Duration = Duration::from_secs(5);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long to wait for the exit of a command that has closed its output without a message.
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a host reports about the binary, unless there is an error.
+/// A status message of the host about the binary.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum BootstrapReply {
     /// The host has the binary, and executes it next.
     Ready,
-    /// The host waits for the binary. With the reason why the last attempt to get it failed, if there was one.
+    /// The host waits for the binary. Contains the error of the last download attempt, if there was one.
     Missing(String),
     /// The host serves the binary at this port.
     Offers(u16),
@@ -41,11 +41,11 @@ async fn read_reply(
 ) -> Result<Result<BootstrapReply, BootstrapError>, String> {
     let reading = async {
         let mut line = Vec::new();
-        let mut passed = 0;
-        while passed < MAX_LOGIN_OUTPUT {
+        let mut bytes_read = 0;
+        while bytes_read < MAX_LOGIN_OUTPUT {
             let byte =
                 stdout.read_u8().await.map_err(|_| "the host closed the connection".to_owned())?;
-            passed += 1;
+            bytes_read += 1;
             if byte != b'\n' {
                 line.push(byte);
                 continue;
@@ -57,7 +57,7 @@ async fn read_reply(
         }
         Err(format!("the login shell prints more than {MAX_LOGIN_OUTPUT} bytes"))
     };
-    timeout(LIMIT, reading).await.unwrap_or_else(|_| Err("the host does not answer".to_owned()))
+    timeout(REPLY_TIMEOUT, reading).await.unwrap_or_else(|_| Err("the host does not answer".to_owned()))
 }
 
 /// Why there is no [`BootstrapReply`].
@@ -77,7 +77,7 @@ pub(super) async fn next_message(
         Ok(reply) => Ok(reply.map_err(BootstrapFailure::Reported)),
         Err(cause) => {
             // After endless output, or none at all, the command still runs.
-            let exit = match timeout(EXIT_LIMIT, channel.end.wait()).await {
+            let exit = match timeout(EXIT_TIMEOUT, channel.end.wait()).await {
                 Ok(exit) => format!(" ({})", exit?),
                 Err(_) => String::new(),
             };
@@ -127,7 +127,7 @@ mod tests {
     async fn all_replies_are_parsed() {
         let mut input: &[u8] = b"mesoform-carry missing (7) refused\nmesoform-carry offers 40123\n\
             mesoform-carry offers 70000\nmesoform-carry missing \n";
-        let missing = |why: &str| Ok(Ok(BootstrapReply::Missing(why.to_owned())));
+        let missing = |reason: &str| Ok(Ok(BootstrapReply::Missing(reason.to_owned())));
         assert_eq!(read_reply(&mut input).await, missing("(7) refused"));
         assert_eq!(read_reply(&mut input).await, Ok(Ok(BootstrapReply::Offers(40123))));
         assert_eq!(read_reply(&mut input).await, missing(""), "70000 is no port");
@@ -150,7 +150,7 @@ mod tests {
             let stdin = ChannelWriter::new(tokio::io::sink());
             let mut channel = Channel { stdin, stdout: ChannelReader { inner, exit_watcher }, end };
             let reply =
-                timeout(LIMIT * 2, next_message(&mut channel)).await.expect("no time limit");
+                timeout(REPLY_TIMEOUT * 2, next_message(&mut channel)).await.expect("no time limit");
             let Ok(Err(BootstrapFailure::NoMessage(cause))) = reply else { panic!("{expected}") };
             assert!(cause.contains(expected), "{cause}");
         }

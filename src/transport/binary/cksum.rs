@@ -11,11 +11,11 @@ impl Cksum {
         Self { hasher: crc32fast::Hasher::new_with_initial(u32::MAX), length: 0 }
     }
 
-    /// Adds the next piece of the content, and reverses its bits in place, which needs no second buffer.
-    pub fn update_and_reverse(&mut self, piece: &mut [u8]) {
-        self.length += piece.len() as u64;
-        reverse_bits(piece);
-        self.hasher.update(piece);
+    /// Adds the next chunk of the content, and reverses its bits in place, which needs no second buffer.
+    pub fn update_and_reverse(&mut self, chunk: &mut [u8]) {
+        self.length += chunk.len() as u64;
+        reverse_bits(chunk);
+        self.hasher.update(chunk);
     }
 
     /// Number of bytes so far.
@@ -48,10 +48,10 @@ fn reverse_bits(bytes: &mut [u8]) {
 mod tests {
     use super::*;
 
-    fn cksum(content: &[u8], piece_length: usize) -> u32 {
+    fn cksum(content: &[u8], chunk_length: usize) -> u32 {
         let mut cksum = Cksum::new();
-        for piece in content.chunks(piece_length) {
-            cksum.update_and_reverse(&mut piece.to_vec());
+        for chunk in content.chunks(chunk_length) {
+            cksum.update_and_reverse(&mut chunk.to_vec());
         }
         cksum.finish()
     }
@@ -60,8 +60,8 @@ mod tests {
     fn cksum_is_that_of_posix() {
         // As printed by `printf 123456789 | cksum`, and for the same text three times.
         assert_eq!(cksum(b"123456789", 100), 930_766_865);
-        for piece_length in [1, 16, 17, 100] {
-            assert_eq!(cksum(&b"123456789".repeat(3), piece_length), 1_636_352_285);
+        for chunk_length in [1, 16, 17, 100] {
+            assert_eq!(cksum(&b"123456789".repeat(3), chunk_length), 1_636_352_285);
         }
     }
 }

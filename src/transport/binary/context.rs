@@ -8,7 +8,7 @@ use crate::shell::quote;
 use crate::{Result, TransportError};
 
 /// Bytes between two progress reports.
-const PIECE_SIZE: usize = 128 * 1024;
+const CHUNK_SIZE: usize = 128 * 1024;
 
 /// Called with the number of compressed bytes sent, and their total.
 pub type UploadProgress<'a> = dyn Fn(u64, u64) + Send + Sync + 'a;
@@ -115,11 +115,11 @@ impl<'a> UploadContext<'a> {
 /// Sends the compressed binary. Ignores write errors: the next message, or the exit status, has the cause.
 pub(super) async fn send(channel: &mut Channel, gz: &[u8], progress: &UploadProgress<'_>) {
     let mut sent = 0;
-    for piece in gz.chunks(PIECE_SIZE) {
-        if channel.stdin.write_all(piece).await.is_err() {
+    for chunk in gz.chunks(CHUNK_SIZE) {
+        if channel.stdin.write_all(chunk).await.is_err() {
             return;
         }
-        sent += piece.len() as u64;
+        sent += chunk.len() as u64;
         progress(sent, gz.len() as u64);
     }
     let _ = channel.stdin.flush().await;

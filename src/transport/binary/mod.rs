@@ -71,7 +71,7 @@ impl Connection {
     }
 
     /// Starts `mesoform apply --session` if the host has this binary. Otherwise the host waits for
-    /// instructions how to get it.
+    /// an instruction to upload or download it.
     pub async fn try_session<'a>(&'a self, artifact: &'a Artifact) -> Result<BinaryStatus<'a>> {
         start_or_wait(self, artifact, SESSION, VERSIONS_DIR).await
     }
@@ -134,14 +134,14 @@ async fn start_or_wait<'a>(
     })
 }
 
-/// Link to the installed version.
+/// Symlink to the installed version.
 const INSTALLED: &str = "/opt/mesoform/bin/mesoform";
 
 /// Starts a session with the installed version.
 async fn start_installed(connection: &Connection) -> Result<Option<Channel>> {
-    let say = format!("printf '{PREFIX}%s\\n'");
+    let print_reply = format!("printf '{PREFIX}%s\\n'");
     let command = format!(
-        "if [ -x {INSTALLED} ]; then {say} ready; exec {INSTALLED} {SESSION}; fi; {say} missing"
+        "if [ -x {INSTALLED} ]; then {print_reply} ready; exec {INSTALLED} {SESSION}; fi; {print_reply} missing"
     );
     let mut channel = connection.stream_as_root(&command).await?;
     let host = connection.target().name.as_str();

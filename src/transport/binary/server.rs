@@ -23,7 +23,7 @@ pub struct BinaryServer {
     pub port: u16,
     /// Random path of the URL.
     pub path: String,
-    // Only kept open: the server ends with its heartbeats and its channel.
+    // Held only to keep the server running. Dropping them stops the heartbeats and closes the channel.
     _heartbeats: AbortOnDropHandle<()>,
     _output: ChannelReader,
     _end: ChannelEnd,
@@ -35,7 +35,7 @@ pub fn serving_message(port: u16) -> String {
 }
 
 /// Starts a server for the installed binary at `address`. It runs as the login user, since it needs
-/// no root rights.
+/// no root privileges.
 pub(crate) async fn serve_binary(
     connection: &Connection,
     artifact: &Artifact,
@@ -73,9 +73,9 @@ pub(crate) async fn serve_binary(
 }
 
 async fn send_heartbeats(mut stdin: ChannelWriter) {
-    let mut times = tokio::time::interval(HEARTBEAT_INTERVAL);
+    let mut ticker = tokio::time::interval(HEARTBEAT_INTERVAL);
     loop {
-        times.tick().await;
+        ticker.tick().await;
         if stdin.write_all(b"\n").await.is_err() || stdin.flush().await.is_err() {
             return;
         }

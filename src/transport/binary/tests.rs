@@ -58,7 +58,7 @@ fn serve(content: Vec<u8>) -> String {
     authority
 }
 
-/// Replaces `timeout` by a script that also writes its time limits to `log`.
+/// Replaces `timeout` by a script that also writes each timeout value to `log`.
 fn record_time_limits(tools: &Path, log: &Path) {
     let program = tools.join("timeout");
     let original = std::fs::read_link(&program).unwrap();

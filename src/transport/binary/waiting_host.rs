@@ -16,7 +16,7 @@ pub enum BinaryStatus<'a> {
     Missing(WaitingHost<'a>),
 }
 
-/// A host that waits for instructions how to get the binary.
+/// A host that lacks the binary, and waits for an upload or for a URL to download it from.
 #[derive(Debug)]
 pub struct WaitingHost<'a> {
     pub(super) channel: Channel,
@@ -44,9 +44,9 @@ impl<'a> WaitingHost<'a> {
     ///
     /// # Errors
     /// The connection or the host's disk failed. A failed download is [`FetchResult::Failed`].
-    pub async fn fetch(mut self, from: &BinaryUrl, within: Duration) -> Result<FetchResult<'a>> {
+    pub async fn fetch(mut self, from: &BinaryUrl, time_limit: Duration) -> Result<FetchResult<'a>> {
         let BinaryUrl { authority, path } = from;
-        self.send_instruction(&format!("fetch {authority} {path} {}", within.as_secs().max(1)))
+        self.send_instruction(&format!("fetch {authority} {path} {}", time_limit.as_secs().max(1)))
             .await;
         Ok(match self.context.read_reply(&mut self.channel).await? {
             BootstrapReply::Missing(why) => FetchResult::Failed { why, host: self },

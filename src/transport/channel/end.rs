@@ -36,7 +36,7 @@ impl ExitSender {
     }
 }
 
-/// Tells a reader at the end of the output whether the command has really ended.
+/// Lets a reader distinguish a real EOF from a lost connection.
 #[derive(Debug, Clone)]
 pub(crate) struct ExitWatcher(watch::Receiver<Option<Ended>>);
 
@@ -109,7 +109,7 @@ impl ChannelEnd {
         }
     }
 
-    /// An exit of sudo itself is an error, not the result of the command.
+    /// Turns a failure of sudo itself into an error, so that it is not mistaken for the command's exit code.
     fn check_sudo(&self, exit: Exit) -> Result<Exit> {
         let error = self
             .sudo_user

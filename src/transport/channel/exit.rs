@@ -33,7 +33,7 @@ pub struct Output {
 }
 
 impl Output {
-    /// Standard output as text, without white space at its end.
+    /// Standard output as text, without trailing whitespace.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.stdout).trim_end().to_owned()
     }

@@ -7,8 +7,7 @@ use tokio::io::{AsyncRead, ReadBuf};
 
 use super::end::ExitWatcher;
 
-/// Standard output of a command. A lost connection is an error and never looks like the end of the
-/// output.
+/// Standard output of a command. A lost connection is an error and never looks like EOF.
 pub struct ChannelReader {
     pub(crate) inner: Box<dyn AsyncRead + Send + Unpin>,
     pub(crate) exit_watcher: ExitWatcher,

@@ -2,7 +2,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Bytes of standard error that are kept.
-const LIMIT: usize = 64 * 1024;
+const MAX_BYTES: usize = 64 * 1024;
 
 /// The last part of a command's standard error.
 #[derive(Debug, Clone, Default)]
@@ -10,9 +10,9 @@ pub(crate) struct StderrTail(Arc<Mutex<VecDeque<u8>>>);
 
 impl StderrTail {
     pub fn push(&self, data: &[u8]) {
-        let data = &data[data.len().saturating_sub(LIMIT)..];
+        let data = &data[data.len().saturating_sub(MAX_BYTES)..];
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let surplus = (kept.len() + data.len()).saturating_sub(LIMIT);
+        let surplus = (kept.len() + data.len()).saturating_sub(MAX_BYTES);
         kept.drain(..surplus);
         kept.extend(data);
     }
@@ -32,13 +32,13 @@ mod tests {
     fn only_the_end_is_kept() {
         let tail = StderrTail::default();
         for _ in 0..3 {
-            tail.push(&[b'a'; LIMIT / 2]);
+            tail.push(&[b'a'; MAX_BYTES / 2]);
         }
         tail.push(b"the end");
         let text = tail.text();
-        assert_eq!(text.len(), LIMIT);
+        assert_eq!(text.len(), MAX_BYTES);
         assert!(text.ends_with("athe end"));
-        tail.push(&[b'b'; LIMIT * 2]);
-        assert_eq!(tail.text().len(), LIMIT);
+        tail.push(&[b'b'; MAX_BYTES * 2]);
+        assert_eq!(tail.text().len(), MAX_BYTES);
     }
 }

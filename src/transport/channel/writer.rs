@@ -17,7 +17,7 @@ impl ChannelWriter {
     }
 
     /// Writes `data` and closes the input. Ignores write errors, since a command may end without
-    /// reading all input; its exit status counts.
+    /// reading all input; its exit status determines the result.
     pub async fn finish_with(&mut self, data: &[u8]) {
         if self.write_all(data).await.is_ok() {
             let _ = self.shutdown().await;

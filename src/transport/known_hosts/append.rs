@@ -13,7 +13,7 @@ use super::pattern::hashed;
 static APPENDING: Mutex<()> = Mutex::new(());
 
 /// Appends a host key to a known_hosts file, unless the file has it already. Returns whether it was added. Creates the
-/// file (mode 0600) and its folder (0700) if needed. The line is written at once, so that a concurrent `ssh` cannot
+/// file (mode 0600) and its folder (0700) if needed. The line is written in one call, so that a concurrent `ssh` cannot
 /// split it.
 pub(crate) fn append(file: &Path, name: &str, key: &PublicKey, hash: bool) -> io::Result<bool> {
     let _guard = APPENDING.lock().unwrap_or_else(PoisonError::into_inner);

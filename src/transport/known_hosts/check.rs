@@ -39,7 +39,7 @@ impl KnownHosts {
         all
     }
 
-    /// These keys alone, for this name.
+    /// Trusts exactly `keys` for `name`, without reading any file.
     pub fn of_keys(keys: &[String], name: &str) -> Self {
         let lines: String = keys.iter().map(|key| format!("{name} {key}\n")).collect();
         let mut all = Self::default();
@@ -58,12 +58,12 @@ impl KnownHosts {
     /// A different key counts as changed even if its type is new, because an attacker may present a
     /// key of another type (`check_hostkeys_by_key_or_type`).
     pub fn check(&self, key: &KeyData) -> KeyStatus {
-        if let Some(entry) = self.marked(Marker::Revoked).find(|entry| same(entry, key)) {
+        if let Some(entry) = self.marked(Marker::Revoked).find(|entry| has_key(entry, key)) {
             return KeyStatus::Revoked(entry.at.clone());
         }
         let mut hosts = self.marked(Marker::Host).peekable();
         let Some(first) = hosts.peek().copied() else { return KeyStatus::Unknown };
-        if hosts.any(|entry| same(entry, key)) {
+        if hosts.any(|entry| has_key(entry, key)) {
             return KeyStatus::Known;
         }
         KeyStatus::Changed(Box::new(first.clone()))
@@ -71,7 +71,7 @@ impl KnownHosts {
 
     /// Returns the line that revokes this key, which may also be a CA key.
     pub fn revoked(&self, key: &KeyData) -> Option<FileLine> {
-        self.marked(Marker::Revoked).find(|entry| same(entry, key)).map(|entry| entry.at.clone())
+        self.marked(Marker::Revoked).find(|entry| has_key(entry, key)).map(|entry| entry.at.clone())
     }
 
     /// CA keys that may sign certificates for this host.
@@ -90,7 +90,7 @@ impl KnownHosts {
     }
 }
 
-fn same(entry: &KnownHost, key: &KeyData) -> bool {
+fn has_key(entry: &KnownHost, key: &KeyData) -> bool {
     entry.key.key_data() == key
 }
 

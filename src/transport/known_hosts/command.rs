@@ -8,8 +8,8 @@ use tokio::process::Command;
 
 use super::check::fingerprint;
 
-/// Time limit for a program.
-pub(super) const LIMIT: Duration = Duration::from_secs(15);
+/// Timeout for `KnownHostsCommand` and `ssh-keygen`.
+pub(super) const COMMAND_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Runs a `KnownHostsCommand`, and returns the lines that it prints. `key` is `None` before the host has presented its key.
 pub(crate) async fn known_hosts_of_command(
@@ -34,8 +34,8 @@ pub(crate) async fn known_hosts_of_command(
     };
     let mut process = Command::new(program);
     process.args(arguments.iter().map(expand)).stdin(Stdio::null()).kill_on_drop(true);
-    let output = tokio::time::timeout(LIMIT, process.output()).await;
-    let output = output.map_err(|_| format!("no answer within {} s", LIMIT.as_secs()))?;
+    let output = tokio::time::timeout(COMMAND_TIMEOUT, process.output()).await;
+    let output = output.map_err(|_| format!("no answer within {} s", COMMAND_TIMEOUT.as_secs()))?;
     let output = output.map_err(|error| error.to_string())?;
     if !output.status.success() {
         let stderr = String::from_utf8_lossy(&output.stderr);

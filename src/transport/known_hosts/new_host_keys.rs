@@ -3,7 +3,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use russh::keys::PublicKey;
 
-/// Host keys in a summary. The known_hosts file has all of them.
+/// Maximum number of host keys in a summary. The known_hosts file has all of them.
 const MAX_SHOWN: usize = 20;
 
 /// An unknown host key that was accepted (`StrictHostKeyChecking accept-new`).
@@ -37,7 +37,7 @@ impl NewHostKeys {
         }
     }
 
-    /// Returns messages in the words of OpenSSH, and empties the list.
+    /// Returns messages with OpenSSH's wording, and empties the list.
     pub fn take_messages(&self) -> Vec<String> {
         let keys = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
         let (failed, added): (Vec<_>, Vec<_>) = keys.iter().partition(|key| key.failure.is_some());

@@ -10,7 +10,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
 use super::check::fingerprint;
-use super::command::LIMIT;
+use super::command::COMMAND_TIMEOUT;
 use crate::error::TransportError;
 use crate::file_line::FileLine;
 
@@ -103,7 +103,7 @@ async fn is_in_revocation_list(file: &Path, key: &str) -> Result<bool, String> {
         }
         process.wait().await
     };
-    let asked = tokio::time::timeout(LIMIT, asked).await;
+    let asked = tokio::time::timeout(COMMAND_TIMEOUT, asked).await;
     let status = asked.map_err(|_| "ssh-keygen does not answer".to_owned())?;
     let status = status.map_err(|error| format!("ssh-keygen: {error}"))?;
     match status.code() {

@@ -84,7 +84,7 @@ fn new_key_is_appended_once() {
     let file = dir.path().join("deep/known_hosts");
     assert!(append(&file, "one", &key(KEY), PLAIN).unwrap());
     let text = std::fs::read_to_string(&file).unwrap();
-    // The next entry must not continue a last line without a line end.
+    // The next entry must not continue a last line without a trailing newline.
     std::fs::write(&file, text.trim_end()).unwrap();
     assert!(!append(&file, "one", &key(KEY), HASHED).unwrap());
     assert!(append(&file, "two", &key(OTHER), HASHED).unwrap());

@@ -11,7 +11,7 @@ use crate::{Result, TransportError};
 const MAX_JUMP_HOSTS: usize = 8;
 
 /// Resolves the jump hosts of `ProxyJump` (`[user@]host[:port],…`). Each has its own configuration. Only the
-/// `ProxyJump` of the first one counts, since the others are reached through it.
+/// `ProxyJump` of the first jump host applies, since the later ones are reached through it.
 pub(super) async fn resolve_all(
     wanted: &TargetOptions,
     jump: &str,
@@ -53,8 +53,8 @@ pub(super) async fn resolve_one(wanted: TargetOptions, depth: usize) -> Result<V
     Ok(jump_hosts)
 }
 
-/// Returns the jump host of `ssh -W %h:%p HOST`, the usual command before `ProxyJump` existed: all hosts behind a jump
-/// host share one connection, while the command would open one for each of them. Returns `None` for other commands.
+/// Returns the jump host of `ssh -W %h:%p HOST`, the usual command before `ProxyJump` existed. Hosts behind a jump
+/// host share one connection, while the command would open one per host. Returns `None` for other commands.
 pub(super) fn parse_proxy_command(
     wanted: &TargetOptions,
     command: &str,
@@ -93,7 +93,7 @@ fn jump_host(
     port: Option<u16>,
 ) -> TargetOptions {
     TargetOptions {
-        // All hosts behind it share the connection, so its name does not depend on them.
+        // All hosts behind the jump host share its connection, so its name must not depend on them.
         name: format!("{address} (jump host)"),
         address: Some(address),
         port,

@@ -11,14 +11,13 @@ use crate::one_line::one_line;
 use crate::sudo::{self, BecomeMethod, SudoUser};
 use crate::{Result, TransportError};
 
-/// Bytes; limit for the output of the login shell.
+/// Maximum size of the login shell's output, in bytes.
 const MAX_LOGIN_OUTPUT: u64 = 64 * 1024;
-/// Time limit for the start of the shell.
-const LIMIT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval at which incomplete lines are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
-/// A program that has printed nothing else for this time after a question waits for the answer.
-const QUESTION_TIME: Duration = Duration::from_secs(2);
+/// A program that stays silent for this long after a prompt is assumed to be waiting for input.
+const PROMPT_IDLE_TIMEOUT: Duration = Duration::from_secs(2);
 /// sshd prints this if it does not run the command because of an expired password.
 const REFUSED_BY_SSHD: &str = "Password change required";
 
@@ -44,7 +43,7 @@ impl StartingShell<'_> {
         let began = Instant::now();
         let (mut size, mut last_output) = (0, Instant::now());
         loop {
-            if began.elapsed() >= LIMIT {
+            if began.elapsed() >= START_TIMEOUT {
                 return Err(self.timed_out(end));
             }
             // If the line is not complete within `CHECK_INTERVAL`, `line` keeps its beginning.
@@ -57,7 +56,7 @@ impl StartingShell<'_> {
                 if new_size != size {
                     (size, last_output) = (new_size, Instant::now());
                 }
-                if last_output.elapsed() >= QUESTION_TIME
+                if last_output.elapsed() >= PROMPT_IDLE_TIMEOUT
                     && let Some(question) = self.open_question(&text, &stderr, end)
                     && Obstacle::find(&question).is_some()
                 {
@@ -68,7 +67,7 @@ impl StartingShell<'_> {
             if text.trim() == ready {
                 return Ok(());
             }
-            if let Some(instead) = other_user(&text) {
+            if let Some(instead) = suggested_user(&text) {
                 return Err(TransportError::OtherUser {
                     host: self.host.to_owned(),
                     user: self.user.to_owned(),
@@ -86,7 +85,7 @@ impl StartingShell<'_> {
             let cause = format!("its login shell prints more than {MAX_LOGIN_OUTPUT} bytes");
             return Err(TransportError::CommandRefused { host: self.host.to_owned(), cause });
         }
-        let ended = timeout(LIMIT.saturating_sub(began.elapsed()), end.wait()).await;
+        let ended = timeout(START_TIMEOUT.saturating_sub(began.elapsed()), end.wait()).await;
         let Ok(exit) = ended else { return Err(self.timed_out(end)) };
         let exit = exit?;
         let message =
@@ -94,7 +93,7 @@ impl StartingShell<'_> {
         Err(self.ended(&exit, &message, end))
     }
 
-    /// The question that a program has printed last, with the line before it, unless its answer was sent.
+    /// Returns the prompt that a program printed last, with the preceding line, unless it has been answered.
     fn open_question(&self, stdout: &str, stderr: &str, end: &ChannelEnd) -> Option<String> {
         if is_question(stdout) {
             return Some(stdout.to_owned());
@@ -147,7 +146,7 @@ impl StartingShell<'_> {
 
     /// The error if the shell has not started in time. Quotes the last line of its output if that is a question.
     fn timed_out(&self, end: &ChannelEnd) -> TransportError {
-        let (host, seconds) = (self.host.to_owned(), LIMIT.as_secs());
+        let (host, seconds) = (self.host.to_owned(), START_TIMEOUT.as_secs());
         let stderr = end.stderr();
         let last = stderr.lines().last().filter(|line| is_question(line)).map(one_line);
         match (&end.sudo_user, last) {
@@ -165,7 +164,7 @@ impl StartingShell<'_> {
     }
 }
 
-/// Whether the text ends with a question, and the answer has to follow on the same line.
+/// Whether the text ends with a prompt: `:` or `?` without a following newline.
 fn is_question(text: &str) -> bool {
     !text.ends_with('\n') && text.trim_end().ends_with([':', '?'])
 }
@@ -177,9 +176,9 @@ fn last_lines(text: &str) -> String {
     last.join("\n")
 }
 
-/// The user whom an image of a cloud provider names when somebody logs in as root: `Please login as the user "debian"
+/// Extracts the user name that a cloud image suggests after a login as root: `Please login as the user "debian"
 /// rather than the user "root".`, or `Please login as the ubuntu user rather than the root user.`
-fn other_user(line: &str) -> Option<&str> {
+fn suggested_user(line: &str) -> Option<&str> {
     let (_, rest) = line.split_once("login as the ")?;
     let name = match rest.strip_prefix("user ") {
         Some(quoted) => quoted.split('"').nth(1)?,
@@ -204,7 +203,7 @@ mod tests {
             ("You may login as the user you like", None),
             ("Please login as the $(id) user", None),
         ] {
-            assert_eq!(other_user(line), user, "{line}");
+            assert_eq!(suggested_user(line), user, "{line}");
         }
     }
 }

@@ -30,7 +30,7 @@ fn count_calls(dir: &Path) -> usize {
     std::fs::read_to_string(dir.join("calls")).unwrap_or_default().lines().count()
 }
 
-/// The end of a script for sudo: runs the command without any question.
+/// The last line of a fake sudo: runs the command without prompting.
 const RUN_COMMAND: &str = "while [ \"$1\" != -- ]; do shift; done; shift; exec \"$@\"";
 
 #[tokio::test]
@@ -168,7 +168,7 @@ async fn slow_sudo_is_reported_once() {
     assert_eq!((call_count.load(Ordering::Relaxed), count_calls(dir.path())), (1, 1));
 }
 
-/// `sudo -i` passes the command through a login shell, which keeps neither line ends nor variables.
+/// `sudo -i` passes the command through a login shell, which keeps neither newlines nor variables.
 #[tokio::test]
 async fn login_shell_of_root_may_run_the_commands() {
     let dir = tempfile::tempdir().unwrap();
@@ -276,7 +276,7 @@ async fn questions_that_need_a_terminal_end_the_attempt() {
 async fn lecture_of_sudo_has_no_effect() {
     let dir = tempfile::tempdir().unwrap();
     let lecture = "echo 'You must change your password: every 90 days.' >&2";
-    // The pause is longer than `QUESTION_TIME`, after which an unanswered question would end the attempt.
+    // The pause is longer than `PROMPT_IDLE_TIMEOUT`, after which an unanswered question would end the attempt.
     let program =
         format!("{lecture}; printf %s \"$3\" >&2; IFS= read -r password; sleep 3; {RUN_COMMAND}");
     let connection = connect(dir.path(), &program, Some("sesame")).await;

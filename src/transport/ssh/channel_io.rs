@@ -12,9 +12,9 @@ use crate::channel::{
     Channel, ChannelEnd, ChannelReader, ChannelWriter, Exit, ExitSender, StderrTail,
 };
 
-/// Bytes; buffer size in each direction.
+/// Buffer size in bytes, in each direction.
 const PIPE_SIZE: usize = 256 * 1024;
-/// Number of standard error in SSH_MSG_CHANNEL_EXTENDED_DATA.
+/// The data type code of stderr in SSH_MSG_CHANNEL_EXTENDED_DATA.
 const STDERR: u32 = 1;
 
 pub(super) fn channel(

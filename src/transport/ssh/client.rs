@@ -122,7 +122,7 @@ impl Client {
     }
 
     /// Checks a host certificate of a CA that known_hosts trusts for this name. For any other CA,
-    /// only the key in the certificate counts.
+    /// checks the key in the certificate like a plain host key.
     fn check_certificate(&self, certificate: &Certificate) -> Result<(), TransportError> {
         let (host, key) = (&self.target.name, certificate.public_key());
         if let Some(at) = self.known.revoked(key) {
@@ -162,7 +162,7 @@ impl Client {
         }
         let name = self.principal();
         let principals = certificate.valid_principals();
-        // A certificate without names is valid for all hosts. Names have no wildcards.
+        // A certificate without principals is valid for all hosts. Principals have no wildcards.
         if !principals.is_empty() && !principals.contains(&name) {
             return Err(format!("it was issued for {}, not for {name}", principals.join(", ")));
         }

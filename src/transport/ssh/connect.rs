@@ -19,12 +19,12 @@ use crate::{Result, TransportError};
 /// Interval of keepalive messages. After three without an answer the connection is lost.
 const KEEPALIVE: Duration = Duration::from_secs(5);
 
-/// Attempts after a host has ended a connection before the login. A busy sshd does so (`MaxStartups`).
+/// Number of retries if the host closes the connection before the login, as a busy sshd does (`MaxStartups`).
 const DROPPED_RETRIES: u32 = 6;
-/// Seconds; longest pause between two attempts.
-const MAX_PAUSE: u32 = 30;
-/// The time limit of a target applies to the TCP connection, as `ConnectTimeout`. A slow host needs longer for the key
-/// exchange.
+/// Maximum delay between two attempts, in seconds.
+const MAX_BACKOFF_SECS: u32 = 30;
+/// The key exchange may take this many times the target's timeout. That timeout is for the TCP connection, like
+/// `ConnectTimeout`, and a slow host needs longer for the key exchange.
 const KEY_EXCHANGE_FACTOR: u32 = 3;
 
 /// Why an attempt failed.
@@ -59,17 +59,17 @@ pub(super) async fn connect_with_retries(
             return Err(error);
         }
         failures += 1;
-        tokio::time::sleep(pause(failures, is_dropped)).await;
+        tokio::time::sleep(backoff(failures, is_dropped)).await;
     }
 }
 
-/// Ansible's pauses: 0, 1, 3, 7 seconds, and so on. After a refusal by a busy sshd, they are short and random, so that
-/// the connections to many hosts behind one jump host are not all repeated at the same time.
-fn pause(failures: u32, is_dropped: bool) -> Duration {
+/// Ansible's exponential backoff: 0, 1, 3, 7 seconds, and so on. After a busy sshd drops the connection, the delay
+/// is short and jittered, so that the many hosts behind one jump host do not all retry at the same time.
+fn backoff(failures: u32, is_dropped: bool) -> Duration {
     if is_dropped {
         return Duration::from_millis(rand::random_range(100..500) * u64::from(failures));
     }
-    Duration::from_secs(2_u32.saturating_pow(failures - 1).saturating_sub(1).min(MAX_PAUSE).into())
+    Duration::from_secs(2_u32.saturating_pow(failures - 1).saturating_sub(1).min(MAX_BACKOFF_SECS).into())
 }
 
 async fn attempt(
@@ -85,7 +85,7 @@ async fn attempt(
         let stream = open_stream(target, jump_host, &messages).await?;
         exchange_keys(target, stream, &messages, &auth.new_host_keys).await?
     };
-    // Somebody may intercept the connection. As in OpenSSH, such a host gets no password.
+    // A changed host key may indicate a man-in-the-middle attack, so send no password, as in OpenSSH.
     let allows_password = !key_differs;
     let logged_in = log_in(&mut handle, target, auth, keys, &messages, allows_password).await;
     // A host that is still booting ends the connection, like a busy one.
@@ -153,7 +153,7 @@ fn config(target: &Target, known: &KnownHosts, portless: &KnownHosts) -> Config 
         keepalive_interval: Some(KEEPALIVE),
         keepalive_max: 3,
         nodelay: true,
-        // Packets. A small number limits the memory for a slow reader to less than 1 MiB.
+        // In packets. A small buffer limits the memory for a slow reader to less than 1 MiB.
         channel_buffer_size: 16,
         preferred: preferred_algorithms(target, known, portless),
         ..Config::default()

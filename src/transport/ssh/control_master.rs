@@ -18,8 +18,8 @@ use crate::target::Target;
 use crate::transport::Transport;
 use crate::{Result, TransportError};
 
-/// Time limit for the answer of the process that holds the connection.
-const LIMIT: Duration = Duration::from_secs(5);
+/// Timeout for `ssh -O check`.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The exit code with which `ssh` reports a lost connection.
 const LOST_EXIT_CODE: i32 = 255;
 /// `ssh` must not open another connection if this one has ended.
@@ -41,7 +41,7 @@ impl ControlMaster {
         let mut check = master.ssh();
         check.args(["-O", "check", UNUSED_HOST_NAME]);
         check.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
-        let status = timeout(LIMIT, check.status()).await.ok()?.ok()?;
+        let status = timeout(CHECK_TIMEOUT, check.status()).await.ok()?.ok()?;
         status.success().then_some(master)
     }
 

@@ -20,10 +20,10 @@ use crate::{Result, TransportError};
 pub(super) trait HostStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> HostStream for T {}
 
-/// ProxyCommands that may start at the same time. sshd refuses connections from the tenth on (`MaxStartups`).
+/// Limits concurrent ProxyCommand starts. By default, sshd starts dropping at ten pending logins (`MaxStartups`).
 static PROXY_COMMAND_STARTS: Semaphore = Semaphore::const_new(8);
 
-/// Bytes; longer lines of a ProxyCommand's errors are split.
+/// Maximum length in bytes of a line of a ProxyCommand's stderr. Longer lines are split.
 const MAX_LINE: u64 = 4096;
 
 /// Waits until a ProxyCommand may start. Other connections need not wait.
@@ -129,13 +129,13 @@ fn start_proxy_command(
         messages.set_reader(tokio::spawn(collect(stderr, messages.clone())));
     }
     match (child.stdout.take(), child.stdin.take()) {
-        // The command ends with its input, and tokio then collects its exit status.
+        // The command exits when its stdin is closed, and tokio then reaps it.
         (Some(stdout), Some(stdin)) => Ok(Box::new(tokio::io::join(stdout, stdin))),
         _ => Err(failed("the ProxyCommand has no input and output".to_owned())),
     }
 }
 
-/// Reads the errors of a ProxyCommand until it ends.
+/// Reads the stderr of a ProxyCommand until EOF.
 async fn collect(stderr: ChildStderr, messages: HostMessages) {
     let (mut stderr, mut line) = (BufReader::new(stderr), Vec::new());
     loop {

@@ -15,8 +15,8 @@ use crate::auth::Auth;
 use crate::target::Target;
 use crate::{Result, TransportError};
 
-/// For this time, a refused login is not repeated for further hosts, since jump hosts block clients after some refusals.
-const REFUSAL_TIME: Duration = Duration::from_secs(30);
+/// How long a refused login is cached instead of retried, since jump hosts block clients after a few failures.
+const REFUSAL_TTL: Duration = Duration::from_secs(30);
 
 /// An authenticated connection to a jump host. It ends when the last host behind it is closed.
 pub(super) struct JumpHost {
@@ -30,11 +30,11 @@ pub(super) struct JumpHost {
 struct SharedConnection {
     open: Weak<JumpHost>,
     /// The last error and its time. Hosts that were waiting for the connection get it, too, and after a refused login
-    /// all others within [`REFUSAL_TIME`].
+    /// all others within [`REFUSAL_TTL`].
     failed: Option<(Instant, TransportError)>,
 }
 
-/// By the settings of the jump hosts and the login.
+/// Keyed by the settings of the jump hosts and the login.
 type SharedConnections = std::sync::Mutex<HashMap<String, Arc<Mutex<SharedConnection>>>>;
 
 static SHARED_CONNECTIONS: LazyLock<SharedConnections> = LazyLock::new(SharedConnections::default);
@@ -53,7 +53,7 @@ pub(super) fn open<'a>(
             return Ok(Some(open));
         }
         if let Some((at, error)) = &shared.failed {
-            let is_refused = !error.is_unreachable() && at.elapsed() < REFUSAL_TIME;
+            let is_refused = !error.is_unreachable() && at.elapsed() < REFUSAL_TTL;
             if *at >= waiting_since || is_refused {
                 return Err(error.clone());
             }
@@ -79,7 +79,7 @@ pub(super) fn open<'a>(
 
 /// Hosts share a connection only if all their settings for the jump hosts are the same.
 fn shared_connection(jump_hosts: &[Target], auth: &Auth) -> Arc<Mutex<SharedConnection>> {
-    // With `auth`, since a login that asks the operator can succeed where one without questions was refused.
+    // The key includes `auth`, since a login that asks the operator can succeed where a non-interactive one failed.
     let key = format!("{jump_hosts:?} {auth:?}");
     let mut connections = SHARED_CONNECTIONS.lock().unwrap_or_else(PoisonError::into_inner);
     Arc::clone(connections.entry(key).or_default())

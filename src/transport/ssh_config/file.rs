@@ -8,9 +8,9 @@ use crate::known_hosts::matches_wildcards;
 use crate::ssh_arguments::SshArguments;
 use crate::tokens::{Tokens, local_shell, local_user, tilde};
 
-/// Nested `Include` files, as in OpenSSH.
+/// Maximum nesting depth of `Include`, as in OpenSSH.
 const MAX_DEPTH: usize = 16;
-/// Keywords that may have several values. For all others, the first value counts.
+/// Keywords that may have several values. For all others, the first value wins.
 const REPEATABLE: [&str; 2] = ["identityfile", "certificatefile"];
 const DEFAULTS: [(&str, &str); 3] = [
     ("stricthostkeychecking", "ask"),
@@ -92,7 +92,7 @@ impl Reader {
         }
     }
 
-    /// Relative names in an `Include` start from `folder`.
+    /// Resolves relative paths in an `Include` against `folder`.
     fn read_text(&mut self, text: &str, folder: &Path, depth: usize) -> Result<(), String> {
         // Whether the lines belong to a block for this host, or to no block.
         let mut applies = true;
@@ -122,7 +122,7 @@ impl Reader {
 
     /// Has no effect if the keyword has a value, unless it is one of [`REPEATABLE`].
     fn set(&mut self, keyword: &str, value: String) {
-        // Of ProxyJump and ProxyCommand, the first one counts.
+        // ProxyJump and ProxyCommand exclude each other: whichever comes first wins.
         let alternative = match keyword {
             "proxyjump" => "proxycommand",
             "proxycommand" => "proxyjump",
@@ -154,7 +154,7 @@ impl Reader {
         }
     }
 
-    /// Whether all criteria of a `Match` line are met. Unsupported ones are not, also if they are negated.
+    /// Whether all criteria of a `Match` line are met. An unsupported criterion is never met, even if negated.
     fn matches(&mut self, words: &[String]) -> bool {
         let mut words = words.iter();
         let mut all = true;
@@ -241,17 +241,17 @@ fn split_line(line: &str) -> Option<(String, Vec<String>)> {
 /// Splits at white space outside of quotes. A word that starts with `#` begins a comment.
 fn words(text: &str) -> Vec<String> {
     let mut words = Vec::new();
-    let mut letters = text.chars().peekable();
+    let mut chars = text.chars().peekable();
     loop {
-        while letters.next_if(|letter| letter.is_whitespace()).is_some() {}
-        if letters.peek().is_none_or(|letter| *letter == '#') {
+        while chars.next_if(|letter| letter.is_whitespace()).is_some() {}
+        if chars.peek().is_none_or(|letter| *letter == '#') {
             return words;
         }
         let (mut word, mut quote) = (String::new(), None);
-        while let Some(letter) = letters.next_if(|c| quote.is_some() || !c.is_whitespace()) {
+        while let Some(letter) = chars.next_if(|c| quote.is_some() || !c.is_whitespace()) {
             match letter {
-                '\\' if letters.peek().is_some_and(|next| "\"'\\".contains(*next)) => {
-                    word.extend(letters.next());
+                '\\' if chars.peek().is_some_and(|next| "\"'\\".contains(*next)) => {
+                    word.extend(chars.next());
                 }
                 '"' | '\'' if quote.is_none() => quote = Some(letter),
                 _ if quote == Some(letter) => quote = None,
@@ -269,7 +269,7 @@ fn host_matches(patterns: &[String], host: &str) -> bool {
     !is_excluded && patterns.iter().any(|pattern| !pattern.starts_with('!') && matches(pattern))
 }
 
-/// Same as [`host_matches`], for patterns with commas between them.
+/// Same as [`host_matches`], for a comma-separated list of patterns.
 fn list_matches(patterns: &str, text: &str) -> bool {
     let patterns: Vec<String> = patterns.split(',').map(str::to_owned).collect();
     host_matches(&patterns, text)

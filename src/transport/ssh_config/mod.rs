@@ -1,5 +1,5 @@
 //! Reads the OpenSSH settings of a host from `ssh -G`, which evaluates Host and Match blocks,
-//! includes and defaults. Without OpenSSH, `file.rs` does.
+//! includes and defaults. Without OpenSSH, `file.rs` evaluates the files instead.
 
 mod file;
 
@@ -13,7 +13,7 @@ use crate::{Result, TransportError};
 
 /// Time limit for reading the configuration, which may resolve names (`CanonicalizeHostname`) and run commands (`Match
 /// exec`).
-const LIMIT: Duration = Duration::from_secs(15);
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The settings that mesoform uses. File names may contain `~`, tokens and environment variables; see
 /// [`crate::tokens::Tokens`].
@@ -38,7 +38,7 @@ pub(crate) struct SshConfig {
     pub user_known_hosts: Vec<String>,
     pub global_known_hosts: Vec<String>,
     pub host_key_alias: Option<String>,
-    /// `StrictHostKeyChecking`, in the words of `ssh -G`.
+    /// `StrictHostKeyChecking`, spelled as in the output of `ssh -G`.
     pub strict: Option<String>,
     pub hash_known_hosts: bool,
     pub known_hosts_command: Option<String>,
@@ -63,9 +63,9 @@ impl SshConfig {
         }
         let (name, arguments) = (host.to_owned(), arguments.to_vec());
         let reading = tokio::task::spawn_blocking(move || file::read(&name, &arguments));
-        let config = match tokio::time::timeout(LIMIT, reading).await {
+        let config = match tokio::time::timeout(READ_TIMEOUT, reading).await {
             Ok(read) => read.unwrap_or_else(|error| Err(error.to_string())),
-            Err(_) => Err(format!("not finished within {} s", LIMIT.as_secs())),
+            Err(_) => Err(format!("not finished within {} s", READ_TIMEOUT.as_secs())),
         };
         config.map_err(|cause| TransportError::SshConfig {
             host: host.to_owned(),
@@ -84,8 +84,8 @@ impl SshConfig {
             context: format!("ssh -G {host}"),
             cause,
         };
-        let output = match tokio::time::timeout(LIMIT, command.output()).await {
-            Err(_) => return Err(failed(format!("no answer within {} s", LIMIT.as_secs()))),
+        let output = match tokio::time::timeout(READ_TIMEOUT, command.output()).await {
+            Err(_) => return Err(failed(format!("no answer within {} s", READ_TIMEOUT.as_secs()))),
             Ok(Err(error)) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
             Ok(Err(error)) => return Err(failed(error.to_string())),
             Ok(Ok(output)) => output,
@@ -133,7 +133,7 @@ impl SshConfig {
             "globalknownhostsfile" => self.global_known_hosts = files(),
             "hostkeyalias" => self.host_key_alias = given,
             "stricthostkeychecking" => {
-                // The words of `ssh -G`.
+                // Normalize to the spelling of `ssh -G`.
                 self.strict = Some(match value {
                     "yes" => "true".to_owned(),
                     "no" | "off" => "false".to_owned(),

@@ -59,7 +59,7 @@ fn each_problem_has_a_cure() {
         (
             "leader_id: 11",
             "leader_id: 0",
-            // `zookeeper-equivalent` is another name of the quorum.
+            // `zookeeper-equivalent` is an alias of the quorum service.
             "the quorum has no consensus: no voter knows a leader (1 of 1 must run); restart it \
              with `mesoform restart zookeeper-equivalent`",
         ),
@@ -122,7 +122,7 @@ fn each_problem_has_a_cure() {
              -u mesoform-scheduler.service` there",
         ),
         (
-            // With the start of the next host, so that only the agent of m1 is replaced.
+            // Includes the start of the next host's entry, so that only the agent of m1 is replaced.
             "agent: {active: active, view: {service: agent, registered: true}}\na1.",
             "agent: {active: active, full_disk: /data, timed_out: true, error: late}\na1.",
             "m1: the disk with the data of its agent is full, so tasks cannot start or write \
@@ -156,14 +156,14 @@ fn hosts_outside_limit_have_no_problems() {
 
 #[test]
 fn new_cluster_has_one_message() {
-    let bare = |name: &str| (name.to_owned(), Err(RunError::Failed(NOT_INSTALLED.into())));
-    let all: Reports = [bare("m1"), bare("a1.example.org")].into();
+    let not_installed = |name: &str| (name.to_owned(), Err(RunError::Failed(NOT_INSTALLED.into())));
+    let all: Reports = [not_installed("m1"), not_installed("a1.example.org")].into();
     let messages = problems(&all);
     let expected =
         "mesoform is not installed on any of these hosts; `mesoform up` creates the cluster";
     assert_eq!(messages, [expected]);
     let mut one = healthy_reports();
-    one.extend([bare("a1.example.org")]);
+    one.extend([not_installed("a1.example.org")]);
     let messages = problems(&one);
     assert_eq!(
         messages,

@@ -1,6 +1,6 @@
 use super::*;
 
-/// `mesoform restart` refuses to work, since it cannot restore consensus.
+/// `mesoform restart` would refuse to run, since it cannot restore consensus.
 #[test]
 fn unreachable_voters_need_another_remedy_than_a_restart() {
     let spec = spec_with_masters("m1\nm2\nm3");

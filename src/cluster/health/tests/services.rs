@@ -45,7 +45,7 @@ fn stopped_services_of_a_host_are_combined() {
         (service.active, service.view) = ("inactive".into(), None);
     }
     let health = Health::of(&spec(), &reports);
-    // `zookeeper-equivalent` is another name of the quorum.
+    // `zookeeper-equivalent` is an alias of the quorum service.
     insta::assert_snapshot!(health.messages().join("\n"), @r"
     m1: these services are not running: quorum, master, scheduler, agent; `mesoform up` starts them; `journalctl -u 'mesoform-*'` there shows why they stopped
     a1.example.org: the agent is not running; `mesoform up` starts it; `journalctl -u mesoform-agent.service` there shows why it stopped

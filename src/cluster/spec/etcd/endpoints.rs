@@ -13,17 +13,17 @@ pub(super) struct Endpoints {
 /// Parses the variable.
 ///
 /// # Errors
-/// What is wrong with each part, as continuation of a sentence that starts with the variable's name.
+/// One message per problem. The caller prefixes each with the variable's name.
 pub(super) fn read(var: &Var) -> Result<Endpoints, Vec<String>> {
     let Some(texts) = split_endpoints(&var.value).filter(|texts| !texts.is_empty()) else {
         return Err(vec!["contains no endpoint".into()]);
     };
-    let (mut wrong, mut addresses, mut schemes) = (Vec::new(), Vec::new(), BTreeSet::new());
+    let (mut problems, mut addresses, mut schemes) = (Vec::new(), Vec::new(), BTreeSet::new());
     for text in &texts {
         match parse_endpoint(text) {
-            Err(message) => wrong.push(message),
+            Err(message) => problems.push(message),
             Ok((_, address)) if addresses.contains(&address) => {
-                wrong.push(format!("contains {address} twice"));
+                problems.push(format!("contains {address} twice"));
             }
             Ok((scheme, address)) => {
                 schemes.insert(scheme);
@@ -32,15 +32,15 @@ pub(super) fn read(var: &Var) -> Result<Endpoints, Vec<String>> {
         }
     }
     if schemes.len() > 1 {
-        wrong.push("mixes https and http".into());
+        problems.push("mixes https and http".into());
     }
-    if wrong.is_empty() {
+    if problems.is_empty() {
         return Ok(Endpoints { addresses, tls: schemes.contains("https") });
     }
-    Err(wrong)
+    Err(problems)
 }
 
-/// A list, or a comma-separated text like for `--etcd-servers` of a Kubernetes API server.
+/// Accepts a list, or a comma-separated string as for `--etcd-servers` of a Kubernetes API server.
 fn split_endpoints(value: &Value) -> Option<Vec<String>> {
     match value {
         Value::String(text) => {
@@ -71,8 +71,8 @@ fn parse_endpoint(text: &str) -> Result<(&'static str, String), String> {
         }
     };
     if rest.contains('@') {
-        let why = "the cluster identifies itself with a certificate";
-        return Err(format!("contains {:?} with a user name: {why}", without_password(text)));
+        let reason = "the cluster identifies itself with a certificate";
+        return Err(format!("contains {:?} with a user name: {reason}", without_password(text)));
     }
     let address = rest.strip_suffix('/').unwrap_or(rest);
     if let Some((_, path)) = address.split_once('/') {
@@ -135,12 +135,12 @@ mod tests {
 
     #[test]
     fn all_errors_are_reported_without_passwords() {
-        let wrong = parse(json!(
+        let problems = parse(json!(
             "a:2379,ftp://a:1,https://a,https://[::1],https://a:0,https://a b:1,http://c:1,https://c:1,\
              https://me:geheim@d:1,https://:1,https://e:1,https://f:1/v3"
         ))
         .unwrap_err();
-        insta::assert_snapshot!(wrong.join("\n"), @r#"
+        insta::assert_snapshot!(problems.join("\n"), @r#"
             contains "a:2379", which is not a https:// URL
             contains "ftp://a:1", which is not a https:// URL
             contains "https://a" without a port (etcd's default is 2379)

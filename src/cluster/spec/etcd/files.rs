@@ -16,7 +16,7 @@ pub struct EtcdFiles {
 }
 
 impl EtcdFiles {
-    /// SHA-256 of the key in hexadecimal digits, which plans contain instead of the key.
+    /// SHA-256 of the key in hex, which plans contain instead of the key.
     pub(crate) fn key_sha256(key: &Secret) -> String {
         hex::encode(Sha256::digest(key.expose()))
     }
@@ -29,22 +29,22 @@ impl EtcdSpec {
     /// All errors, with the positions of the variables.
     pub fn read_files(&self) -> Result<Option<EtcdFiles>, SpecErrors> {
         let Some(tls) = &self.tls else { return Ok(None) };
-        let mut mistakes = SpecErrors::default();
-        let files = tls.read(&mut mistakes);
-        if mistakes.errors.is_empty() {
-            tls.validate(&mut mistakes);
+        let mut spec_errors = SpecErrors::default();
+        let files = tls.read(&mut spec_errors);
+        if spec_errors.errors.is_empty() {
+            tls.validate(&mut spec_errors);
         }
-        mistakes.conclude(files)
+        spec_errors.into_result(files)
     }
 }
 
 impl EtcdTlsSpec {
-    fn read(&self, mistakes: &mut SpecErrors) -> Option<EtcdFiles> {
-        let ca = self.ca.read_text(mistakes);
+    fn read(&self, spec_errors: &mut SpecErrors) -> Option<EtcdFiles> {
+        let ca = self.ca.read_text(spec_errors);
         let client = self
             .client
             .as_ref()
-            .map(|(cert, key)| (cert.read_text(mistakes), key.read_key(mistakes)));
+            .map(|(cert, key)| (cert.read_text(spec_errors), key.read_key(spec_errors)));
         let client = match client {
             Some((cert, key)) => Some((cert?, key?)),
             None => None,
@@ -54,7 +54,7 @@ impl EtcdTlsSpec {
 
     /// Checks that the files are valid and belong together. Loads them again, as masters and
     /// schedulers do.
-    fn validate(&self, mistakes: &mut SpecErrors) {
+    fn validate(&self, spec_errors: &mut SpecErrors) {
         let client = self.client.as_ref();
         let client =
             client.map(|(cert, key)| EtcdClient { cert: cert.path.clone(), key: key.path.clone() });
@@ -67,6 +67,6 @@ impl EtcdTlsSpec {
         let is_named = |file: &&NamedFile| text.contains(&file.path.display().to_string());
         let mut files = self.client.iter().flat_map(|(cert, key)| [cert, key]).chain([&self.ca]);
         let file = files.find(is_named).unwrap_or(&self.ca);
-        mistakes.add(&file.origin, text, "");
+        spec_errors.add(&file.origin, text, "");
     }
 }

@@ -25,7 +25,7 @@ const OWN_QUORUM: [&str; 4] = [
 /// Related settings in the inventory.
 pub(in crate::spec) struct InventoryContext<'a> {
     pub cluster: &'a str,
-    /// Start of relative paths.
+    /// The base folder for relative paths.
     pub folder: &'a Path,
     /// Hosts in the group `quorum`.
     pub voters: Vec<&'a str>,
@@ -42,10 +42,10 @@ pub(in crate::spec) fn read(reader: &mut Reader, inventory: &InventoryContext) -
         return None;
     };
     check_contradictions(reader, inventory, &var.origin);
-    let endpoints = endpoints::read(var).unwrap_or_else(|wrong| {
+    let endpoints = endpoints::read(var).unwrap_or_else(|problems| {
         let cure = "write, for example, https://10.0.0.1:2379,https://10.0.0.2:2379";
-        let wrong = wrong.into_iter().map(|message| format!("{ENDPOINTS} {message}"));
-        wrong.for_each(|cause| reader.mistakes.add(&var.origin, cause, cure));
+        let problems = problems.into_iter().map(|message| format!("{ENDPOINTS} {message}"));
+        problems.for_each(|cause| reader.spec_errors.add(&var.origin, cause, cure));
         Endpoints { addresses: Vec::new(), tls: true }
     });
     let prefix = prefix(reader, inventory.cluster);
@@ -53,12 +53,12 @@ pub(in crate::spec) fn read(reader: &mut Reader, inventory: &InventoryContext) -
     Some(EtcdSpec { endpoints: endpoints.addresses, prefix, tls })
 }
 
-/// Reports settings for both an external etcd and mesoform's own quorum.
+/// Reports settings of mesoform's own quorum, which conflict with an external etcd.
 fn check_contradictions(reader: &mut Reader, inventory: &InventoryContext, origin: &Origin) {
     if !inventory.voters.is_empty() {
         let voters = inventory.voters.join(", ");
         let cause = format!("{ENDPOINTS} is set, but the group [quorum] contains voters: {voters}");
-        reader.mistakes.add(origin, cause, "remove one of the two");
+        reader.spec_errors.add(origin, cause, "remove one of the two");
     }
     for name in OWN_QUORUM {
         let set = reader.get(name);
@@ -83,7 +83,7 @@ fn prefix(reader: &mut Reader, cluster: &str) -> String {
         && text.chars().all(is_allowed);
     if !is_valid {
         let cause = format!("{PREFIX} is {}", var.value);
-        reader.mistakes.add(&var.origin, cause, "set it, for example, to /mesoform/production");
+        reader.spec_errors.add(&var.origin, cause, "set it, for example, to /mesoform/production");
     }
     text
 }
@@ -95,7 +95,7 @@ fn tls(reader: &mut Reader, folder: &Path, is_tls: bool, origin: &Origin) -> Opt
         for (name, file) in [(CA, &ca), (CERT, &cert), (KEY, &key)] {
             let Some(file) = file else { continue };
             let cause = format!("{name} is set, but the endpoints start with http://");
-            reader.mistakes.add(&file.origin, cause, "use https://, or remove this variable");
+            reader.spec_errors.add(&file.origin, cause, "use https://, or remove this variable");
         }
         if !accepts_insecure {
             let cause = "without TLS, everybody with access to the network or to the etcd \
@@ -104,13 +104,13 @@ fn tls(reader: &mut Reader, folder: &Path, is_tls: bool, origin: &Origin) -> Opt
                 "use https:// with {CA}, {CERT} and {KEY}, or accept this with \
                     {INSECURE}=yes"
             );
-            reader.mistakes.add(origin, cause, cure);
+            reader.spec_errors.add(origin, cause, cure);
         }
         return None;
     }
     if ca.is_none() {
         let cause = format!("{CA} is not set");
-        reader.mistakes.add(origin, cause, "set it to the CA that signed etcd's certificates");
+        reader.spec_errors.add(origin, cause, "set it to the CA that signed etcd's certificates");
     }
     let client = match (cert, key) {
         (Some(cert), Some(key)) => Some((cert, key)),
@@ -119,16 +119,16 @@ fn tls(reader: &mut Reader, folder: &Path, is_tls: bool, origin: &Origin) -> Opt
                 let cause = "without a client certificate, etcd cannot distinguish this cluster \
                     from other clients";
                 let cure = format!("set {CERT} and {KEY}, or accept this with {INSECURE}=yes");
-                reader.mistakes.add(origin, cause, cure);
+                reader.spec_errors.add(origin, cause, cure);
             }
             None
         }
         (Some(cert), None) => {
-            reader.mistakes.add(&cert.origin, format!("{CERT} is set without {KEY}"), "set both");
+            reader.spec_errors.add(&cert.origin, format!("{CERT} is set without {KEY}"), "set both");
             None
         }
         (None, Some(key)) => {
-            reader.mistakes.add(&key.origin, format!("{KEY} is set without {CERT}"), "set both");
+            reader.spec_errors.add(&key.origin, format!("{KEY} is set without {CERT}"), "set both");
             None
         }
     };
@@ -141,7 +141,7 @@ fn accepts_insecure_connection(reader: &mut Reader) -> bool {
     let Some(var) = reader.get(INSECURE) else { return false };
     var.as_bool().unwrap_or_else(|| {
         let cause = format!("{INSECURE} is {}", var.value);
-        reader.mistakes.add(&var.origin, cause, "set it to yes or no");
+        reader.spec_errors.add(&var.origin, cause, "set it to yes or no");
         // Counts as accepted, so that this mistake is not also reported as an insecure connection.
         true
     })
@@ -153,7 +153,7 @@ fn file(reader: &mut Reader, name: &str, folder: &Path) -> Option<NamedFile> {
         Some(text) => Some(NamedFile::new(text.trim(), folder, &var.origin)),
         None => {
             let cause = format!("{name} is {}", var.value);
-            reader.mistakes.add(&var.origin, cause, "set it to the path of a PEM file");
+            reader.spec_errors.add(&var.origin, cause, "set it to the path of a PEM file");
             None
         }
     }
@@ -163,7 +163,7 @@ impl Reader<'_, '_> {
     /// Adds an error at the position of `var`, if it is set.
     fn add_error_at(&mut self, var: Option<&Var>, cause: String, cure: &str) {
         if let Some(var) = var {
-            self.mistakes.add(&var.origin, cause, cure);
+            self.spec_errors.add(&var.origin, cause, cure);
         }
     }
 }

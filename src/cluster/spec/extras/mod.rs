@@ -21,7 +21,7 @@ const RESERVED_FOLDERS: [&str; 3] = ["/opt/mesoform", "/etc/mesoform", "/var/lib
 /// Prefix of mesoform's units.
 const RESERVED_UNIT_PREFIX: &str = "mesoform-";
 
-/// Additions to a host.
+/// Extra files, units and dependencies that the operator has configured for a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Extras {
     /// Folders and files, in the order of the inventory.
@@ -40,8 +40,8 @@ pub struct ExtraUnit {
 }
 
 impl Extras {
-    /// All dependencies on a host that runs `services`. Services have their names, units of the
-    /// operator their unit names. Dependencies on services of other hosts are omitted.
+    /// All dependencies on a host that runs `services`. A service is identified by its name, an
+    /// extra unit by its unit name. Omits dependencies on services of other hosts.
     pub(crate) fn unit_dependencies(&self, services: &BTreeSet<Service>) -> Vec<UnitDependencies> {
         let mesoform_units = services.iter().map(|service| {
             let needs = graph::needs(*service).into_iter().map(|need| need.name().to_owned());
@@ -61,16 +61,16 @@ impl Extras {
     }
 }
 
-/// Reads the additions to `host`. `registries` belong to the host's container engine. Relative paths
-/// start from `folder`.
+/// Reads the extras of `host`. `registries` belong to the host's container engine. Resolves relative
+/// paths against `folder`.
 pub(super) fn read(
     host: &Host,
     services: &BTreeSet<Service>,
     registries: Option<&Registries>,
     folder: &Path,
-    mistakes: &mut SpecErrors,
+    spec_errors: &mut SpecErrors,
 ) -> Extras {
-    let mut reader = ExtrasReader { folder, mistakes };
+    let mut reader = ExtrasReader { folder, spec_errors };
     let mut extras = Extras::default();
     if let Some(var) = host.non_null_var(FILES) {
         extras.files = reader.files(var);
@@ -86,7 +86,7 @@ pub(super) fn read(
         let waves = graph::waves(&extras.unit_dependencies(services));
         if let Err(GraphError::Cycle(cycle)) = waves {
             let cause = format!("{NEEDS} contains a cycle: {}", cycle.join(" -> "));
-            mistakes.add(&var.origin, cause, "remove one of these dependencies");
+            spec_errors.add(&var.origin, cause, "remove one of these dependencies");
         }
     }
     extras
@@ -94,12 +94,12 @@ pub(super) fn read(
 
 struct ExtrasReader<'a> {
     folder: &'a Path,
-    mistakes: &'a mut SpecErrors,
+    spec_errors: &'a mut SpecErrors,
 }
 
 impl ExtrasReader<'_> {
     fn report_invalid(&mut self, var: &Var, cause: String, cure: &str) {
-        self.mistakes.add(&var.origin, cause, cure);
+        self.spec_errors.add(&var.origin, cause, cure);
     }
 
     /// Refuses steps that are unsafe, or that conflict with mesoform's own files.
@@ -130,7 +130,7 @@ impl ExtrasReader<'_> {
         true
     }
 
-    /// The content in the inventory, or that of a file beside it.
+    /// Returns the inline `content`, or reads the file named by `src`.
     fn content(&mut self, var: &Var, name: &str, item: &Value) -> Option<String> {
         match (item.get("content").and_then(Value::as_str), text_field(item, "src")) {
             (Some(content), None) => Some(content.to_owned()),

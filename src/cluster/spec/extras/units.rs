@@ -30,8 +30,8 @@ impl ExtrasReader<'_> {
             Value::String(content) => content.clone(),
             _ => self.content(var, name, item)?,
         };
-        let known = |key: &&String| matches!(key.as_str(), "content" | "src" | "enabled");
-        if let Some(key) = item.as_object().and_then(|map| map.keys().find(|key| !known(key))) {
+        let is_valid_key = |key: &&String| matches!(key.as_str(), "content" | "src" | "enabled");
+        if let Some(key) = item.as_object().and_then(|map| map.keys().find(|key| !is_valid_key(key))) {
             let cause = format!("{name} in {UNITS} has the unknown key {key:?}");
             self.report_invalid(var, cause, "valid keys are content, src, enabled");
         }
@@ -77,14 +77,14 @@ impl ExtrasReader<'_> {
         all
     }
 
-    /// Converts the name of a service or of its unit to the usual name of the service. Names of the
+    /// Converts the name of a service or of its unit to the canonical service name. Names of the
     /// operator's units stay as they are.
     fn resolve_name(&mut self, var: &Var, name: &str, units: &[ExtraUnit]) -> Option<String> {
         if units.iter().any(|unit| unit.name == name) {
             return Some(name.to_owned());
         }
-        let of_unit = name.strip_prefix("mesoform-").and_then(|name| name.strip_suffix(".service"));
-        match of_unit.unwrap_or(name).parse::<Service>() {
+        let service_name = name.strip_prefix("mesoform-").and_then(|name| name.strip_suffix(".service"));
+        match service_name.unwrap_or(name).parse::<Service>() {
             Ok(service) => Some(service.name().to_owned()),
             Err(_) => {
                 let cause = format!("{NEEDS} contains {name:?}, which is not a unit");

@@ -181,9 +181,9 @@ fn all_errors_are_reported_with_positions() {
         (12, "the variable mesoform_dokcer does not exist"),
     ] {
         let position = format!("demo.ini:{line}:1");
-        let has_position = |mistake: &&SpecError| mistake.origin.to_string() == position;
-        let mistake = error.errors.iter().find(has_position).unwrap();
-        assert!(mistake.cause.contains(cause), "{mistake}");
+        let has_position = |spec_error: &&SpecError| spec_error.origin.to_string() == position;
+        let spec_error = error.errors.iter().find(has_position).unwrap();
+        assert!(spec_error.cause.contains(cause), "{spec_error}");
     }
     let error =
         load("mesoform_docker_registries={'mirror': 'https://m'}\n").unwrap_err().to_string();

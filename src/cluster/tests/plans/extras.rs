@@ -67,7 +67,7 @@ fn extra_units_follow_dependency_order() {
     insta::assert_debug_snapshot!(shown(&plan(&spec, "a")));
 }
 
-/// Otherwise the unit would still wait for the others.
+/// Otherwise the unit would still wait for its former dependencies.
 #[test]
 fn dependencies_are_removed_with_their_variable() {
     let drop_in = Path::new("/etc/systemd/system/mesoform-quorum.service.d/10-mesoform-needs.conf");
@@ -90,9 +90,9 @@ fn extras_are_removed_with_the_cluster() {
         "/etc/systemd/system/disk.service",
         "/etc/systemd/system/late.service.d",
     ] {
-        let is =
+        let is_removal =
             |step: &Step| matches!(step, Step::Absent { path, .. } if path == Path::new(removed));
-        assert!(plan.steps.iter().any(is), "{removed}");
+        assert!(plan.steps.iter().any(is_removal), "{removed}");
     }
     let unit = Step::UnitAbsent { name: "disk.service".into() };
     assert!(plan.steps.contains(&unit));
@@ -187,10 +187,10 @@ fn every_error_has_a_cure() {
         ),
         ("mesoform_templates=", "mesoform_templates is"),
     ] {
-        let mistakes = load(&format!("{vars}\n")).unwrap_err();
-        let text = mistakes.to_string();
+        let spec_errors = load(&format!("{vars}\n")).unwrap_err();
+        let text = spec_errors.to_string();
         assert!(text.contains(cause) && text.contains("demo.ini:7"), "{vars}: {text}");
-        assert!(mistakes.errors.iter().all(|mistake| !mistake.cure.is_empty()), "{text}");
+        assert!(spec_errors.errors.iter().all(|error| !error.cure.is_empty()), "{text}");
     }
 }
 

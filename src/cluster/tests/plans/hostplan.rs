@@ -71,7 +71,7 @@ fn certificate_names_match_settings() {
     let inventory = Inventory::parse(text, std::path::Path::new("demo.ini"), &extra).unwrap();
     let plan = plan(&resolve(&inventory).unwrap(), "m1.example.org");
     let hosts = plan.steps.iter().filter_map(|step| match step {
-        // The certificate of a master's CA has no names.
+        // The certificate of a master's CA has no subject alternative names.
         Step::Certificate { role, host, dns, .. } if role != "issuer" => {
             Some((host.as_str(), dns.join(" ")))
         }

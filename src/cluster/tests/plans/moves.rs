@@ -60,7 +60,7 @@ fn matching_host(plan: &Plan, ca: &Authority) -> HostState {
                 put(&mut host_state, path, FileKind::Link, &Ownership::root(0o777), None);
                 host_state.paths.get_mut(path).unwrap().target = Some(target.clone());
             }
-            Step::Certificate { .. } => certify(&mut host_state, plan, number, ca),
+            Step::Certificate { .. } => install_certificate(&mut host_state, plan, number, ca),
             Step::Unit { name, enabled, inputs } => {
                 let unit = UnitState {
                     enabled: *enabled,
@@ -88,7 +88,7 @@ fn put(
     host_state.paths.insert(path.to_owned(), state);
 }
 
-fn certify(host_state: &mut HostState, plan: &Plan, number: usize, ca: &Authority) {
+fn install_certificate(host_state: &mut HostState, plan: &Plan, number: usize, ca: &Authority) {
     let Step::Certificate { dir, role, owner, host, dns, ips, .. } = &plan.steps[number] else {
         return;
     };

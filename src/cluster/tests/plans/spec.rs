@@ -43,7 +43,7 @@ fn mesos_playbook_inventory_is_supported() {
     assert!(spec.state_dir.ends_with(".mesoform/demo"));
 }
 
-/// `mesoform status` finds the logs of `mesoform push` there.
+/// `mesoform status` looks for the logs of `mesoform push` in the cluster's folder.
 #[test]
 fn hosts_use_the_folder_of_their_cluster() {
     let folder = |names: &str| {
@@ -282,7 +282,7 @@ fn settings_without_effect_are_reported() {
     ");
 }
 
-/// They may be the cause of an error.
+/// An ignored setting may be the cause of an error.
 #[test]
 fn settings_without_effect_are_reported_with_errors() {
     let error = load("[mastres]\na\n[agnets]\nb mesoform_cpu=2\n").unwrap_err();

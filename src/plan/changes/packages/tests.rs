@@ -270,8 +270,8 @@ proptest! {
         let query: StateQuery = state_query(&plan);
         for change in &done {
             let path = Path::new(&change.subject);
-            let known = query.paths.contains_key(path) || query.units.contains(&change.subject);
-            prop_assert!(known || change.kind == ChangeKind::Install, "{}", change);
+            let is_queried = query.paths.contains_key(path) || query.units.contains(&change.subject);
+            prop_assert!(is_queried || change.kind == ChangeKind::Install, "{}", change);
         }
     }
 }

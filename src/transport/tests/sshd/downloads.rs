@@ -56,7 +56,7 @@ async fn connect_locally() -> Connection {
     Connection::open(&Target::local("here"), &Default::default()).await.unwrap()
 }
 
-/// A host that does not have the binary, and waits for instructions how to get it.
+/// A host that does not have the binary, and waits for an upload or a download URL.
 async fn waiting_host<'a>(
     connection: &'a Connection,
     versions: &Path,
