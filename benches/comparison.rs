@@ -3,10 +3,10 @@ use mesoform_tests::Rig;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A program that took longer is measured only once for each number of hosts, unless `FULL` is set.
-const SLOW: Duration = Duration::from_secs(10);
+/// A program that exceeds this duration is measured only once per host count, unless `FULL` is set.
+const SLOW_THRESHOLD: Duration = Duration::from_secs(10);
 
-/// Runs `site.yml` on the hosts, with the folder for its files as the variable `dir`. Returns the duration.
+/// Runs `site.yml` on the hosts and returns the duration. The string is the destination folder (the variable `dir`).
 type RunTasks<'a> = Box<dyn Fn(&Targets, &str) -> Duration + 'a>;
 
 /// A program to compare with mesoform.
@@ -37,11 +37,11 @@ impl Goal {
     }
 }
 
-/// Compares `mesoform play` with other programs, for several numbers of hosts and delays of the network.
+/// Compares `mesoform play` with other programs, for several host counts and network latencies.
 pub struct Comparison {
-    /// The numbers of hosts: `HOSTS`.
+    /// Host counts, from the environment variable `HOSTS`.
     counts: Vec<usize>,
-    /// Additional round-trip times in milliseconds: `DELAYS`.
+    /// Additional round-trip times in milliseconds, from the environment variable `DELAYS`.
     delays: Vec<u64>,
     /// The names of successive runs with the same folder, which does not exist before the first one.
     passes: &'static [&'static str],
@@ -60,8 +60,8 @@ impl Comparison {
         SshHosts::boot(rig, *count, &[&[0], &self.delays[..]].concat())
     }
 
-    /// Measures all selected rows, and prints a table for each number of hosts and delay. `PEERS` selects peers by the
-    /// start of their names.
+    /// Measures all selected rows, and prints a table for each number of hosts and delay. `PEERS` selects peers by
+    /// name prefix.
     pub fn run(&self, hosts: &SshHosts<'_>, programs: &Provisioners<'_>, mut peers: Vec<Peer<'_>>) {
         let names = selected("PEERS", peers.iter().map(|peer| peer.name.to_owned()).collect());
         let is_named = |peer: &Peer<'_>, name: &String| {
@@ -88,7 +88,7 @@ impl Comparison {
         if !slow.is_empty() {
             println!(
                 "\nPrograms that took more than {} s were measured once. FULL=1 measures all rows.",
-                SLOW.as_secs()
+                SLOW_THRESHOLD.as_secs()
             );
         }
     }
@@ -116,7 +116,7 @@ impl Comparison {
                     }
                     let took = (peer.run)(targets, &dir(&format!("peer{number}")));
                     sample.add(took);
-                    if took > SLOW && std::env::var_os("FULL").is_none() {
+                    if took > SLOW_THRESHOLD && std::env::var_os("FULL").is_none() {
                         slow.insert((peer.name, count));
                     }
                 }

@@ -1,4 +1,4 @@
-//! Adds a delay between the operator and the hosts of a rig. A proxy holds the data back, since many kernels lack
+//! Adds a delay between the operator and the hosts of a rig. A proxy delays the data, since many kernels lack
 //! `netem`.
 
 use mesoform_tests::Rig;
@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 const SSH_PORT: u16 = 22;
 const CHUNK_BYTES: usize = 64 * 1024;
-/// Maximum number of chunks that a connection holds back in one direction.
+/// Maximum number of chunks that a connection buffers per direction.
 const MAX_CHUNKS: usize = 64;
 
 /// Makes the sshd of each host available at another address, with this additional round-trip time. Each call needs
-/// another `subnet`.
+/// a different `subnet`.
 pub fn delay_ssh(rig: &Rig, hosts: &[Ipv4Addr], round_trip: Duration, subnet: u8) -> Vec<Ipv4Addr> {
     // All addresses of this subnet belong to the operator's machine, since it is on the loopback interface.
     let network = format!("10.78.{subnet}.1/24");
@@ -23,7 +23,7 @@ pub fn delay_ssh(rig: &Rig, hosts: &[Ipv4Addr], round_trip: Duration, subnet: u8
     let pairs: Vec<(Ipv4Addr, Ipv4Addr)> =
         hosts.iter().map(|host| (address(host), *host)).collect();
     let addresses = pairs.iter().map(|(address, _)| *address).collect();
-    // The new threads stay in the rig's network.
+    // The new threads inherit the rig's network namespace.
     rig.inside(move || {
         for (address, host) in pairs {
             let listener = TcpListener::bind((address, SSH_PORT)).unwrap();
@@ -40,7 +40,7 @@ fn serve(listener: &TcpListener, host: Ipv4Addr, round_trip: Duration) {
 }
 
 fn forward_connection(client: TcpStream, host: Ipv4Addr, round_trip: Duration) -> io::Result<()> {
-    // The handshake of TCP takes one round trip.
+    // The TCP handshake takes one round trip.
     sleep(round_trip);
     let server = TcpStream::connect((host, SSH_PORT))?;
     client.set_nodelay(true)?;

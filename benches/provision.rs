@@ -15,7 +15,7 @@ use std::path::Path;
 use std::time::Duration;
 
 const FILES: usize = 20;
-/// In addition to the one that creates the folder.
+/// The number of commands, not counting `mkdir`.
 const COMMANDS: usize = 4;
 /// A line of a file. Each file has 1 KiB.
 const LINE: &str = "setting = a value of a usual length in a configuration file...\n";

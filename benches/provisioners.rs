@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 /// Time limit for one run of a program.
-const LIMIT: Duration = Duration::from_secs(900);
+const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 
 /// Runs playbooks with mesoform, ansible-core and Mitogen. The last two are installed before their first use.
 pub struct Provisioners<'a> {
@@ -29,7 +29,7 @@ impl<'a> Provisioners<'a> {
         let begin = Instant::now();
         let mut running = self.rig.start_mesoform(&args);
         let process = running.pid().to_string();
-        while running.is_running() && begin.elapsed() < LIMIT {
+        while running.is_running() && begin.elapsed() < RUN_TIMEOUT {
             self.peak_memory.set(self.peak_memory.get().max(peak_memory(&process)));
             std::thread::sleep(Duration::from_millis(2));
         }
@@ -72,10 +72,10 @@ impl<'a> Provisioners<'a> {
         self.install_dir.get_or_init(install).join(name)
     }
 
-    /// A command of the operator, with a time limit.
+    /// Builds a command that runs on the operator's machine, with a timeout.
     pub fn command(&self, program: &Path) -> Command {
         let mut command = self.rig.program("timeout");
-        command.arg(LIMIT.as_secs().to_string()).arg(program);
+        command.arg(RUN_TIMEOUT.as_secs().to_string()).arg(program);
         // Ansible refuses other encodings.
         command.env("LC_ALL", "C.UTF-8");
         command
@@ -83,7 +83,7 @@ impl<'a> Provisioners<'a> {
 
     /// Runs a command, which must succeed, and returns the time.
     pub fn time(&self, mut command: Command) -> Duration {
-        // A file, since background processes of Ansible would keep a pipe open.
+        // Logs to a file, since background processes of Ansible would keep a pipe open.
         let path = self.rig.dir().join("output.log");
         let log = File::create(&path).unwrap();
         command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);

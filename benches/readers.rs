@@ -1,6 +1,6 @@
 //! Measures how long the health checks of scheduler, master and agent take while many clients read their state.
 //!
-//! For comparison, each round also checks a service without readers: its time is what the busy machine adds.
+//! As a baseline, each round also checks a service without readers, whose latency shows CPU contention alone.
 
 #![allow(
     clippy::unwrap_used,
@@ -20,7 +20,7 @@ use mesoform_tests::{Request, Rig, User, eventually, with_background};
 use serde_json::{Value, json};
 
 const APPS: usize = 5000;
-/// The definitions of one request must fit into an argument of curl.
+/// The body of a request must fit into one command-line argument of curl.
 const APPS_PER_REQUEST: usize = 1000;
 /// With their labels, the tasks make the state of master and agent larger than 1 MB.
 const TASKS: usize = 60;
@@ -32,7 +32,7 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 struct Service {
     name: &'static str,
     address: &'static str,
-    /// The path of the large response.
+    /// The URL path that returns the full state.
     state: &'static str,
     health: &'static str,
 }

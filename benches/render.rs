@@ -68,7 +68,7 @@ fn main() {
     println!("peak memory: {} MB; goal: under 200 MB", peak_memory("self") / 1024);
 }
 
-/// An inventory with `hosts` hosts. The first five are masters, and those from number `first_agent` on are agents.
+/// An inventory with `hosts` hosts. The first five are masters, and hosts from index `first_agent` are agents.
 fn inventory_text(hosts: usize, first_agent: usize) -> String {
     let lines: String =
         (0..hosts).map(|n| format!("h{n} ansible_host=10.{}.{}.1\n", n / 256, n % 256)).collect();

@@ -14,7 +14,7 @@ impl Sample {
         self.0.is_empty()
     }
 
-    /// Zero without measurements.
+    /// Returns zero for an empty sample.
     pub fn median(&self) -> Duration {
         self.0.get(self.0.len() / 2).copied().unwrap_or_default()
     }

@@ -4,7 +4,7 @@ use std::fs;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-/// Hosts with Python. Each has one address per delay of the network.
+/// Hosts with Python. Each has one address per simulated network latency.
 pub struct SshHosts<'a> {
     rig: &'a Rig,
     /// Round-trip times in milliseconds, each with the addresses of all hosts.
@@ -24,7 +24,7 @@ impl<'a> SshHosts<'a> {
         let hosts: Vec<Host> = (1..=count).map(|n| rig.cloud_host(&format!("h{n}"))).collect();
         std::thread::scope(|scope| {
             for host in &hosts {
-                // Only the Python of these hosts is needed.
+                // The cloud image is used only because it includes Python.
                 fs::write(host.root().join("etc/cloud/cloud-init.disabled"), "").unwrap();
                 scope.spawn(|| host.boot());
             }

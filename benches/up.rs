@@ -21,7 +21,7 @@ const APP: &str = r#"{"id": "/web", "instances": 3, "cpus": 0.1, "mem": 32,
     "cmd": "mkdir -p www && echo up > www/index.html && exec busybox httpd -f -p $PORT0 -h www"}"#;
 
 #[derive(Default)]
-struct Measured {
+struct Measurements {
     phases: BTreeMap<String, Sample>,
     /// The titles of the phases, in order.
     order: Vec<String>,
@@ -35,32 +35,32 @@ struct Measured {
 }
 
 fn main() {
-    let mut measured = Measured::default();
+    let mut measurements = Measurements::default();
     for _ in 0..runs(3) {
         let Some(rig) = Rig::new("bench up") else { return };
         let hosts = rig.hosts(["h1", "h2", "h3"]);
-        measured.openssh.add(openssh(&rig, &hosts));
-        measure_run(&rig, &hosts, &mut measured);
+        measurements.openssh.add(openssh(&rig, &hosts));
+        measure_run(&rig, &hosts, &mut measurements);
     }
-    print(&measured);
+    print(&measurements);
 }
 
-fn measure_run(rig: &Rig, hosts: &[Host], measured: &mut Measured) {
+fn measure_run(rig: &Rig, hosts: &[Host], measurements: &mut Measurements) {
     let cluster = rig.cluster(INVENTORY);
     let begin = Instant::now();
     let up = cluster.run(&["up", "--output", "json"]);
     assert!(up.success(), "{up}");
-    measured.up.add(begin.elapsed());
+    measurements.up.add(begin.elapsed());
     start_app(rig, &cluster, hosts);
-    measured.until_response.add(begin.elapsed());
-    measured.app_start.add(begin.elapsed().saturating_sub(up.took));
-    add_phases(&up, measured);
+    measurements.until_response.add(begin.elapsed());
+    measurements.app_start.add(begin.elapsed().saturating_sub(up.took));
+    add_phases(&up, measurements);
     let again = cluster.run(&["up", "--output", "json"]);
     assert!(again.success() && again.stdout.contains("\"changed\":0"), "{again}");
-    measured.second_up.add(again.took);
+    measurements.second_up.add(again.took);
 }
 
-fn add_phases(up: &Run, measured: &mut Measured) {
+fn add_phases(up: &Run, measurements: &mut Measurements) {
     for line in up.stdout.lines() {
         let event: serde_json::Value = serde_json::from_str(line).unwrap();
         if event["event"] != "phase-done" {
@@ -68,10 +68,10 @@ fn add_phases(up: &Run, measured: &mut Measured) {
         }
         let title = event["title"].as_str().unwrap().to_owned();
         let took = Duration::from_millis(event["millis"].as_u64().unwrap());
-        if !measured.order.contains(&title) {
-            measured.order.push(title.clone());
+        if !measurements.order.contains(&title) {
+            measurements.order.push(title.clone());
         }
-        measured.phases.entry(title).or_default().add(took);
+        measurements.phases.entry(title).or_default().add(took);
     }
 }
 
@@ -96,8 +96,8 @@ fn start_app(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     });
 }
 
-/// Copies the same compressed binary to the same hosts with OpenSSH, and unpacks it there. `mesoform up` cannot be
-/// faster.
+/// Copies the same compressed binary to the same hosts with OpenSSH, and unpacks it there. This is a lower bound for
+/// `mesoform up`.
 fn openssh(rig: &Rig, hosts: &[Host]) -> Duration {
     let binary = std::env::var("MESOFORM_BIN").expect("MESOFORM_BIN names the static binary");
     let gz = rig.dir().join("binary.gz");
@@ -126,17 +126,17 @@ fn openssh(rig: &Rig, hosts: &[Host]) -> Duration {
     begin.elapsed()
 }
 
-fn print(measured: &Measured) {
+fn print(measurements: &Measurements) {
     let mut table = Table::default();
-    for title in &measured.order {
-        table.row(format!("  {title}"), &measured.phases[title], "");
+    for title in &measurements.order {
+        table.row(format!("  {title}"), &measurements.phases[title], "");
     }
-    table.row("mesoform up, three new hosts", &measured.up, "");
-    table.row("  then: app created, all instances respond", &measured.app_start, "");
-    table.row("new hosts to the running app", &measured.until_response, "goal: at most 10 s");
-    table.row("mesoform up again, 0 changes", &measured.second_up, "goal: at most 1.5 s");
+    table.row("mesoform up, three new hosts", &measurements.up, "");
+    table.row("  then: app created, all instances respond", &measurements.app_start, "");
+    table.row("new hosts to the running app", &measurements.until_response, "goal: at most 10 s");
+    table.row("mesoform up again, 0 changes", &measurements.second_up, "goal: at most 1.5 s");
     let ratio =
-        format!("`mesoform up` takes {:.1} times as long", measured.up.ratio(&measured.openssh));
-    table.row("OpenSSH alone: the binary to three hosts", &measured.openssh, ratio);
+        format!("`mesoform up` takes {:.1} times as long", measurements.up.ratio(&measurements.openssh));
+    table.row("OpenSSH alone: the binary to three hosts", &measurements.openssh, ratio);
     table.print();
 }

@@ -11,16 +11,16 @@ use crate::http::Answer;
 use crate::prober::{Prober, fetch};
 use crate::wait::pause_after;
 
-/// Time limit for each expected state. An idle machine needs some seconds, a busy one many times as long.
-const LIMIT: Duration = Duration::from_secs(240);
+/// How long to wait for an expected state. An idle machine needs a few seconds, a busy one many times as long.
+const STATE_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// For one request to an instance. Instances on a dead host never answer.
+/// Timeout of one request to an instance. Instances on a dead host never answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Pause of the client of [`App::expect_no_gap`] between two requests.
 const CLIENT_PAUSE: Duration = Duration::from_millis(30);
 
-/// How often this client requests the list of instances again before it gives up.
+/// How many times that client reloads the list of instances before it gives up.
 const CLIENT_ATTEMPTS: usize = 3;
 
 /// An app in the Marathon API.
@@ -59,7 +59,7 @@ impl<'a> App<'a> {
         })
     }
 
-    /// Same with a health check, so that an instance counts only when it answers.
+    /// Like [`Self::web`], with a health check, so that an instance is healthy only when it responds.
     pub fn web_with_check(id: &str, instances: usize) -> Value {
         let mut definition = Self::web(id, instances);
         definition["healthChecks"] = json!([{
@@ -195,11 +195,11 @@ impl<'a> App<'a> {
             if let Some(found) = check(self) {
                 return found;
             }
-            if start.elapsed() > LIMIT {
+            if start.elapsed() > STATE_TIMEOUT {
                 let path = format!("/v2/apps{}?embed=app.tasks", self.id);
                 let app = self.cluster.call_api("GET", &path, None);
                 let status = self.cluster.status();
-                panic!("after {} s still not: {what}\n{app:?}\n{status}", LIMIT.as_secs());
+                panic!("timed out after {} s waiting until: {what}\n{app:?}\n{status}", STATE_TIMEOUT.as_secs());
             }
             pause_after(began);
         }
@@ -217,7 +217,7 @@ impl<'a> App<'a> {
         result
     }
 
-    /// Returns the number of answers, or of the answers before the first gap as an error.
+    /// Returns the number of responses. Stops with `Err` and the number so far if no instance responds.
     fn send_requests_until(&self, stopped: &AtomicBool) -> Result<usize, usize> {
         let (mut answers, mut failures, mut known) = (0, 0, self.tasks());
         while !stopped.load(Ordering::Relaxed) {
@@ -226,7 +226,7 @@ impl<'a> App<'a> {
                 std::thread::sleep(CLIENT_PAUSE);
                 continue;
             }
-            // While no scheduler answers, the list does not change.
+            // While no scheduler responds, the client keeps its list.
             let Some(listed) = self.listed_tasks() else { continue };
             if failures == CLIENT_ATTEMPTS {
                 return Err(answers);

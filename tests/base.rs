@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::run::run;
 
 /// The first setup downloads and unpacks Debian.
-const SETUP_LIMIT: Duration = Duration::from_secs(900);
+const SETUP_TIMEOUT: Duration = Duration::from_secs(900);
 
 pub(crate) fn repository() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
@@ -24,7 +24,7 @@ pub(crate) fn image() -> PathBuf {
     output_path("tests/rig/setup", &[])
 }
 
-/// Same for aarch64 hosts, which run by user-mode emulation.
+/// The base image of aarch64 hosts, which run by user-mode emulation.
 pub(crate) fn aarch64_image() -> PathBuf {
     output_path("tests/rig/setup", &["--aarch64"])
 }
@@ -75,6 +75,6 @@ fn output_path(script: &str, args: &[&str]) -> PathBuf {
 
 fn output_lines(script: &str, args: &[&str]) -> Vec<String> {
     let mut script = Command::new(repository().join(script));
-    let output = run(script.args(args), SETUP_LIMIT).expect_success();
+    let output = run(script.args(args), SETUP_TIMEOUT).expect_success();
     output.text().lines().map(str::to_owned).collect()
 }

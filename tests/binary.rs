@@ -26,12 +26,12 @@ pub(crate) fn write_layer(layer: &Path) -> PathBuf {
     let version = layer.join("opt/mesoform/versions").join(&sum.text()[..16]);
     fs::create_dir_all(&version).unwrap();
     let file = version.join("mesoform");
-    // With a hard link, all hosts share one copy in memory. Another file system needs its own file.
+    // With a hard link, all hosts share one copy in memory. Across file systems, the file is copied.
     fs::hard_link(&binary, &file).or_else(|_| fs::copy(&binary, &file).map(drop)).unwrap();
     layer.to_owned()
 }
 
-/// The release for aarch64, which `mesoform bundle` writes beside the other one.
+/// The release for aarch64, which `mesoform bundle` writes next to the tested binary.
 #[track_caller]
 pub(crate) fn for_aarch64() -> PathBuf {
     let folder = tested().parent().unwrap().to_owned();

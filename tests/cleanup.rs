@@ -1,4 +1,4 @@
-//! Removes a rig, either at its end or later if its process was killed.
+//! Removes a rig, when it is dropped, or in a later run if its process was killed.
 
 use std::fs;
 use std::path::Path;
@@ -24,7 +24,7 @@ pub(crate) fn remove_abandoned_rigs() {
     }
 }
 
-/// Ends the hosts of a rig, each of which has a folder in `dir`, and removes its network and `dir`.
+/// Kills the hosts of a rig, each of which has a folder in `dir`, and removes its network and `dir`.
 pub(crate) fn remove_rig(dir: &Path) {
     let Some(name) = dir.file_name().map(|name| name.to_string_lossy().into_owned()) else {
         return;
@@ -36,18 +36,18 @@ pub(crate) fn remove_rig(dir: &Path) {
     }
     for entry in fs::read_dir(dir.join("hosts")).into_iter().flatten().flatten() {
         let machine = format!("{name}-{}", entry.file_name().to_string_lossy());
-        end_host(&entry.path(), &machine);
+        remove_host(&entry.path(), &machine);
     }
     Network::remove(&name);
     let _ = fs::remove_dir_all(dir);
 }
 
-fn end_host(dir: &Path, machine: &str) {
+fn remove_host(dir: &Path, machine: &str) {
     cgroup::kill(machine);
-    // A group can be removed after its last process has ended.
+    // A cgroup can be removed only after its last process has exited.
     wait_for(|| cgroup::remove(machine));
     wait_for(|| umount2(&dir.join("root"), MntFlags::UMOUNT_NOFOLLOW) != Err(nix::Error::EBUSY));
-    // nspawn removes these folders at its end, unless it is killed.
+    // nspawn removes these folders when it exits, unless it is killed.
     for folder in ["propagate", "unix-export"] {
         let _ = fs::remove_dir(Path::new("/run/systemd/nspawn").join(folder).join(machine));
     }

@@ -18,7 +18,7 @@ use crate::wait::pause_after;
 const SCHEDULER_PORT: u16 = 8080;
 
 /// Time limit for the cluster to recover. Emulated hosts are many times slower.
-const RECOVERY_LIMIT: Duration = Duration::from_secs(300);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A cluster and its commands: `cluster.up().expect_success()`.
 pub struct Cluster<'a> {
@@ -78,8 +78,8 @@ impl<'a> Cluster<'a> {
         self.rig.http(&request)
     }
 
-    /// Sends a request to the schedulers of all running hosts in turn, until one answers with another status than 502
-    /// or 503. If none does, returns the first answer.
+    /// Sends a request to the schedulers of all running hosts in turn, until one responds with a status other than 502
+    /// or 503. If none does, returns the first response.
     #[track_caller]
     pub fn call_api(&self, method: &str, path: &str, body: Option<&str>) -> Answer {
         let hosts = self.rig.hosts_with_power();
@@ -98,12 +98,12 @@ impl<'a> Cluster<'a> {
         App::new(self, id)
     }
 
-    /// Creates a small app with one instance, and `more` in its definition.
+    /// Creates a small app with one instance. `overrides` adds or replaces fields of its definition.
     #[track_caller]
-    pub fn create_app(&self, id: &str, more: &Value) -> App<'_> {
+    pub fn create_app(&self, id: &str, overrides: &Value) -> App<'_> {
         let mut definition = json!({ "id": id, "instances": 1, "cpus": 0.1, "mem": 32 });
-        let more = more.as_object().expect("fields of a definition").clone();
-        definition.as_object_mut().unwrap().extend(more);
+        let overrides = overrides.as_object().expect("fields of a definition").clone();
+        definition.as_object_mut().unwrap().extend(overrides);
         self.call_api("POST", "/v2/apps", Some(&definition.to_string())).expect_status(201);
         self.app(id)
     }
@@ -114,7 +114,7 @@ impl<'a> Cluster<'a> {
         self.create_app(id, &App::web(id, instances))
     }
 
-    /// Same in containers. Needs hosts with Docker and the rig's registry.
+    /// Like [`Self::create_web`], in containers. Needs hosts with Docker and the rig's registry.
     #[track_caller]
     pub fn create_web_in_containers(&self, id: &str, instances: usize) -> App<'_> {
         self.create_app(id, &App::web_in_container(id, instances))
@@ -167,8 +167,8 @@ impl<'a> Cluster<'a> {
         self.run(&["status"])
     }
 
-    /// Waits until `status` reports that all is well, and returns this result. On a busy machine, an election or a late
-    /// answer may be a problem for a moment, also after a successful `up`.
+    /// Waits until `status` reports a healthy cluster, and returns that result. On a busy machine, it may briefly
+    /// report an election or a slow response as a problem, even after a successful `up`.
     #[track_caller]
     pub fn expect_healthy(&self) -> Run {
         let (start, mut last) = (Instant::now(), String::new());
@@ -178,7 +178,7 @@ impl<'a> Cluster<'a> {
             if status.success() {
                 return status;
             }
-            assert!(start.elapsed() < RECOVERY_LIMIT, "the cluster does not recover\n{status}");
+            assert!(start.elapsed() < RECOVERY_TIMEOUT, "the cluster does not recover\n{status}");
             if last != status.stdout {
                 last.clone_from(&status.stdout);
                 println!("{last}");
@@ -187,7 +187,7 @@ impl<'a> Cluster<'a> {
         }
     }
 
-    /// The time limit is long, since the command waits until the cluster has recovered.
+    /// Runs `restart` with a long timeout, since the command waits until the cluster has recovered.
     #[track_caller]
     pub fn restart(&self, service: &str) -> Run {
         self.run(&["restart", service, "--timeout", "250"])

@@ -13,7 +13,7 @@ use crate::wait::eventually;
 /// A port with a full backlog does not answer for a while.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time limit until all connections are open.
-const LIMIT: Duration = Duration::from_secs(240);
+const ALL_CONNECTED_TIMEOUT: Duration = Duration::from_secs(240);
 /// Pause between connections after that. The test is about connection limits, not about speed.
 const PAUSE: Duration = Duration::from_millis(20);
 
@@ -48,7 +48,7 @@ impl ConnectionFlood {
     /// Waits until all clients have connected.
     #[track_caller]
     pub fn expect_all_connected(&self) {
-        eventually("all connections are open", LIMIT, || {
+        eventually("all connections are open", ALL_CONNECTED_TIMEOUT, || {
             self.opened.load(Ordering::Relaxed) >= self.size
         });
     }

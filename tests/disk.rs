@@ -1,4 +1,4 @@
-//! A disk for a story: a file behind a loop device.
+//! A disk for a story: a loop device backed by a file.
 
 use std::fs::File;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::run::run;
 
-const LIMIT: Duration = Duration::from_secs(30);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// An empty disk. The kernel removes it with its partitions when it is dropped, or when the story's
 /// process ends.
@@ -20,11 +20,11 @@ impl Disk {
     pub fn new(file: &Path, mib: u64) -> Self {
         File::create(file).unwrap().set_len(mib << 20).unwrap();
         let mut losetup = Command::new("losetup");
-        let attached = run(losetup.args(["--find", "--show", "--partscan"]).arg(file), LIMIT);
+        let attached = run(losetup.args(["--find", "--show", "--partscan"]).arg(file), COMMAND_TIMEOUT);
         let device = attached.expect_success().text().to_owned();
         let open = File::open(&device).unwrap();
         // The kernel removes the device when the last process has closed it.
-        run(Command::new("losetup").args(["--detach", &device]), LIMIT).expect_success();
+        run(Command::new("losetup").args(["--detach", &device]), COMMAND_TIMEOUT).expect_success();
         Self { device, _open: open }
     }
 

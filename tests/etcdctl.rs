@@ -9,8 +9,8 @@ use crate::cluster::Cluster;
 use crate::host::Host;
 use crate::run::{Run, run};
 
-/// Longer than the time limits of `etcdctl`.
-const LIMIT: Duration = Duration::from_secs(120);
+/// Longer than `etcdctl`'s own timeouts.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 /// The defaults are 5 s per call and 2 s per connection, which is too short for a busy machine.
 const TIMEOUT_OPTIONS: [&str; 2] = ["--command-timeout=20s", "--dial-timeout=10s"];
 const CLIENT_PORT: u16 = 2379;
@@ -18,7 +18,7 @@ const CLIENT_PORT: u16 = 2379;
 const FILL: &str = "head -c 500000 /dev/zero | tr '\\0' v >filler && i=0 && \
     while i=$((i + 1)) && etcdctl \"$@\" put \"filler/$i\" <filler; do :; done";
 
-/// A running `etcdctl watch`. Dropping it ends the process.
+/// A running `etcdctl watch`. Dropping it kills the process.
 pub struct Watch {
     child: Child,
     output: PathBuf,
@@ -28,22 +28,22 @@ impl Cluster<'_> {
     /// Runs `etcdctl` with the operator's certificate and these voters.
     #[track_caller]
     pub fn etcdctl(&self, voters: &[&Host], args: &[&str]) -> Run {
-        run(self.etcdctl_command(voters).args(args), LIMIT)
+        run(self.etcdctl_command(voters).args(args), COMMAND_TIMEOUT)
     }
 
-    /// Same without a certificate.
+    /// Like [`Self::etcdctl`], without a client certificate.
     #[track_caller]
     pub fn etcdctl_without_certificate(&self, voters: &[&Host], args: &[&str]) -> Run {
         let mut command = self.rig().program("etcdctl");
         command.arg("--cacert").arg(self.operator_dir().join("ca.crt")).arg(endpoints(voters));
-        run(command.args(TIMEOUT_OPTIONS).args(args), LIMIT)
+        run(command.args(TIMEOUT_OPTIONS).args(args), COMMAND_TIMEOUT)
     }
 
     /// Puts keys below `filler/` until the voters refuse one. The output contains their error.
     #[track_caller]
     pub fn fill_voters(&self, voters: &[&Host]) -> Run {
         let mut shell = self.rig().program("sh");
-        run(shell.args(["-c", FILL, "sh"]).args(self.etcdctl_options(voters)), LIMIT)
+        run(shell.args(["-c", FILL, "sh"]).args(self.etcdctl_options(voters)), COMMAND_TIMEOUT)
     }
 
     /// Starts `etcdctl watch KEY`.

@@ -9,10 +9,10 @@ use crate::host::Host;
 use crate::rig::Rig;
 
 /// The services that only masters' hosts run.
-const ON_MASTERS: [&str; 3] = ["quorum", "master", "scheduler"];
+const MASTER_SERVICES: [&str; 3] = ["quorum", "master", "scheduler"];
 const AGENT: &str = "agent";
 
-/// Something that happens to one or two hosts, and ends by itself.
+/// A temporary failure of one or two hosts.
 #[derive(Clone)]
 pub enum Fault {
     /// SIGKILL; systemd starts the service again.
@@ -38,7 +38,7 @@ impl Fault {
         let time = Duration::from_millis(rng.random_range(100..12_000));
         match rng.random_range(0..10) {
             kind @ 0..6 => {
-                let services: Vec<&'static str> = ON_MASTERS.into_iter().chain([AGENT]).collect();
+                let services: Vec<&'static str> = MASTER_SERVICES.into_iter().chain([AGENT]).collect();
                 let service = *services.choose(rng).unwrap();
                 let hosts = if service == AGENT { agents } else { masters };
                 let host = hosts.choose(rng).unwrap().clone();
@@ -55,7 +55,7 @@ impl Fault {
         }
     }
 
-    /// Returns when the fault is over. What it has caused may last longer.
+    /// Returns when the fault is over. The cluster may not have recovered yet.
     pub fn inject(&self, rig: &Rig) {
         match self {
             // Fails if systemd has not started the service again since the last fault.

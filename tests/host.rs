@@ -17,12 +17,12 @@ use crate::process;
 use crate::run::{Run, run};
 use crate::wait::eventually;
 
-/// Prints the ids of the tasks whose web server runs on a host. Their server has a process for each open connection.
+/// Prints the ids of the tasks whose web server runs on a host. The server forks for each connection.
 const LIST_WEB_SERVER_TASKS: &str = "for pid in $(pgrep -x busybox); do tr '\\0' '\\n' </proc/$pid/environ; \
     done 2>/dev/null | sed -n 's/^MESOS_TASK_ID=//p' | sort -u";
 
 /// For commands that inspect or prepare a host.
-const COMMAND_LIMIT: Duration = Duration::from_secs(120);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A host. Clones refer to the same host.
 #[derive(Clone)]
@@ -37,7 +37,7 @@ struct Inner {
     machine: String,
     /// Folder with the host's root, console log and process ids.
     dir: PathBuf,
-    /// Read-only folders below the host's disk, separated by colons.
+    /// The lower layers of the host's overlay file system, separated by colons.
     layers: String,
     key: PathBuf,
     known_hosts: PathBuf,
@@ -45,11 +45,11 @@ struct Inner {
     /// Set if the host can run containers: the folder for the engine's storage, and its path on the
     /// host.
     containers: OnceLock<(PathBuf, &'static str)>,
-    running: Mutex<Option<Powered>>,
+    running: Mutex<Option<Processes>>,
 }
 
-/// A running host.
-struct Powered {
+/// The processes of a running host.
+struct Processes {
     nspawn: Child,
     /// Process id of the host's init on this machine.
     init: Option<i32>,
@@ -98,7 +98,7 @@ impl Host {
         nsenter.args(["-t", &init, "-m", "-u", "-i", "-n", "-p", "-C", "--root", "--wd=/", "--"]);
         nsenter.args(["env", "-i", "HOME=/root", "TERM=dumb", "LC_ALL=C.UTF-8"]);
         nsenter.arg("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
-        run(nsenter.args(["sh", "-c", command]), COMMAND_LIMIT)
+        run(nsenter.args(["sh", "-c", command]), COMMAND_TIMEOUT)
     }
 
     /// The ids of the tasks that run a web server on the host, whether or not the cluster knows them.
@@ -115,26 +115,26 @@ impl Host {
         ssh.args(["-F", "none", "-o", "BatchMode=yes", "-o", "ConnectTimeout=10", "-o", &known]);
         ssh.args(["-o", "GlobalKnownHostsFile=none", "-o", "StrictHostKeyChecking=yes", "-i"]);
         ssh.arg(&self.inner.key).args(["-l", user, &self.inner.address.to_string(), command]);
-        run(&mut ssh, COMMAND_LIMIT)
+        run(&mut ssh, COMMAND_TIMEOUT)
     }
 
     /// Simulates a power failure: kills all processes at the same time, without network messages.
     /// The disk remains.
     pub fn kill(&self) {
-        let Some(mut powered) = self.running().take() else { return };
+        let Some(mut processes) = self.running().take() else { return };
         // Otherwise the kernel would close the connections of the killed processes.
         link::disconnect(&self.inner.network, &self.inner.machine);
         cgroup::kill(&self.inner.machine);
-        let _ = powered.nspawn.wait();
-        self.wait_until_unplugged();
+        let _ = processes.nspawn.wait();
+        self.wait_for_interface_removal();
     }
 
-    /// Same for the cleanup, without checks and without waiting.
+    /// Like [`Self::kill`], for cleanup: ignores errors, and does not wait for the network interface to disappear.
     pub(crate) fn kill_quietly(&self) {
         cgroup::kill(&self.inner.machine);
-        if let Some(mut powered) = self.running().take() {
-            let _ = powered.nspawn.kill();
-            let _ = powered.nspawn.wait();
+        if let Some(mut processes) = self.running().take() {
+            let _ = processes.nspawn.kill();
+            let _ = processes.nspawn.wait();
         }
     }
 
@@ -143,13 +143,13 @@ impl Host {
         assert!(cgroup::freeze(&self.inner.machine), "this machine has no cgroup freezer");
     }
 
-    /// Continues a paused host.
+    /// Resumes a paused host.
     pub fn resume(&self) {
         assert!(cgroup::thaw(&self.inner.machine), "this machine has no cgroup freezer");
     }
 
     pub fn has_power(&self) -> bool {
-        self.running().as_mut().is_some_and(|powered| matches!(powered.nspawn.try_wait(), Ok(None)))
+        self.running().as_mut().is_some_and(|processes| matches!(processes.nspawn.try_wait(), Ok(None)))
     }
 
     /// The last lines of the console, for hosts that do not boot.
@@ -178,22 +178,22 @@ impl Host {
 
     fn init(&self) -> Option<i32> {
         let mut running = self.running();
-        let powered = running.as_mut()?;
-        if powered.init.is_none() {
+        let processes = running.as_mut()?;
+        if processes.init.is_none() {
             let inside = cgroup::processes(&self.inner.machine);
-            powered.init = inside.into_iter().find(|pid| process::is_init(*pid));
+            processes.init = inside.into_iter().find(|pid| process::is_init(*pid));
         }
-        powered.init
+        processes.init
     }
 
-    fn running(&self) -> MutexGuard<'_, Option<Powered>> {
+    fn running(&self) -> MutexGuard<'_, Option<Processes>> {
         self.inner.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The kernel removes the network interface of a killed host with a delay.
-    fn wait_until_unplugged(&self) {
+    fn wait_for_interface_removal(&self) {
         let network = &self.inner.network;
-        eventually("the network interface of the killed host is removed", COMMAND_LIMIT, || {
+        eventually("the network interface of the killed host is removed", COMMAND_TIMEOUT, || {
             link::interface(network, &self.inner.machine).is_none()
         });
     }

@@ -13,7 +13,7 @@ pub struct Request {
     credentials: Option<String>,
     ca: Option<PathBuf>,
     headers: Vec<String>,
-    limit: Duration,
+    timeout: Duration,
 }
 
 /// A response. `status` is 0 if there was none.
@@ -34,7 +34,7 @@ impl Request {
             credentials: None,
             ca: None,
             headers: Vec::new(),
-            limit: Duration::from_secs(30),
+            timeout: Duration::from_secs(30),
         }
     }
 
@@ -66,9 +66,9 @@ impl Request {
         self
     }
 
-    /// Time limit; the default is 30 s.
-    pub fn within(mut self, limit: Duration) -> Self {
-        self.limit = limit;
+    /// Sets the timeout; the default is 30 s.
+    pub fn within(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
@@ -76,7 +76,7 @@ impl Request {
     #[track_caller]
     pub(crate) fn send(&self, mut curl: Command) -> Answer {
         curl.args(["-sS", "--noproxy", "*", "-w", "\n%{http_code}", "-X", &self.method]);
-        curl.args(["--max-time", &self.limit.as_secs_f32().to_string()]);
+        curl.args(["--max-time", &self.timeout.as_secs_f32().to_string()]);
         if let Some(body) = &self.body {
             curl.args(["-H", "Content-Type: application/json", "--data-binary", body]);
         }
@@ -89,7 +89,7 @@ impl Request {
         self.headers.iter().for_each(|header| {
             curl.args(["-H", header]);
         });
-        let done = run(curl.arg(&self.url), self.limit + Duration::from_secs(10));
+        let done = run(curl.arg(&self.url), self.timeout + Duration::from_secs(10));
         let (body, status) = done.stdout.rsplit_once('\n').unwrap_or(("", "0"));
         Answer {
             status: status.trim().parse().unwrap_or(0),

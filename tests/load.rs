@@ -1,9 +1,10 @@
-//! How busy the machine is, for time limits that depend on it.
+//! How busy the machine is, for timeouts that scale with the load.
 
 use std::fs;
 use std::time::{Duration, Instant};
 
-/// Measures for how long processes of this machine have to wait for a CPU or a disk.
+/// Measures for how long processes of this machine have to wait for a CPU or a disk, from the kernel's pressure
+/// stall information (PSI).
 pub struct MachineLoad {
     start: Instant,
     /// The waiting time before `start`.

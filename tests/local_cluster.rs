@@ -13,7 +13,7 @@ use crate::rig::Rig;
 use crate::run::{Run, Running, run};
 use crate::wait::eventually;
 
-const LIMIT: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// An unprivileged user with a home folder and the mesoform binary.
 pub struct User<'a> {
@@ -59,7 +59,7 @@ impl<'a> User<'a> {
     /// Runs a shell command as the user.
     #[track_caller]
     pub fn run(&self, line: &str) -> Run {
-        run(&mut self.shell(line), LIMIT)
+        run(&mut self.shell(line), TIMEOUT)
     }
 
     /// Starts `mesoform up` with these arguments. The output goes to a file.
@@ -88,7 +88,7 @@ impl<'a> User<'a> {
 
     #[track_caller]
     pub fn expect_no_processes(&self) {
-        eventually("no process is left", LIMIT, || self.processes().is_empty());
+        eventually("no process is left", TIMEOUT, || self.processes().is_empty());
     }
 
     fn shell(&self, line: &str) -> Command {
@@ -109,10 +109,10 @@ impl Drop for User<'_> {
         if std::thread::panicking() {
             eprintln!("--- processes of the user\n{:#?}", self.processes());
             let logs = "tail -n 20 output-* */var/log/*.log";
-            eprintln!("{}", run(&mut self.shell(logs), LIMIT).stdout);
+            eprintln!("{}", run(&mut self.shell(logs), TIMEOUT).stdout);
         }
         // Run as the user, so that -1 means all processes of this user.
-        run(&mut self.shell("kill -KILL -1"), LIMIT);
+        run(&mut self.shell("kill -KILL -1"), TIMEOUT);
         let _ = fs::remove_dir_all(&self.home);
     }
 }
@@ -121,7 +121,7 @@ impl LocalCluster {
     /// Waits until the command reports that the cluster is running.
     #[track_caller]
     pub fn expect_up(&mut self) {
-        eventually("the cluster is up", LIMIT, || {
+        eventually("the cluster is up", TIMEOUT, || {
             assert!(self.process.is_running(), "`mesoform up` has ended:\n{}", self.output());
             self.output().contains("The cluster is running")
         });

@@ -12,7 +12,7 @@ use nix::sched::{CloneFlags, setns};
 
 use crate::run::{Run, run};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 /// The operator's address. Hosts have addresses from .11 on.
 pub(crate) const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
 pub(crate) const BRIDGE: &str = "br0";
@@ -63,7 +63,7 @@ impl Network {
     pub fn slow_down(&self, rate: &str) {
         let mut tc = Command::new("tc");
         tc.args(["-n", &self.name, "qdisc", "replace", "dev", BRIDGE, "root", "tbf"]);
-        run(tc.args(["rate", rate, "burst", "64kb", "latency", "100ms"]), LIMIT).expect_success();
+        run(tc.args(["rate", rate, "burst", "64kb", "latency", "100ms"]), COMMAND_TIMEOUT).expect_success();
     }
 
     /// Bytes that the operator has sent.
@@ -92,7 +92,7 @@ impl Network {
         self.spawn_inside(work).join().unwrap()
     }
 
-    /// Same, without waiting for the thread.
+    /// Like [`Self::inside`], without waiting for the thread.
     pub fn spawn_inside<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -110,5 +110,5 @@ fn namespace_file(name: &str) -> PathBuf {
 }
 
 fn ip(args: &[&str]) -> Run {
-    run(Command::new("ip").args(args), LIMIT)
+    run(Command::new("ip").args(args), COMMAND_TIMEOUT)
 }

@@ -1,4 +1,4 @@
-//! Clients that send requests to an app and to the API without a pause, and record when answers were missing.
+//! Clients that send requests to an app and to the API without a pause, and record outages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -13,14 +13,14 @@ use crate::host::Host;
 use crate::prober::{fetch, get};
 use crate::rig::Rig;
 
-/// For the connection and for the answer of an instance. Generous, since the machine may be busy: a port at which
-/// nothing listens refuses at once.
+/// Connect and read timeout for an instance. Generous, since the machine may be busy. A dead instance is still
+/// detected at once, since its port refuses connections.
 const INSTANCE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client of the API tries another scheduler after this time.
 const API_TIMEOUT: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(100);
 /// An instance that has answered within this time counts as available.
-const FRESH: Duration = Duration::from_secs(1);
+const MAX_RESPONSE_AGE: Duration = Duration::from_secs(1);
 const SCHEDULER_PORT: u16 = 8080;
 
 /// One client for each instance of an app, and one for each scheduler. The cluster's APIs must speak plain HTTP
@@ -40,13 +40,13 @@ struct Shared {
 
 struct State {
     stopped: bool,
-    /// When a scheduler has last answered.
-    api_answer: Instant,
+    /// Time of the last response from any scheduler.
+    last_api_response: Instant,
     outages: Outages,
-    /// Since when `outages` are recorded.
+    /// Start of the period that `outages` covers.
     recorded_since: Instant,
     instances: BTreeMap<String, Instance>,
-    /// Since when fewer instances answer than the app should have.
+    /// Start of the current period in which fewer instances respond than the app should have.
     shortage_start: Option<Instant>,
 }
 
@@ -55,11 +55,11 @@ struct Instance {
     /// The API lists it.
     is_listed: bool,
     has_client: bool,
-    last_answer: Option<Instant>,
+    last_response: Option<Instant>,
     gap: Option<Gap>,
 }
 
-/// What was missing since the last call of [`Observer::take_outages`].
+/// The outages since the last call of [`Observer::take_outages`].
 #[derive(Debug, Clone, Default)]
 pub struct Outages {
     /// The longest time without an answer of any scheduler.
@@ -79,7 +79,7 @@ pub struct Gap {
     pub failures: usize,
     /// From the first failure to the last.
     pub time: Duration,
-    /// Of the first failure.
+    /// The error of the first failure.
     pub cause: String,
     began: Instant,
 }
@@ -91,7 +91,7 @@ impl Observer {
         let now = Instant::now();
         let state = State {
             stopped: false,
-            api_answer: now,
+            last_api_response: now,
             outages: Outages::default(),
             recorded_since: now,
             instances: BTreeMap::new(),
@@ -106,7 +106,7 @@ impl Observer {
         let client = |host: &Host| {
             let scheduler = SocketAddrV4::new(host.address(), SCHEDULER_PORT);
             let shared = Arc::clone(&shared);
-            rig.spawn_inside(move || use_api(&shared, scheduler))
+            rig.spawn_inside(move || poll_api(&shared, scheduler))
         };
         let mut threads: Vec<_> = masters.iter().map(client).collect();
         let shared_copy = Arc::clone(&shared);
@@ -114,7 +114,7 @@ impl Observer {
         Self { shared, threads }
     }
 
-    /// Returns what was missing since the last call.
+    /// Returns the outages since the last call.
     pub fn take_outages(&self) -> Outages {
         let mut state = self.shared.state();
         let now = Instant::now();
@@ -147,7 +147,7 @@ impl Shared {
 
 impl State {
     fn record_api_gap(&mut self, now: Instant) {
-        self.outages.api_gap = self.outages.api_gap.max(now - self.api_answer);
+        self.outages.api_gap = self.outages.api_gap.max(now - self.last_api_response);
     }
 
     fn record_shortage(&mut self, now: Instant) {
@@ -157,7 +157,7 @@ impl State {
 }
 
 /// Requests the tasks of the app from one scheduler repeatedly. Each running task gets a client.
-fn use_api(shared: &Arc<Shared>, scheduler: SocketAddrV4) {
+fn poll_api(shared: &Arc<Shared>, scheduler: SocketAddrV4) {
     while !shared.state().stopped {
         let sent = Instant::now();
         let answer = get(scheduler, &shared.path, API_TIMEOUT).ok();
@@ -175,12 +175,12 @@ fn tasks_in(body: &str) -> Option<Vec<Value>> {
 fn record_tasks(shared: &Arc<Shared>, sent: Instant, tasks: &[Value]) {
     let mut state = shared.state();
     let now = Instant::now();
-    // Another client has received a response since this request was sent, so this one may be older.
-    if sent < state.api_answer {
+    // Another client has received a response since this request was sent, so `tasks` may be stale.
+    if sent < state.last_api_response {
         return;
     }
     state.record_api_gap(now);
-    state.api_answer = now;
+    state.last_api_response = now;
     let listed: BTreeSet<&str> = tasks.iter().filter_map(|task| task["id"].as_str()).collect();
     for (id, instance) in &mut state.instances {
         instance.is_listed = listed.contains(id.as_str());
@@ -193,20 +193,20 @@ fn record_tasks(shared: &Arc<Shared>, sent: Instant, tasks: &[Value]) {
             host: host.to_owned(),
             is_listed: true,
             has_client: false,
-            last_answer: None,
+            last_response: None,
             gap: None,
         });
         if !std::mem::replace(&mut instance.has_client, true) {
-            // The new thread is in the rig's network, as this one is.
+            // The new thread inherits the rig's network namespace.
             let (shared, id) = (Arc::clone(shared), id.to_owned());
             let address = SocketAddrV4::new(*address, port);
-            std::thread::spawn(move || use_instance(&shared, &id, address));
+            std::thread::spawn(move || poll_instance(&shared, &id, address));
         }
     }
 }
 
 /// Sends requests to an instance until it has ended and the API no longer lists it.
-fn use_instance(shared: &Shared, id: &str, address: SocketAddrV4) {
+fn poll_instance(shared: &Shared, id: &str, address: SocketAddrV4) {
     loop {
         let sent = Instant::now();
         let answer = fetch(address, INSTANCE_TIMEOUT);
@@ -223,7 +223,7 @@ fn use_instance(shared: &Shared, id: &str, address: SocketAddrV4) {
         instance.has_client = continues;
         match cause {
             None => {
-                instance.last_answer = Some(Instant::now());
+                instance.last_response = Some(Instant::now());
                 state.outages.answers += 1;
             }
             // An earlier request may have failed because of a fault before `recorded_since`.
@@ -241,7 +241,7 @@ fn use_instance(shared: &Shared, id: &str, address: SocketAddrV4) {
 impl Instance {
     /// A new task may run before it listens, so failures count only after the first answer.
     fn record_failure(&mut self, id: &str, sent: Instant, cause: String) {
-        if self.last_answer.is_none() {
+        if self.last_response.is_none() {
             return;
         }
         let gap = self.gap.get_or_insert_with(|| Gap {
@@ -266,7 +266,7 @@ fn count_instances(shared: &Shared) {
         }
         let now = Instant::now();
         let is_fresh =
-            |instance: &&Instance| instance.last_answer.is_some_and(|answer| now - answer < FRESH);
+            |instance: &&Instance| instance.last_response.is_some_and(|answer| now - answer < MAX_RESPONSE_AGE);
         if state.instances.values().filter(is_fresh).count() >= shared.wanted {
             state.record_shortage(now);
             state.shortage_start = None;

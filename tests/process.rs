@@ -32,13 +32,13 @@ impl Process {
     }
 }
 
-/// Whether the process is number 1 of a direct child namespace, but not of a container in it.
+/// Whether the process is PID 1 of a direct child PID namespace. Excludes PID 1 of nested containers.
 pub(crate) fn is_init(pid: i32) -> bool {
-    let (own, its) = (namespace_pids("self"), namespace_pids(&pid.to_string()));
-    its.len() == own.len() + 1 && its.last().is_some_and(|number| number == "1")
+    let (own, target) = (namespace_pids("self"), namespace_pids(&pid.to_string()));
+    target.len() == own.len() + 1 && target.last().is_some_and(|number| number == "1")
 }
 
-/// Ids of a process, from this namespace to its own one.
+/// The PIDs of a process in each nested PID namespace, outermost first.
 fn namespace_pids(process: &str) -> Vec<String> {
     let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("NSpid:"));

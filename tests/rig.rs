@@ -19,8 +19,8 @@ use crate::process::Process;
 use crate::run::{Run, Running, run};
 use crate::servers::PACKAGES_PORT;
 
-/// Default time limit for mesoform commands; long, since the machine may be slow.
-const MESOFORM_LIMIT: Duration = Duration::from_secs(300);
+/// Default timeout of mesoform commands; long, since the machine may be slow.
+const MESOFORM_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// A network with hosts and an operator. Dropping it removes everything.
 pub struct Rig {
@@ -61,8 +61,8 @@ impl Rig {
     }
 
     /// Like [`Rig::new`], for stories that are not about new hosts: their hosts have the tested binary from the
-    /// start, which saves the upload. Not for stories that compare all times of files: rigs share the binary by hard
-    /// links, and each new link changes its times.
+    /// start, which saves the upload. Not for stories that compare file timestamps: rigs share the binary by hard
+    /// links, and each new link changes its ctime.
     pub fn with_binary(story: &str) -> Option<Self> {
         let mut rig = Self::new(story)?;
         rig.binary = Some(binary::write_layer(&rig.dir.join("binary-layer")));
@@ -266,15 +266,15 @@ impl Rig {
         self.cluster_named("cluster.ini", inventory)
     }
 
-    /// Same with another name of the file, which is the cluster's name, too.
+    /// Like [`Self::cluster`], with the name of the inventory file, which also names the cluster.
     pub fn cluster_named(&self, file: &str, inventory: &str) -> Cluster<'_> {
         Cluster::new(self, self.write_inventory_with_addresses(file, inventory))
     }
 
-    /// Runs mesoform as the operator and waits for its end.
+    /// Runs mesoform as the operator and waits for it to exit.
     #[track_caller]
     pub fn mesoform(&self, arguments: &[&str]) -> Run {
-        self.mesoform_within(MESOFORM_LIMIT, arguments)
+        self.mesoform_within(MESOFORM_TIMEOUT, arguments)
     }
 
     #[track_caller]
@@ -301,10 +301,10 @@ impl Rig {
         command
     }
 
-    /// Runs another program in the operator's network and waits for its end.
+    /// Runs another program in the operator's network and waits for it to exit.
     #[track_caller]
     pub fn run(&self, program: &str, arguments: &[&str]) -> Run {
-        run(self.program(program).args(arguments), MESOFORM_LIMIT)
+        run(self.program(program).args(arguments), MESOFORM_TIMEOUT)
     }
 
     /// Runs a closure in the operator's network.

@@ -1,4 +1,4 @@
-//! Runs commands with time limits, and collects their output.
+//! Runs commands with timeouts, and collects their output.
 
 use std::fmt;
 use std::io::Read;
@@ -23,7 +23,7 @@ pub struct Run {
 }
 
 /// Background processes may keep the output open for this long. Later output is ignored.
-const BACKGROUND_OUTPUT_LIMIT: Duration = Duration::from_secs(5);
+const BACKGROUND_OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running command. Dropping it kills the process.
 pub struct Running {
@@ -34,14 +34,14 @@ pub struct Running {
     stderr: Option<Pipe>,
 }
 
-/// Runs a command to its end. Kills it and fails the story after `limit`.
+/// Runs a command to completion. Kills it and fails the story after `timeout`.
 #[track_caller]
-pub(crate) fn run(command: &mut Command, limit: Duration) -> Run {
-    Running::start(command).wait(limit)
+pub(crate) fn run(command: &mut Command, timeout: Duration) -> Run {
+    Running::start(command).wait(timeout)
 }
 
 impl Running {
-    /// In a separate process group, so that child processes can be killed with it.
+    /// Starts the command in its own process group, so that its children can be killed with it.
     #[track_caller]
     pub(crate) fn start(command: &mut Command) -> Self {
         let args = std::iter::once(command.get_program()).chain(command.get_args());
@@ -82,15 +82,15 @@ impl Running {
         let _ = self.child.kill();
     }
 
-    /// Waits for the end. Kills the process group and fails the story after `limit`.
+    /// Waits for the command to exit. Kills the process group and fails the story after `timeout`.
     #[track_caller]
-    pub fn wait(mut self, limit: Duration) -> Run {
+    pub fn wait(mut self, timeout: Duration) -> Run {
         let since = Instant::now();
         while self.is_running() {
-            if since.elapsed() > limit {
+            if since.elapsed() > timeout {
                 self.signal_group(Signal::SIGKILL);
                 let run = self.collect();
-                panic!("it took longer than {} s\n{run}", limit.as_secs());
+                panic!("it took longer than {} s\n{run}", timeout.as_secs());
             }
             std::thread::sleep(Duration::from_millis(5));
         }
@@ -120,7 +120,7 @@ impl Drop for Running {
     }
 }
 
-/// An output of the command, read continuously.
+/// The command's stdout or stderr, which a thread reads continuously.
 struct Pipe {
     bytes: Arc<Mutex<Vec<u8>>>,
     reader: JoinHandle<()>,
@@ -139,10 +139,10 @@ impl Pipe {
         Self { bytes, reader }
     }
 
-    /// The whole output after the end of the command.
+    /// The whole output after the command has exited.
     fn text(&self) -> String {
         let since = Instant::now();
-        while !self.reader.is_finished() && since.elapsed() < BACKGROUND_OUTPUT_LIMIT {
+        while !self.reader.is_finished() && since.elapsed() < BACKGROUND_OUTPUT_TIMEOUT {
             std::thread::sleep(Duration::from_millis(2));
         }
         self.output_so_far()

@@ -12,18 +12,18 @@ use crate::rig::Rig;
 use crate::run::Running;
 use crate::wait::eventually;
 
-const LIMIT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) const REGISTRY_PORT: u16 = 5000;
 const PRIVATE_REGISTRY_PORT: u16 = 5001;
 pub(crate) const PACKAGES_PORT: u16 = 5080;
 
-/// User and password of the private registry, and the same for its `htpasswd` file.
+/// User and password of the private registry, in plain text and as a line of its `htpasswd` file.
 pub const REGISTRY_USER: &str = "someone:correct horse";
 const REGISTRY_HASH: &str =
     "someone:$2y$05$meso/form.tests.salt.Ob.mM19uzFkeXVcqIg3HNtFwoPWIUfMO\n";
 
-/// A server in the rig's network. Dropping it ends the process.
+/// A server in the rig's network. Dropping it kills the process.
 pub struct Server<'a> {
     rig: &'a Rig,
     port: u16,
@@ -112,7 +112,7 @@ impl Server<'_> {
     pub fn start(&mut self) {
         let mut running = Running::start(&mut (self.command)());
         let address = self.socket_address();
-        eventually(&format!("{address} is served"), LIMIT, || {
+        eventually(&format!("{address} is served"), START_TIMEOUT, || {
             assert!(running.is_running(), "{address}: {}{}", running.stdout(), running.stderr());
             self.rig.inside(move || TcpStream::connect(address).is_ok())
         });

@@ -9,8 +9,8 @@ use std::time::Duration;
 use crate::host::Host;
 use crate::run::{Run, run};
 
-/// A first boot with cloud-init on a slow machine.
-const LIMIT: Duration = Duration::from_secs(300);
+/// Long enough for a first boot with cloud-init on a slow machine.
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Runs a command in the root folder `$1`, with its own `/proc`, `/dev` and `/run`. The tested binary is
 /// `/run/mesoform` there.
@@ -72,7 +72,7 @@ impl Host {
         unshare.args(["--mount", "--uts", "--ipc", "--net", "--pid", "--fork", "--kill-child"]);
         unshare.args(["sh", "-c", ENTER, "sh"]).arg(self.root());
         unshare.args(["sh", "-c", RUN_AND_WAIT, "sh"]).args(args);
-        run(&mut unshare, LIMIT)
+        run(&mut unshare, COMMAND_TIMEOUT)
     }
 
     /// Files that were changed since the disk was created, as absolute paths.

@@ -10,13 +10,13 @@ const TO_SMALL_DISK: &str = "cd /var/lib/mesoform && systemctl stop mesoform-quo
 /// Fills that file system, except for 8 MiB.
 const FILL: &str = "cd /var/lib/mesoform/quorum && \
     free=$(df --output=avail -k . | tail -1) && head -c $((free - 8192))K /dev/zero > ballast";
-/// Moves the data back. The copy from before must not be used: it lacks the votes that the voter has cast since.
+/// Moves the data back. The old copy must not be used: it lacks the votes that the voter has cast since.
 const TO_OWN_DISK: &str = "cd /var/lib/mesoform && systemctl stop mesoform-quorum && rm -rf kept && \
     cp -a quorum kept && umount quorum && rmdir quorum && mv kept quorum && \
     systemctl start mesoform-quorum";
 
-/// These functions restart the voter, or change how much space it has. A host with a small disk must not lose its power, since
-/// that disk is in memory.
+/// These functions restart the voter, or change how much space it has. A host with a small disk must not lose its
+/// power, since that disk is in memory.
 impl Host {
     #[track_caller]
     pub fn move_voter_to_small_disk(&self, mib: u32) {

@@ -5,8 +5,8 @@ use std::time::Duration;
 const HOSTS: usize = 20;
 const UPLINK: &str = "20mbit";
 
-/// Measures the copying of the binary over a slow uplink, to one host and to twenty: from host to host, and to each
-/// directly.
+/// Measures the upload of the binary over a slow uplink: to one host, and to twenty hosts with and without host-to-host
+/// forwarding.
 pub fn measure(table: &mut Table) {
     let (mut to_one, mut forwarded, mut to_each) =
         (Sample::default(), Sample::default(), Sample::default());
@@ -28,8 +28,8 @@ pub fn measure(table: &mut Table) {
     table.row(format!("  to {HOSTS} hosts, to each directly"), &to_each, ratio(&to_each));
 }
 
-/// Returns the time to copy the binary to all hosts, and removes it from them again. `pass_on`: whether hosts that have
-/// the binary serve it to the others (`yes` or `no`).
+/// Returns the time to copy the binary to all hosts, then removes the cluster. `pass_on` (`yes` or `no`) enables
+/// host-to-host forwarding.
 fn upload(cluster: &Cluster<'_>, pass_on: &str) -> Duration {
     let pass_on = format!("mesoform_pass_on={pass_on}");
     let up = cluster.run(&["up", "--output", "json", "-e", &pass_on]).expect_success();

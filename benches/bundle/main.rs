@@ -1,4 +1,4 @@
-//! Measures the size of the binary, the start of its services, and the copying to the hosts.
+//! Measures the binary's size, the startup time of its services, and the upload time to the hosts.
 
 #![allow(
     clippy::unwrap_used,

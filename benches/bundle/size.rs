@@ -9,10 +9,10 @@ pub fn print() {
     println!("{:<44} {:>10} {:>10}", "", "bytes", "gzipped");
     for binary in releases(Path::new(&path)) {
         let bytes = std::fs::read(&binary).unwrap();
-        let mut packed = GzEncoder::new(Vec::new(), Compression::new(6));
-        packed.write_all(&bytes).unwrap();
-        let (name, packed) = (binary.file_name().unwrap_or_default(), packed.finish().unwrap());
-        println!("{:<44} {:>10} {:>10}", name.display(), bytes.len(), packed.len());
+        let mut gzipped = GzEncoder::new(Vec::new(), Compression::new(6));
+        gzipped.write_all(&bytes).unwrap();
+        let (name, gzipped) = (binary.file_name().unwrap_or_default(), gzipped.finish().unwrap());
+        println!("{:<44} {:>10} {:>10}", name.display(), bytes.len(), gzipped.len());
     }
     println!();
 }

@@ -2,7 +2,7 @@ use mesoform_benches::{Sample, Table, runs};
 use mesoform_tests::{Host, Rig};
 use std::time::Duration;
 
-/// In the order of their dependencies.
+/// In dependency order.
 const SERVICES: [&str; 4] = ["quorum", "master", "agent", "scheduler"];
 
 /// Measures the time from the start of each service until systemd considers it ready, with and without the binary in the

@@ -9,7 +9,7 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// Limit for the start of a cluster.
+/// Timeout for cluster startup.
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 const MEMBERS: u8 = 3;
 

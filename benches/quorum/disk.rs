@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::Path;
 use std::time::Instant;
 
-/// Measures the flush of an appended block (4 KiB) to the disk.
+/// Measures the `fdatasync` latency after appending a 4 KiB block.
 pub fn flush_times(dir: &Path) -> Sample {
     let mut file = File::create(dir.join("flushed")).unwrap();
     let mut sample = Sample::default();

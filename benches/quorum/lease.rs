@@ -5,7 +5,7 @@ use mesoform_etcd::pb::{LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeReq
 use std::time::Instant;
 
 const LEASES: usize = 10_000;
-/// Each client renews its part of the leases over one stream.
+/// Each client renews its share of the leases over one stream.
 const CLIENTS: usize = 16;
 /// Concurrent requests of each client. etcd refuses requests above a few thousand in total.
 const PARALLEL: usize = 64;
@@ -50,11 +50,11 @@ async fn grant(client: Client) -> Vec<i64> {
 async fn renew(mut client: Client, ids: Vec<i64>) {
     let count = ids.len();
     let requests = tokio_stream::iter(ids.into_iter().map(|id| LeaseKeepAliveRequest { id }));
-    let mut answers = client.lease.lease_keep_alive(requests).await.unwrap().into_inner();
+    let mut responses = client.lease.lease_keep_alive(requests).await.unwrap().into_inner();
     for n in 0..count {
-        let answer = answers.message().await.unwrap();
-        let answer = answer.unwrap_or_else(|| panic!("only {n} responses"));
-        assert!(answer.ttl > 0, "a lease has expired");
+        let response = responses.message().await.unwrap();
+        let response = response.unwrap_or_else(|| panic!("only {n} responses"));
+        assert!(response.ttl > 0, "a lease has expired");
     }
 }
 

@@ -1,4 +1,4 @@
-//! A load generator, in which each client sends its next request after the response to the last one.
+//! A closed-loop load generator: each client waits for a response before it sends its next request.
 
 use crate::member::Member;
 use std::fmt::Debug;
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// The maximum number of connections. More clients share them.
+/// The maximum number of connections. Additional clients share these connections.
 pub const CONNECTIONS: usize = 64;
 
 pub struct Load {
@@ -62,11 +62,11 @@ where
     let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu_seconds() - cpu);
     let mut times: Vec<Duration> = running.join_all().await.into_iter().flatten().collect();
     times.sort_unstable();
-    let quantile = |part: usize| times.get(times.len() * part / 100).copied().unwrap_or_default();
+    let percentile = |percent: usize| times.get(times.len() * percent / 100).copied().unwrap_or_default();
     Load {
         per_second: times.len() as f64 / seconds,
-        median: quantile(50),
-        p99: quantile(99),
+        median: percentile(50),
+        p99: percentile(99),
         cpu: Duration::from_secs_f64(cpu / times.len().max(1) as f64),
     }
 }

@@ -90,7 +90,7 @@ pub fn is_selected(group: &str) -> bool {
     selected.split(',').any(|word| group.contains(word))
 }
 
-/// The key for a request. The factors are primes, so each client uses all keys, but begins with another one.
+/// The key for a request. The factors are primes, so each client uses all keys, but starts at a different key.
 pub fn key(client: usize, count: usize) -> String {
     format!("bench/{:08}", (client * 7919 + count * 104_729) % KEYS)
 }

@@ -1,11 +1,11 @@
-/// How a module reads an argument.
+/// The type to which an argument's value is converted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ArgumentKind {
     Text,
     Flag,
     Integer,
     Number,
-    /// A list. A text is split at commas.
+    /// A list. A string is split at commas.
     List,
     Map,
     /// A path, in which `~` and `$NAME` are expanded.
@@ -21,13 +21,13 @@ pub struct Argument {
     pub aliases: &'static [&'static str],
     pub kind: ArgumentKind,
     pub is_required: bool,
-    /// Whether it stands for all arguments whose names begin with `name`: `HEADER_` for `HEADER_Accept`.
+    /// Whether `name` is a prefix that matches several arguments: `HEADER_` matches `HEADER_Accept`.
     pub is_prefix: bool,
-    /// Whether `null` is a value. Otherwise, it means that the task does not set the argument.
+    /// Whether `null` is a value. If not, `null` counts as unset.
     pub is_nullable: bool,
-    /// The value if the task sets none. For flags, `yes` means true.
+    /// The default value. For flags, `yes` means true.
     pub default: Option<&'static str>,
-    /// The allowed values. Empty: all values are allowed.
+    /// The allowed values. If empty, any value is allowed.
     pub choices: &'static [&'static str],
 }
 

@@ -6,7 +6,7 @@ use crate::{Argument, ArgumentKind, Module, ModuleError, rule};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
 
-/// The arguments of one call, by the names that the module declares.
+/// The arguments of one module call, keyed by canonical name (aliases are resolved).
 #[derive(Debug, Clone)]
 pub struct Arguments {
     declared: &'static [&'static [Argument]],
@@ -29,7 +29,7 @@ impl Arguments {
                 continue;
             }
             let name = if argument.is_prefix { name } else { argument.name.to_owned() };
-            values.insert(name, accepted_value(argument, value)?);
+            values.insert(name, validate_choice(argument, value)?);
         }
         let missing: Vec<&str> = all_arguments(declared)
             .filter(|argument| argument.is_required && !values.contains_key(argument.name))
@@ -44,7 +44,7 @@ impl Arguments {
         Ok(arguments)
     }
 
-    /// The arguments that `module` accepts, too. For modules that call another module.
+    /// Returns the subset of the arguments that `module` accepts. Used when one module calls another.
     pub(crate) fn for_module(&self, module: &dyn Module) -> Result<Self> {
         let is_known = |name: &str| find_argument(module.arguments(), name).is_some();
         let given = self.values.iter().filter(|(name, _)| is_known(name));
@@ -61,7 +61,7 @@ impl Arguments {
                 ArgumentKind::Integer => (integer_of(value).is_some(), "int"),
                 ArgumentKind::Number => (number_of(value).is_some(), "float"),
                 ArgumentKind::Map => (map_of(value).is_some(), "dict"),
-                // Ansible converts a list to the text `['a', 'b']`, which is hardly ever meant.
+                // Ansible converts a list to the string `['a', 'b']`, which is rarely intended.
                 ArgumentKind::Text | ArgumentKind::Path => (!value.is_array(), "str"),
                 ArgumentKind::List | ArgumentKind::Any => (true, "list"),
             };
@@ -78,12 +78,12 @@ impl Arguments {
         self.values.contains_key(name)
     }
 
-    /// The value as it is in the task, without a default.
+    /// The unconverted value from the task. Ignores the default.
     pub fn any(&self, name: &str) -> Option<&Value> {
         self.values.get(name)
     }
 
-    /// The value as text: from the task, or else the default.
+    /// The value as a string, falling back to the default.
     pub fn text(&self, name: &str) -> Option<String> {
         let given = self.values.get(name).map(text_of);
         given.or_else(|| self.default(name).map(str::to_owned))
@@ -116,7 +116,7 @@ impl Arguments {
         given.or_else(|| self.default(name).and_then(|default| default.parse().ok()))
     }
 
-    /// A number of seconds, from 0 to a year.
+    /// A duration given in seconds, clamped to between zero and one year.
     pub fn seconds(&self, name: &str) -> std::time::Duration {
         let seconds = self
             .values
@@ -141,16 +141,16 @@ impl Arguments {
         Some(crate::system::expand_path(&text, &self.home))
     }
 
-    /// The path for results: with `~` and variables expanded, and otherwise as in the task.
-    pub fn shown_path(&self, name: &str) -> String {
+    /// The path to report in results: `~` and variables are expanded, and nothing else is changed.
+    pub fn display_path(&self, name: &str) -> String {
         crate::system::expand_text(&self.value(name), &self.home, &[])
     }
 
-    /// The path in an argument that must not be empty.
+    /// Returns a required path argument.
     ///
     /// # Errors
     /// The argument is missing or empty.
-    pub fn need_path(&self, name: &str) -> Result<PathBuf> {
+    pub fn required_path(&self, name: &str) -> Result<PathBuf> {
         self.path(name).ok_or_else(|| ModuleError::Missing { names: name.to_owned() })
     }
 
@@ -180,7 +180,7 @@ impl Arguments {
     }
 }
 
-/// Errors in the arguments that contain no templates. They are reported before the playbook runs.
+/// Validates argument names, and values that contain no templates. The errors are reported before the playbook runs.
 pub fn literal_errors(module: &dyn Module, given: &Map<String, Value>) -> Vec<String> {
     let may_have_template = |value: &Value| match value {
         Value::String(text) => text.contains("{{") || text.contains("{%"),
@@ -192,7 +192,7 @@ pub fn literal_errors(module: &dyn Module, given: &Map<String, Value>) -> Vec<St
         match find_argument(module.arguments(), name) {
             None => errors.push(unknown_argument(module, name).to_string()),
             Some(argument) if !value.is_null() && !may_have_template(value) => {
-                errors.extend(accepted_value(argument, value.clone()).err().map(|e| e.to_string()));
+                errors.extend(validate_choice(argument, value.clone()).err().map(|e| e.to_string()));
             }
             Some(_) => {}
         }
@@ -236,9 +236,9 @@ fn unknown_argument(module: &dyn Module, name: &str) -> ModuleError {
     ))
 }
 
-/// The value, if it is one of the choices. YAML parses unquoted words such as `no` as booleans, which are converted back
-/// if the choices contain the word.
-fn accepted_value(argument: &Argument, value: Value) -> Result<Value> {
+/// Validates the value against the argument's choices. YAML parses unquoted words such as `no` as booleans, which are
+/// converted back if the choices contain the word.
+fn validate_choice(argument: &Argument, value: Value) -> Result<Value> {
     let value = match value {
         Value::Bool(truth) if argument.kind != ArgumentKind::Flag => {
             let words: &[&str] =
@@ -251,8 +251,8 @@ fn accepted_value(argument: &Argument, value: Value) -> Result<Value> {
         other => other,
     };
     let text = text_of(&value);
-    let is_text = !value.is_array() && !value.is_object();
-    if !is_text || argument.choices.is_empty() || argument.choices.contains(&text.as_str()) {
+    let is_scalar = !value.is_array() && !value.is_object();
+    if !is_scalar || argument.choices.is_empty() || argument.choices.contains(&text.as_str()) {
         return Ok(value);
     }
     Err(ModuleError::new(format!(
@@ -262,7 +262,7 @@ fn accepted_value(argument: &Argument, value: Value) -> Result<Value> {
     )))
 }
 
-/// A text, number or boolean as Python's `str` writes it. Null is empty; lists and maps are written as JSON.
+/// Formats a string, number or boolean like Python's `str`. Null becomes an empty string; lists and maps become JSON.
 pub fn text_of(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
@@ -273,7 +273,7 @@ pub fn text_of(value: &Value) -> String {
     }
 }
 
-/// Converts a word or number to a boolean, as in Ansible. `None` for other values.
+/// Converts a string or number to a boolean, as in Ansible. `None` for other values.
 pub fn truth_of(value: &Value) -> Option<bool> {
     match value {
         Value::Bool(truth) => Some(*truth),
@@ -288,7 +288,7 @@ pub fn truth_of(value: &Value) -> Option<bool> {
     }
 }
 
-/// Converts a whole number or its text to an integer, as in Ansible. `None` for other values.
+/// Converts a whole number or a numeric string to an integer, as in Ansible. `None` for other values.
 pub fn integer_of(value: &Value) -> Option<i64> {
     match value {
         Value::Number(number) => number
@@ -317,7 +317,7 @@ fn list_of(value: &Value) -> Vec<String> {
     }
 }
 
-/// A mapping, JSON text of one, or `key=value, key=value`.
+/// Accepts a map, a string with a JSON object, or `key=value, key=value`.
 fn map_of(value: &Value) -> Option<Map<String, Value>> {
     match value {
         Value::Object(map) => Some(map.clone()),

@@ -15,7 +15,7 @@ use std::time::SystemTime;
 /// The results file of a job.
 ///
 /// # Errors
-/// The id is not the name of a file in the folder of the results.
+/// The id is not a plain file name.
 pub fn results_file(home: &str, id: &str) -> Result<PathBuf> {
     match id.is_empty() || id.starts_with('.') || id.contains('/') {
         true => Err(ModuleError::new(format!("'{id}' is not the id of a job"))),
@@ -29,8 +29,8 @@ pub fn new_id() -> String {
     format!("j{}.{}", now.as_nanos() % 1_000_000_000_000, std::process::id())
 }
 
-/// Adds the fields about the job of a module that has ended.
-pub fn add_ended_job(result: &mut Map<String, Value>, id: &str) {
+/// Adds the status fields of a finished job to a module's result.
+pub fn add_finished_job_fields(result: &mut Map<String, Value>, id: &str) {
     result.insert("ansible_job_id".to_owned(), id.into());
     result.insert("started".to_owned(), true.into());
     result.insert("finished".to_owned(), true.into());
@@ -78,26 +78,26 @@ fn launch(program: &Path, request: &[u8]) -> io::Result<()> {
         .stderr(Stdio::null())
         .spawn()?;
     let (input, output) = (child.stdin.take(), child.stdout.take());
-    // Collects the exit status, so that no zombie remains.
+    // Reaps the child, so that it does not become a zombie.
     std::thread::spawn(move || child.wait());
     if let Some(mut input) = input {
         input.write_all(request)?;
     }
-    let answer = output.map_or(Ok(()), |mut output| output.read_exact(&mut [0]));
-    answer.map_err(|_| io::Error::other("the process has ended too early"))
+    let first_output = output.map_or(Ok(()), |mut output| output.read_exact(&mut [0]));
+    first_output.map_err(|_| io::Error::other("the process has ended too early"))
 }
 
-/// Stores the result of a job that has ended.
+/// Stores the result of a finished job.
 ///
 /// # Errors
 /// The file cannot be written.
 pub fn finish(file: &Path, mut result: Map<String, Value>) -> Result<()> {
     let id = file.file_name().unwrap_or_default().to_string_lossy();
-    add_ended_job(&mut result, &id);
+    add_finished_job_fields(&mut result, &id);
     write(file, &Value::Object(result))
 }
 
-/// Replaces the file as a whole, since `async_status` may read it at any time.
+/// Replaces the file atomically, since `async_status` may read it at any time.
 fn write(file: &Path, content: &Value) -> Result<()> {
     mesoform_files::write_atomic(file, content.to_string().as_bytes(), 0o600)
         .map_err(ModuleError::io("cannot write", file))

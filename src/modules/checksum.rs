@@ -1,4 +1,4 @@
-//! Digests by the names that tasks use in `checksum` and `checksum_algorithm`.
+//! Digests, selected by the algorithm names that tasks use in `checksum` and `checksum_algorithm`.
 
 use ring::digest::{self, Algorithm};
 use std::fs::File;
@@ -15,14 +15,14 @@ pub fn md5_hex(bytes: &[u8]) -> String {
     hex::encode(md5::compute(bytes).0)
 }
 
-/// The digest of `bytes` in hexadecimal digits. `None` for unknown algorithms.
+/// The hex digest of `bytes`. `None` for unknown algorithms.
 pub fn digest(algorithm: &str, bytes: &[u8]) -> Option<String> {
     let mut context = Context::new(algorithm)?;
     context.update(bytes);
     Some(context.finish())
 }
 
-/// The digest of a file in hexadecimal digits. `None` for unknown algorithms.
+/// The hex digest of a file. `None` for unknown algorithms.
 pub(crate) fn of_file(algorithm: &str, path: &Path) -> Option<std::io::Result<String>> {
     let mut context = Context::new(algorithm)?;
     Some(File::open(path).and_then(|mut file| {

@@ -15,7 +15,7 @@ pub const PREFIX: &str = "own:";
 /// Ansible replaces this text in a module by the arguments. Such a module reads no file.
 const ARGUMENTS_PLACEHOLDER: &str = "<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>";
 
-/// Why a module with this text cannot run. `None`: it can.
+/// Returns the reason why a module with this source text is unsupported, or `None` if it can run.
 pub fn unsupported_reason(name: &str, text: &str) -> Option<String> {
     text.contains("ansible.module_utils").then(|| {
         format!(
@@ -58,7 +58,7 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
             content = text.replace(ARGUMENTS_PLACEHOLDER, &json_arguments).into_bytes();
             None
         }
-        // Without this word, a module expects `name='value'` pairs.
+        // Without the `WANT_JSON` marker, a module expects `name='value'` pairs.
         Some(text) if !text.contains("WANT_JSON") => {
             let word = |(name, value): (&String, &Value)| {
                 let value = text_of(value).replace('\'', "'\"'\"'");

@@ -3,15 +3,15 @@ use serde_json::{Map, Value};
 use std::path::Path;
 use thiserror::Error;
 
-/// Why a module failed. Its text is the result's `msg`.
+/// A module failure. Its message becomes the result's `msg`.
 #[derive(Debug, Error)]
 pub enum ModuleError {
-    /// An error with a message of the module, and with the fields of its result besides `msg`.
+    /// A module-specific message, with additional fields for the result.
     #[error("{message}")]
     Failed { message: String, fields: Map<String, Value> },
-    /// `doing` says what failed, such as `cannot read`.
-    #[error("{doing} {path}: {source}")]
-    Io { doing: &'static str, path: String, source: std::io::Error },
+    /// `action` says what failed, such as `cannot read`.
+    #[error("{action} {path}: {source}")]
+    Io { action: &'static str, path: String, source: std::io::Error },
     #[error("{0}")]
     File(#[from] ApplyError),
     #[error("{program} is not installed on this host")]
@@ -53,7 +53,7 @@ impl ModuleError {
         Self::Failed { message, fields }
     }
 
-    /// Names the package of a program that is not installed.
+    /// If the error is a missing program, adds a hint to install `package`.
     #[must_use]
     pub(crate) fn with_package(self, package: &str) -> Self {
         match self {
@@ -74,11 +74,11 @@ impl ModuleError {
 
     /// Converts an IO error to one with a message such as `cannot read /etc/fstab: …`.
     pub(crate) fn io(
-        doing: &'static str,
+        action: &'static str,
         path: impl AsRef<Path>,
     ) -> impl FnOnce(std::io::Error) -> Self {
         let path = path.as_ref().display().to_string();
-        move |source| Self::Io { doing, path, source }
+        move |source| Self::Io { action, path, source }
     }
 
     /// The result of the failed module, as a playbook registers it.
@@ -95,26 +95,26 @@ impl ModuleError {
     }
 }
 
-/// The text with `********` for the passwords and tokens in URLs such as `https://joe:secret@example.com`.
+/// Redacts passwords and tokens in URLs such as `https://joe:secret@example.com`, replacing them with `********`.
 pub fn without_passwords(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+    let mut redacted = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(at) = rest.find("://") {
         let (before, after) = rest.split_at(at + 3);
-        shown.push_str(before);
+        redacted.push_str(before);
         let is_end = |c: char| c.is_whitespace() || matches!(c, '/' | '?' | '#' | '\'' | '"');
         let authority = &after[..after.find(is_end).unwrap_or(after.len())];
-        let login = authority.rsplit_once('@').map_or("", |(login, _)| login);
-        let is_web = before.ends_with("http://") || before.ends_with("https://");
-        match login.split_once(':') {
-            Some((user, _)) => shown.push_str(&format!("{user}:********")),
-            // Web services accept a token as the name of the user, which has other uses in `ssh://git@example.com`.
-            None if is_web && !login.is_empty() => shown.push_str("********"),
-            None => shown.push_str(login),
+        let userinfo = authority.rsplit_once('@').map_or("", |(userinfo, _)| userinfo);
+        let is_http = before.ends_with("http://") || before.ends_with("https://");
+        match userinfo.split_once(':') {
+            Some((user, _)) => redacted.push_str(&format!("{user}:********")),
+            // Over HTTP, the user name may be a token. In other URLs, such as `ssh://git@host`, it is not secret.
+            None if is_http && !userinfo.is_empty() => redacted.push_str("********"),
+            None => redacted.push_str(userinfo),
         }
-        rest = &after[login.len()..];
+        rest = &after[userinfo.len()..];
     }
-    shown + rest
+    redacted + rest
 }
 
 /// The result type of this crate.
@@ -125,14 +125,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_have_no_passwords_of_urls() {
-        for (text, shown) in [
+    fn passwords_in_urls_are_redacted() {
+        for (text, redacted) in [
             ("no https://joe:a@b@h/x, https://h/a@b", "no https://joe:********@h/x, https://h/a@b"),
             ("'https://token@h'", "'https://********@h'"),
             ("ssh://git@h:22/x", "ssh://git@h:22/x"),
             ("a :// b", "a :// b"),
         ] {
-            assert_eq!(ModuleError::new(text).result()["msg"], shown);
+            assert_eq!(ModuleError::new(text).result()["msg"], redacted);
         }
     }
 }

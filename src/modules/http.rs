@@ -34,7 +34,7 @@ pub const REQUEST_ARGUMENTS: &[Argument] = &[
     Argument::path("client_key"),
     Argument::flag("use_proxy").default("yes"),
     Argument::flag("force").aliases(&["thirsty"]),
-    // Without effect: they change how Ansible sends the request, but not the result.
+    // Ignored: they change how Ansible sends the request, but not the result.
     Argument::any("ciphers"),
     Argument::flag("decompress").default("yes"),
     Argument::flag("force_basic_auth"),
@@ -52,16 +52,16 @@ pub struct Request {
     pub body: Option<Vec<u8>>,
     /// User name and password for basic authentication.
     pub user: Option<(String, String)>,
-    /// Time limit for the beginning of the response, and for each part of its body.
+    /// Timeout for the response headers, and for each chunk of the body.
     pub timeout: Duration,
-    /// When the whole response must have arrived, because of the task's time limit.
+    /// Deadline for the whole response, derived from the task's timeout.
     pub deadline: Option<Instant>,
     pub follows_redirects: bool,
-    /// If false, all certificates of servers are accepted.
+    /// If false, any server certificate is accepted.
     pub validates_certificates: bool,
-    /// A file with the certificates of authorities. `None`: those of the host.
+    /// A CA bundle. If `None`, the host's trust store is used.
     pub authorities: Option<PathBuf>,
-    /// The files of this client's certificate and key.
+    /// The paths of the client certificate and its key.
     pub identity: Option<(PathBuf, PathBuf)>,
     pub proxies: Proxies,
     /// A Unix socket on which the server listens. It replaces the address in the URL.
@@ -77,7 +77,7 @@ pub struct HttpResponse {
     pub url: String,
     pub headers: Vec<(String, String)>,
     pub body: Vec<u8>,
-    /// The size of the body in bytes, also if [`Request::send_to`] has passed it on and `body` is empty.
+    /// The size of the body in bytes, even if [`Request::send_to`] has streamed it and `body` is empty.
     pub length: u64,
 }
 
@@ -86,40 +86,40 @@ pub struct HttpResponse {
 pub struct Proxies {
     http: Option<String>,
     https: Option<String>,
-    exceptions: Option<String>,
+    bypass_list: Option<String>,
 }
 
 impl Proxies {
     /// The task's `environment` has priority over that of this process. An empty value in the task means no proxy.
     fn new(environment: &[(String, String)]) -> Self {
         let value = |name: &str| {
-            let of_task =
+            let from_task =
                 environment.iter().rev().find(|(given, _)| given.eq_ignore_ascii_case(name));
-            let of_process = || {
+            let from_process = || {
                 [name.to_owned(), name.to_uppercase()].iter().find_map(|n| std::env::var(n).ok())
             };
-            of_task
+            from_task
                 .map(|(_, value)| value.clone())
-                .or_else(of_process)
+                .or_else(from_process)
                 .filter(|value| !value.is_empty())
         };
         Self {
             http: value("http_proxy"),
             https: value("https_proxy"),
-            exceptions: value("no_proxy"),
+            bypass_list: value("no_proxy"),
         }
     }
 
-    /// The same proxies in the types of `reqwest`.
+    /// Converts the proxies to `reqwest`'s type.
     fn for_reqwest(&self) -> reqwest::Result<Vec<Proxy>> {
-        let exceptions = || self.exceptions.as_deref().and_then(NoProxy::from_string);
+        let bypass_list = || self.bypass_list.as_deref().and_then(NoProxy::from_string);
         let url = |text: &String| match text.contains("://") {
             true => text.clone(),
             false => format!("http://{text}"),
         };
         let http = self.http.iter().map(|proxy| Proxy::http(url(proxy)));
         let https = self.https.iter().map(|proxy| Proxy::https(url(proxy)));
-        http.chain(https).map(|proxy| Ok(proxy?.no_proxy(exceptions()))).collect()
+        http.chain(https).map(|proxy| Ok(proxy?.no_proxy(bypass_list()))).collect()
     }
 }
 
@@ -195,7 +195,7 @@ impl Request {
         }
     }
 
-    /// Sends the request and passes the body to `write` in parts. Also reads `file://` URLs.
+    /// Sends the request and streams the body to `write` in chunks. Also reads `file://` URLs.
     ///
     /// # Errors
     /// There is no response, or `write` fails.
@@ -344,7 +344,7 @@ impl ServerCertVerifier for AnyCertificate {
     fn verify_server_cert(
         &self,
         _certificate: &CertificateDer<'_>,
-        _others: &[CertificateDer<'_>],
+        _intermediates: &[CertificateDer<'_>],
         _name: &ServerName<'_>,
         _ocsp: &[u8],
         _now: UnixTime,
@@ -411,7 +411,7 @@ mod tests {
         let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
         let proxies = Proxies::new(&environment);
         assert_eq!(proxies.http.as_deref(), Some("p:3128"));
-        assert_eq!((&proxies.https, proxies.exceptions.as_deref()), (&None, Some("a,.b")));
+        assert_eq!((&proxies.https, proxies.bypass_list.as_deref()), (&None, Some("a,.b")));
         assert_eq!(proxies.for_reqwest().unwrap().len(), 1);
     }
 }

@@ -13,7 +13,7 @@ pub struct JsonStyle {
     pub indent: Option<usize>,
     /// Whether the keys of maps are sorted.
     pub is_sorted: bool,
-    /// Whether letters beyond ASCII are written as they are.
+    /// Whether non-ASCII characters are written unescaped.
     pub keeps_unicode: bool,
 }
 

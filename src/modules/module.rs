@@ -11,18 +11,18 @@ use crate::{Argument, Arguments, Outcome, Rule, System, modules};
 /// Modules need no code for check mode: they change the machine through [`System`], which then only records the changes.
 /// If the result cannot be predicted, return [`Outcome::skipped`] when `system.check` is set.
 pub trait Module: Sync {
-    /// The names by which playbooks call it, the usual one first, without collections.
+    /// The module's name, followed by its aliases, without the collection prefix.
     fn names(&self) -> &'static [&'static str];
 
     /// Its arguments, in groups: its own, and those that it shares with other modules.
     fn arguments(&self) -> &'static [&'static [Argument]];
 
-    /// Which arguments exclude or need each other.
+    /// Constraints between arguments, such as mutual exclusion.
     fn rules(&self) -> &'static [Rule] {
         &[]
     }
 
-    /// The argument that gets text without `key=value`, such as `ls -l` in `command: ls -l`.
+    /// The argument that receives free-form text, such as `ls -l` in `command: ls -l`.
     fn free_form(&self) -> Option<&'static str> {
         None
     }

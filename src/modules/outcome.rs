@@ -9,7 +9,7 @@ pub struct Outcome {
     pub diffs: Vec<Diff>,
 }
 
-/// A difference that `--diff` shows.
+/// The before and after texts that `--diff` shows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Diff {
     pub before: String,

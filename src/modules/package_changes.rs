@@ -1,4 +1,5 @@
-//! Which packages a call has changed. A loop over packages can be one call, but each item has its own result.
+//! Determines which packages a call has changed. A loop over packages may be merged into one module call, but each
+//! item still needs its own result.
 
 use crate::modules::package_facts::PackageFacts;
 use crate::{Arguments, Module as _, System, text_of};
@@ -7,7 +8,7 @@ use serde_json::{Map, Value, json};
 /// The field of the result with the names of the changed packages, as they are in the arguments.
 pub const CHANGED_PACKAGES: &str = "changed_packages";
 
-/// The arguments of package managers that can have the names.
+/// The module arguments that can hold the package names.
 pub const PACKAGE_ARGUMENTS: [&str; 3] = ["name", "pkg", "package"];
 
 /// The installed packages by name, with their versions.
@@ -21,7 +22,7 @@ pub struct PackageChanges {
 }
 
 impl PackageChanges {
-    /// `arguments`: those of the call, with a list of names.
+    /// Records the installed packages. `arguments` are the call's arguments, with a list of package names.
     pub fn new(arguments: &Map<String, Value>, system: &mut System) -> Self {
         let names = PACKAGE_ARGUMENTS.iter().find_map(|name| arguments.get(*name)?.as_array());
         Self {
@@ -42,24 +43,24 @@ impl PackageChanges {
         result.insert(CHANGED_PACKAGES.to_owned(), json!(changed));
     }
 
-    /// Whether a package has changed, if the call has changed any.
+    /// Whether a package has changed, given that the call has reported a change.
     fn has_changed(&self, name: &str, after: &Packages, is_check: bool) -> bool {
         let is_removal = matches!(self.state.as_str(), "absent" | "removed");
         // `jq=1.6`, `libc6:i386`, `glibc.i686` or `jq-1.6`
-        let plain = name.split(['=', '<', '>', '~', ':', '/', ' ']).next().unwrap_or(name);
-        let is_version = |at: &usize| plain[at + 1..].starts_with(|c: char| c.is_ascii_digit());
-        let hyphens = plain.match_indices('-').map(|(at, _)| at).filter(is_version);
-        let without_arch = plain
+        let unversioned = name.split(['=', '<', '>', '~', ':', '/', ' ']).next().unwrap_or(name);
+        let is_version = |at: &usize| unversioned[at + 1..].starts_with(|c: char| c.is_ascii_digit());
+        let hyphens = unversioned.match_indices('-').map(|(at, _)| at).filter(is_version);
+        let without_arch = unversioned
             .rsplit_once('.')
             .filter(|(_, arch)| arch.starts_with(|c: char| c.is_ascii_alphabetic()))
             .map(|(package, _)| package);
         let mut names =
-            std::iter::once(plain).chain(without_arch).chain(hyphens.map(|at| &plain[..at]));
+            std::iter::once(unversioned).chain(without_arch).chain(hyphens.map(|at| &unversioned[..at]));
         let package =
             names.find(|name| self.before.contains_key(*name) || after.contains_key(*name));
         let Some(package) = package else {
-            // The lists have no missing packages, groups, patterns, files or virtual packages. Installing one of these
-            // is a change. Removing one is a change only for groups and patterns.
+            // The name is a package that is not installed, a group, a pattern, a file or a virtual package. Installing
+            // counts as a change. Removing counts only for groups and patterns.
             return !is_removal || name.starts_with('@') || name.contains(['*', '?', '[']);
         };
         if !is_check {

@@ -2,10 +2,10 @@
 
 use ring::digest::{Algorithm, Context, SHA256, SHA512};
 
-/// The digits of `crypt`, in the order of their values.
+/// The base64 alphabet of `crypt`.
 pub const DIGITS: &[u8; 64] = b"./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
 const SALT_LENGTH: usize = 16;
-/// A hash with this number of rounds does not contain the number.
+/// With this number of rounds, the hash omits the `rounds=` field.
 const IMPLICIT_ROUNDS: u64 = 5_000;
 
 /// A hash of the kind `sha512` or `sha256`. The default number of rounds is Ansible's.
@@ -18,7 +18,7 @@ pub fn password_hash(
     salt: &str,
     rounds: Option<u64>,
 ) -> Result<String, String> {
-    let (algorithm, id, usual_rounds) = match kind {
+    let (algorithm, id, default_rounds) = match kind {
         "sha512" | "sha512_crypt" => (&SHA512, 6, 656_000),
         "sha256" | "sha256_crypt" => (&SHA256, 5, 535_000),
         other => return Err(format!("password_hash supports sha512 and sha256, not {other}")),
@@ -26,14 +26,14 @@ pub fn password_hash(
     if salt.len() > SALT_LENGTH || !salt.bytes().all(|byte| DIGITS.contains(&byte)) {
         return Err(format!("a salt has at most {SALT_LENGTH} characters of ./0-9A-Za-z"));
     }
-    let rounds = rounds.unwrap_or(usual_rounds).clamp(1_000, 999_999_999);
+    let rounds = rounds.unwrap_or(default_rounds).clamp(1_000, 999_999_999);
     let hash = encode(&digest(algorithm, password.as_bytes(), salt.as_bytes(), rounds));
-    let shown = if rounds == IMPLICIT_ROUNDS { String::new() } else { format!("rounds={rounds}$") };
-    Ok(format!("${id}${shown}{salt}${hash}"))
+    let rounds_field = if rounds == IMPLICIT_ROUNDS { String::new() } else { format!("rounds={rounds}$") };
+    Ok(format!("${id}${rounds_field}{salt}${hash}"))
 }
 
-/// The last part of a SHA-256 hash, without its salt and number of rounds.
-pub(crate) fn sha256_digits(password: &str, salt: &[u8], rounds: u64) -> String {
+/// The encoded digest of a SHA-256 crypt hash, without the salt and number of rounds.
+pub(crate) fn sha256_crypt_digest(password: &str, salt: &[u8], rounds: u64) -> String {
     encode(&digest(&SHA256, password.as_bytes(), salt, rounds))
 }
 

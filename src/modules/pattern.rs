@@ -5,7 +5,7 @@ use crate::error::Result;
 use fancy_regex::Regex;
 use std::ops::Range;
 
-/// The groups of a match.
+/// The capture groups of a match.
 pub type Captures<'t> = fancy_regex::Captures<'t, str>;
 
 /// Limit for backtracking, so that a pattern cannot run for ever.
@@ -17,7 +17,7 @@ pub struct Pattern(Regex);
 
 impl Pattern {
     /// # Errors
-    /// The text is no regular expression.
+    /// The text is not a valid regular expression.
     pub fn new(text: &str) -> Result<Self> {
         Self::with_flags(text, "")
     }
@@ -25,7 +25,7 @@ impl Pattern {
     /// With inline flags such as `im`: ignore case, and let `^` and `$` match at each line.
     ///
     /// # Errors
-    /// The text is no regular expression.
+    /// The text is not a valid regular expression.
     pub fn with_flags(text: &str, flags: &str) -> Result<Self> {
         let mut translated = translate(text, flags.contains('m'));
         if !flags.is_empty() {
@@ -45,7 +45,7 @@ impl Pattern {
         self.0.captures(text).ok().flatten()
     }
 
-    /// All matches. As in Python, an empty one can directly follow one that is not empty.
+    /// All matches. As in Python, an empty match can directly follow a non-empty one.
     pub fn captures_iter<'t>(&self, text: &'t str) -> impl Iterator<Item = Captures<'t>> {
         let mut position = Some(0);
         std::iter::from_fn(move || {
@@ -72,10 +72,10 @@ impl Pattern {
         self.0.capture_names()
     }
 
-    /// Compares the groups in a replacement with those of the pattern.
+    /// Validates the group references in a replacement.
     ///
     /// # Errors
-    /// The pattern has no such group. [`Self::replace`] would take it for an empty one.
+    /// The pattern has no such group. [`Self::replace`] would treat it as empty.
     pub fn check_replacement(&self, replacement: &str) -> Result<()> {
         let is_known = |name: &str| match name.parse::<usize>() {
             Ok(number) => number <= self.group_count(),
@@ -162,8 +162,8 @@ fn parts(replacement: &str) -> Vec<Part<'_>> {
     parts
 }
 
-/// Translates Python's syntax into that of `fancy_regex`: `\Z`, `$` before a last line break, and `[`, `&` and `~` in
-/// classes, which `fancy_regex` takes for set operators.
+/// Translates Python's syntax into that of `fancy_regex`: `\Z`, `$` before a trailing newline, and `[`, `&` and `~` in
+/// character classes, which `fancy_regex` treats as set operators.
 fn translate(pattern: &str, is_multiline: bool) -> String {
     let is_multiline = is_multiline || has_multiline_flag(pattern);
     let mut out = String::with_capacity(pattern.len() + 8);
@@ -173,7 +173,7 @@ fn translate(pattern: &str, is_multiline: bool) -> String {
         match (c, is_in_class) {
             ('\\', _) => match chars.next() {
                 Some('Z') => out.push_str(r"\z"),
-                // In `fancy_regex`, `\<` and `\>` are the ends of words.
+                // In `fancy_regex`, `\<` and `\>` are word boundaries.
                 Some(next @ ('<' | '>')) => out.push(next),
                 Some(next) => out.extend(['\\', next]),
                 None => out.push('\\'),

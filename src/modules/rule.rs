@@ -18,52 +18,52 @@ pub enum Rule {
     AnyRequiredIf(&'static str, &'static str, &'static [&'static str]),
 }
 
-/// Compares the arguments of a task with the rules of its module.
+/// Validates the arguments of a task against the rules of its module.
 ///
 /// # Errors
-/// The arguments break a rule.
+/// The arguments violate a rule.
 pub fn check(rules: &[Rule], arguments: &Arguments) -> Result<()> {
-    let mistakes = rules.iter().filter_map(|rule| rule.mistake(arguments));
-    mistakes.map(ModuleError::new).next().map_or(Ok(()), Err)
+    let violations = rules.iter().filter_map(|rule| rule.violation(arguments));
+    violations.map(ModuleError::new).next().map_or(Ok(()), Err)
 }
 
 impl Rule {
-    fn mistake(self, arguments: &Arguments) -> Option<String> {
+    fn violation(self, arguments: &Arguments) -> Option<String> {
         let missing = |names: &[&'static str]| -> Vec<&'static str> {
             names.iter().copied().filter(|name| !arguments.has(name)).collect()
         };
         match self {
             Self::Exclusive(names) => {
-                let is_wrong = names.len() - missing(names).len() > 1;
-                is_wrong.then(|| format!("parameters are mutually exclusive: {}", names.join("|")))
+                let is_violated = names.len() - missing(names).len() > 1;
+                is_violated.then(|| format!("parameters are mutually exclusive: {}", names.join("|")))
             }
             Self::Together(names) => {
-                let is_wrong = (1..names.len()).contains(&missing(names).len());
-                is_wrong.then(|| format!("parameters are required together: {}", names.join(", ")))
+                let is_violated = (1..names.len()).contains(&missing(names).len());
+                is_violated.then(|| format!("parameters are required together: {}", names.join(", ")))
             }
             Self::AnyOf(names) => {
-                let is_wrong = missing(names).len() == names.len();
-                is_wrong.then(|| format!("one of the following is required: {}", names.join(", ")))
+                let is_violated = missing(names).len() == names.len();
+                is_violated.then(|| format!("one of the following is required: {}", names.join(", ")))
             }
             Self::Requires(name, names) => {
                 let missing = missing(names);
-                let is_wrong = !missing.is_empty() && arguments.has(name);
+                let is_violated = !missing.is_empty() && arguments.has(name);
                 let names = missing.join(", ");
-                is_wrong.then(|| format!("missing parameter(s) required by '{name}': {names}"))
+                is_violated.then(|| format!("missing parameter(s) required by '{name}': {names}"))
             }
             Self::RequiredIf(name, value, names) => {
                 let missing = missing(names);
-                let is_wrong = !missing.is_empty() && arguments.is_set_to(name, value);
+                let is_violated = !missing.is_empty() && arguments.is_set_to(name, value);
                 let names = missing.join(", ");
-                is_wrong.then(|| {
+                is_violated.then(|| {
                     format!("{name} is {value} but all of the following are missing: {names}")
                 })
             }
             Self::AnyRequiredIf(name, value, names) => {
-                let is_wrong =
+                let is_violated =
                     missing(names).len() == names.len() && arguments.is_set_to(name, value);
                 let names = names.join(", ");
-                is_wrong.then(|| {
+                is_violated.then(|| {
                     format!("{name} is {value} but any of the following are missing: {names}")
                 })
             }

@@ -1,4 +1,4 @@
-//! Splits command lines as Python's `shlex.split` does. Unlike in a shell, `#` starts no comment.
+//! Splits command lines as Python's `shlex.split` does. Unlike in a shell, `#` does not start a comment.
 
 use crate::ModuleError;
 
@@ -10,12 +10,12 @@ pub fn split_words(line: &str) -> Result<Vec<String>, ModuleError> {
     split(line).ok_or_else(|| ModuleError::new(format!("No closing quotation in: {line}")))
 }
 
-/// Converts the first words of a command line, to which others are added.
+/// Converts command-line arguments to owned strings.
 pub fn words(words: &[&str]) -> Vec<String> {
     words.iter().map(|word| (*word).to_owned()).collect()
 }
 
-/// The text as one word of a shell's command line.
+/// Quotes the text as a single shell word.
 pub fn quoted(text: &str) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }

@@ -1,4 +1,4 @@
-/// Ansible modules that mesoform does not have, and what playbooks can use instead. `*` matches any ending.
+/// Ansible modules that mesoform does not have, and what playbooks can use instead. `*` matches any suffix.
 const SUBSTITUTES: &[(&[&str], &str)] = &[
     (
         &["asa_*", "bigip_*", "eos_*", "ios_*", "junos_*", "netscaler*", "nxos_*"],

@@ -17,7 +17,7 @@ impl UnflushedFiles {
         self.paths.lock().unwrap_or_else(PoisonError::into_inner).extend(paths);
     }
 
-    /// Waits until the disk has all files, also those that another thread is flushing.
+    /// Waits until all files are synced to disk, including those that another thread is flushing.
     ///
     /// # Errors
     /// A file could not be flushed, by this call or by an earlier one.

@@ -26,9 +26,9 @@ pub struct Call {
     pub predicted: Predicted,
     /// Time limit for all commands and requests of the module together, in seconds.
     pub limit: Option<u64>,
-    /// For a new process of root: the user to which it switches before it runs the module.
+    /// The user that a child process, started as root, switches to before it runs the module.
     pub user: Option<String>,
-    /// `async`: the result also describes the job of the module.
+    /// `async`: the result includes the job status fields.
     #[serde(default)]
     pub is_async: bool,
     /// `poll: 0`: the module runs in the background.
@@ -65,8 +65,8 @@ impl Become {
     }
 }
 
-/// Modules with changes that check mode cannot predict, such as files of packages. If a later module misses something,
-/// check mode assumes that one of these or a custom module would have created it.
+/// Modules with changes that check mode cannot predict, such as files of packages. If a later module fails to find
+/// something, check mode assumes that one of these or a custom module would have created it.
 const UNPREDICTABLE_MODULES: &[&str] = &[
     "apk",
     "apt",
@@ -99,7 +99,7 @@ const UNPREDICTABLE_MODULES: &[&str] = &[
     "zypper",
 ];
 
-/// Modules that only write or read files, so that those of several calls can be flushed to the disk together. Other
+/// Modules that only write or read files, so that the writes of several calls can be flushed together. Other
 /// modules may depend on files that survive a crash, or replace their folders.
 const FILE_MODULES: &[&str] =
     &["blockinfile", "copy", "ini_file", "lineinfile", "replace", "stat", "template"];
@@ -133,7 +133,7 @@ impl Worker {
         }
     }
 
-    /// Waits until the disk has the files of all calls.
+    /// Waits until the files of all calls are synced to disk.
     ///
     /// # Errors
     /// A file could not be flushed.
@@ -177,7 +177,7 @@ impl Worker {
         let request = serde_json::to_vec(call).map_err(|e| ModuleError::new(e.to_string()))?;
         input.extend(request);
         let mut system = System::new()?;
-        // The other process first reports its own timeout.
+        // The margin lets the child process report its own timeout first.
         let timeout = |seconds: u64| Duration::from_secs(seconds.saturating_add(5));
         system.time_limit = call.limit.map(timeout);
         let output = system.run(&command.stdin(input))?;
@@ -227,7 +227,7 @@ fn run_as_current_user(
         packages.add_to(&mut result, &mut system);
     }
     if call.is_async {
-        background::add_ended_job(&mut result, &background::new_id());
+        background::add_finished_job_fields(&mut result, &background::new_id());
     }
     add_lines(&mut result);
     let is_true = |name: &str| result.get(name) == Some(&Value::Bool(true));
@@ -241,7 +241,7 @@ fn run_as_current_user(
 const LINE_ENDS: [char; 10] =
     ['\n', '\u{b}', '\u{c}', '\r', '\u{1c}', '\u{1d}', '\u{1e}', '\u{85}', '\u{2028}', '\u{2029}'];
 
-/// Adds the lines of `stdout` and `stderr`, which the results of all modules with such an output have.
+/// Adds `stdout_lines` and `stderr_lines` to a result that has `stdout` or `stderr`.
 fn add_lines(result: &mut Map<String, Value>) {
     for name in ["stdout", "stderr"] {
         let Some(Value::String(text)) = result.get(name) else { continue };
@@ -322,7 +322,7 @@ pub fn serve(mut from: impl Read, mut to: impl Write) -> Result<(), ModuleError>
     let mut call: Call =
         serde_json::from_slice(line).map_err(|e| ModuleError::new(format!("invalid call: {e}")))?;
     if let Some(file) = call.results_file.take() {
-        // The process outlives the session that has started it, which waits for this answer.
+        // The process outlives the session that has started it, which waits for this newline.
         let _ = nix::unistd::setsid();
         let _ = to.write_all(b"\n").and_then(|()| to.flush());
         return background::finish(&file, run_as_current_user(call, None, None).0);

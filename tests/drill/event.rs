@@ -6,19 +6,19 @@ use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
-const LIMIT: Duration = Duration::from_secs(240);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(240);
 /// How long a voter has no disk space.
-const DISK_FULL: Duration = Duration::from_secs(15);
+const DISK_FULL_DURATION: Duration = Duration::from_secs(15);
 const SMALL_DISK_MIB: u32 = 200;
 /// How long the host of a leader has no power: longer than its lease and than `AGENT_TIMEOUT`.
-const POWER_CUT: Duration = Duration::from_secs(20);
-/// Ends one instance of the app, if the host has any.
+const POWER_CUT_DURATION: Duration = Duration::from_secs(20);
+/// Kills one instance of the app, if the host has any.
 const KILL_TASK: &str = "kill -KILL $(pgrep -ox busybox) || true";
 /// If an agent is disconnected for less than this time, its tasks are not replaced: by default, the master removes an
 /// agent 12 s after its last response. That can be 4 s before the disconnection, and the agent needs time to reconnect.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// A fault, or work of the operator.
+/// A fault, or a maintenance operation.
 pub enum Event {
     Fault(Fault),
     /// A power cut of the host that `status --output json` names in this field, such as `leading_master`.
@@ -55,7 +55,7 @@ impl Event {
     }
 
     /// Whether the quorum loses its majority, so that the API may be unavailable.
-    pub fn ends_consensus(&self) -> bool {
+    pub fn loses_quorum(&self) -> bool {
         matches!(self, Self::PowerCutOfAll(_) | Self::DataLost(_))
     }
 
@@ -64,11 +64,10 @@ impl Event {
         matches!(self, Self::DataLost(_) | Self::Restart(_) | Self::Drain(_))
     }
 
-    /// Runs the event to its end, and returns the hosts whose instances may have ended or not
-    /// responded.
+    /// Runs the event to completion, and returns the hosts whose instances may have died or failed to respond.
     pub fn run(&self, rig: &Rig, cluster: &Cluster<'_>) -> Result<Vec<String>, String> {
         let name = |host: &Host| host.name().to_owned();
-        let operate = |words: &[&str]| {
+        let run_mesoform = |words: &[&str]| {
             let run = cluster.run(words);
             if run.success() { Ok(()) } else { Err(run.to_string()) }
         };
@@ -79,14 +78,14 @@ impl Event {
             }
             Self::LeaderPowerCut(leader) => {
                 let mut found = None;
-                eventually("the status names the leader", LIMIT, || {
+                eventually("the status names the leader", WAIT_TIMEOUT, || {
                     found = cluster.health()[*leader].as_str().and_then(|name| rig.find(name));
                     found.is_some()
                 });
                 let host = found.unwrap();
                 let leader = name(&host);
                 rig.log(&format!("the leader is {leader}"));
-                Fault::PowerCut { host, time: POWER_CUT }.inject(rig);
+                Fault::PowerCut { host, time: POWER_CUT_DURATION }.inject(rig);
                 Ok(vec![leader])
             }
             Self::TaskKilled(host) => {
@@ -95,12 +94,12 @@ impl Event {
             }
             Self::DiskFull { voter, task_host } => {
                 voter.move_voter_to_small_disk(SMALL_DISK_MIB);
-                eventually("all is well on a small disk", LIMIT, || cluster.status().success());
+                eventually("all is well on a small disk", WAIT_TIMEOUT, || cluster.status().success());
                 voter.fill_small_disk();
                 task_host.run(KILL_TASK);
-                std::thread::sleep(DISK_FULL);
+                std::thread::sleep(DISK_FULL_DURATION);
                 voter.empty_small_disk();
-                eventually("the voter is healthy again", LIMIT, || cluster.status().success());
+                eventually("the voter is healthy again", WAIT_TIMEOUT, || cluster.status().success());
                 voter.move_voter_to_own_disk();
                 Ok(vec![name(task_host)])
             }
@@ -115,23 +114,23 @@ impl Event {
             }
             Self::DataLost(voters) => {
                 let file = rig.dir().join("drill.backup").display().to_string();
-                operate(&["backup", "-o", &file])?;
+                run_mesoform(&["backup", "-o", &file])?;
                 for service in ["scheduler", "master", "quorum"] {
                     voters.iter().for_each(|host| host.service(service).stop());
                 }
                 for host in voters {
                     host.run("rm -r /var/lib/mesoform/quorum/*").expect_success();
                 }
-                operate(&["restore", &file, "--yes"])?;
+                run_mesoform(&["restore", &file, "--yes"])?;
                 Ok(Vec::new())
             }
             Self::Restart(service) => {
-                operate(&["restart", service])?;
+                run_mesoform(&["restart", service])?;
                 Ok(Vec::new())
             }
             Self::Drain(host) => {
-                operate(&["drain", host.name()])?;
-                operate(&["undrain", host.name()])?;
+                run_mesoform(&["drain", host.name()])?;
+                run_mesoform(&["undrain", host.name()])?;
                 Ok(vec![name(host)])
             }
         }

@@ -32,10 +32,10 @@ const MAX_API_GAP: Duration = Duration::from_secs(2);
 const MAX_SHORTAGE: Duration = Duration::from_secs(2);
 /// The longest time until the instances of a failed host are replaced.
 const MAX_REPLACEMENT: Duration = Duration::from_secs(15);
-/// The additional time on a machine whose processes always have to wait for a CPU or a disk.
-const MAX_DELAY: Duration = Duration::from_secs(45);
+/// Added to `MAX_REPLACEMENT` in proportion to the time in which the machine's processes wait for a CPU or a disk.
+const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
 /// Time limit for the cluster to recover after a fault.
-const RECOVERY_LIMIT: Duration = Duration::from_secs(240);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(240);
 /// Time limit after the recovery until exactly the expected tasks run.
 const TASKS_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -105,7 +105,7 @@ impl Drill<'_> {
             failures.push(error);
             Vec::new()
         });
-        eventually("all is well", RECOVERY_LIMIT, || self.cluster.status().success());
+        eventually("all is well", RECOVERY_TIMEOUT, || self.cluster.status().success());
         let recovery = began.elapsed();
         failures.extend(self.wait_for_expected_tasks().err());
         let outages = self.observer.take_outages();
@@ -117,7 +117,7 @@ impl Drill<'_> {
             outages.shortage.as_secs_f32(),
             outages.answers
         ));
-        let max_replacement = MAX_REPLACEMENT + MAX_DELAY.mul_f64(load.share());
+        let max_replacement = MAX_REPLACEMENT + MAX_LOAD_DELAY.mul_f64(load.share());
         failures.extend(unexpected_effects(event, &affected_hosts, &outages, max_replacement));
         if !failures.is_empty() {
             failures.iter().for_each(|failure| self.rig.log(&format!("   FAILED: {failure}")));
@@ -132,23 +132,23 @@ impl Drill<'_> {
         loop {
             let known = self.cluster.app(APP).tasks().into_iter().map(|task| task.id);
             let known: BTreeSet<String> = known.collect();
-            let (mut running, mut doubled) = (BTreeSet::new(), Vec::new());
+            let (mut running, mut extra_tasks) = (BTreeSet::new(), Vec::new());
             for host in self.hosts {
                 for task in host.web_server_tasks() {
                     if !known.contains(&task) || running.contains(&task) {
-                        doubled.push(format!("{task} on {}", host.name()));
+                        extra_tasks.push(format!("{task} on {}", host.name()));
                     }
                     running.insert(task);
                 }
             }
             let lost: Vec<&String> = known.difference(&running).collect();
-            if known.len() == INSTANCES && lost.is_empty() && doubled.is_empty() {
+            if known.len() == INSTANCES && lost.is_empty() && extra_tasks.is_empty() {
                 return Ok(());
             }
             if start.elapsed() > TASKS_TIMEOUT {
                 return Err(format!(
-                    "{} of {INSTANCES} instances are said to run; of these do not run: {lost:?}; running too \
-                     often, or unknown: {doubled:?}",
+                    "{} of {INSTANCES} instances are listed as running; listed but not running: {lost:?}; \
+                     duplicate or unknown: {extra_tasks:?}",
                     known.len()
                 ));
             }
@@ -156,7 +156,7 @@ impl Drill<'_> {
         }
     }
 
-    /// Writes the services' logs of this round to a folder, for the search for the cause.
+    /// Writes the services' logs of this round to a folder, for debugging.
     fn keep_logs(&self, round: usize, time: Duration) {
         let folder = std::env::temp_dir().join(format!("mesoform-drill-{}", self.seed));
         fs::create_dir_all(&folder).unwrap();
@@ -171,7 +171,7 @@ impl Drill<'_> {
     }
 }
 
-/// What must not happen during `event`, apart from lost and doubled tasks.
+/// Describes the outages that `event` must not cause. Lost and duplicate tasks are checked separately.
 fn unexpected_effects(
     event: &Event,
     affected_hosts: &[String],
@@ -179,12 +179,12 @@ fn unexpected_effects(
     max_replacement: Duration,
 ) -> Vec<String> {
     let mut failures = Vec::new();
-    if outages.api_gap > MAX_API_GAP && !event.ends_consensus() {
-        failures.push(format!("the API was away for {:.1} s", outages.api_gap.as_secs_f32()));
+    if outages.api_gap > MAX_API_GAP && !event.loses_quorum() {
+        failures.push(format!("the API was unavailable for {:.1} s", outages.api_gap.as_secs_f32()));
     }
     let is_too_long = match event.keeps_app_running() {
         true => outages.shortage > MAX_SHORTAGE,
-        false => outages.shortage > max_replacement && !event.ends_consensus(),
+        false => outages.shortage > max_replacement && !event.loses_quorum(),
     };
     if is_too_long {
         let seconds = outages.shortage.as_secs_f32();

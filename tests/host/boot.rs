@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 
-use super::{Host, Inner, Powered, files};
+use super::{Host, Inner, Processes, files};
 use crate::cgroup;
 use crate::network::{BRIDGE, Network};
 use crate::wait::eventually;
 
 /// An idle machine boots a host in 3 to 5 s. Several hosts may boot at the same time.
-const BOOT_LIMIT: Duration = Duration::from_secs(180);
+const BOOT_TIMEOUT: Duration = Duration::from_secs(180);
 
 /// Resources of the rig that a new host uses.
 pub(crate) struct RigResources<'a> {
-    /// Read-only folders below the host's disk, the upper ones first.
+    /// The lower layers of the host's overlay file system, topmost first.
     pub layers: &'a [&'a Path],
     pub dir: &'a Path,
     pub network: &'a Network,
@@ -49,7 +49,7 @@ impl Host {
 
     /// Replaces the disk of a host without power by a new one.
     pub(crate) fn replace_disk(&self) {
-        eventually("the old disk is not in use", BOOT_LIMIT, || {
+        eventually("the old disk is not in use", BOOT_TIMEOUT, || {
             umount2(&self.root(), MntFlags::UMOUNT_NOFOLLOW).is_ok()
         });
         for part in ["upper", "work"] {
@@ -75,7 +75,7 @@ impl Host {
     pub fn boot(&self) -> Duration {
         self.power_on();
         self.configure_address();
-        eventually(&format!("{} answers", self.name()), BOOT_LIMIT, || {
+        eventually(&format!("{} answers", self.name()), BOOT_TIMEOUT, || {
             assert!(self.has_power(), "{} ended at boot:\n{}", self.name(), self.console());
             self.inner.network.has_sshd(self.address())
         })
@@ -109,6 +109,6 @@ impl Host {
         command.args(self.init_arguments());
         command.stdin(Stdio::null()).stderr(console.try_clone().unwrap()).stdout(console);
         let nspawn = command.spawn().unwrap();
-        *self.running() = Some(Powered { nspawn, init: None });
+        *self.running() = Some(Processes { nspawn, init: None });
     }
 }

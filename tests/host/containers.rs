@@ -61,7 +61,7 @@ impl Host {
         vec![
             format!("--bind={}:{storage_path}", storage.display()),
             "--system-call-filter=@keyring".to_owned(),
-            // The default only with `-b`, which would start systemd directly.
+            // nspawn uses this signal by default only with `-b`, which would start systemd directly.
             "--kill-signal=SIGRTMIN+3".to_owned(),
             format!("/{INIT}"),
         ]

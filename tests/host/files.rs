@@ -31,7 +31,7 @@ pub(super) fn write(host: &Host) {
 pub(super) fn put(root: &Path, path: &str, text: &str, mode: u32) {
     let file = root.join(path);
     fs::create_dir_all(file.parent().unwrap()).unwrap();
-    // The base image may have a link that points out of the root folder.
+    // The base image may have a symlink that points out of the root folder.
     let _ = fs::remove_file(&file);
     fs::write(&file, text).unwrap();
     fs::set_permissions(&file, fs::Permissions::from_mode(mode)).unwrap();
@@ -59,7 +59,7 @@ fn create_host_key(host: &Host, root: &Path) {
     let key = root.join("etc/ssh/ssh_host_ed25519_key");
     let mut generate = Command::new("ssh-keygen");
     generate.args(["-q", "-t", "ed25519", "-N", "", "-C", host.name(), "-f"]).arg(&key);
-    run(&mut generate, super::COMMAND_LIMIT).expect_success();
+    run(&mut generate, super::COMMAND_TIMEOUT).expect_success();
     let public = fs::read_to_string(key.with_extension("pub")).unwrap();
     let line = format!("{} {public}", host.address());
     use std::io::Write;

@@ -9,7 +9,7 @@ use crate::network::Network;
 use crate::run::{Run, run};
 use crate::wait::eventually;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Host {
     /// Drops all packets between this host and the address.
@@ -30,14 +30,14 @@ impl Host {
 
     /// Sets the address of an emulated host, whose systemd cannot do this.
     pub(super) fn configure_address(&self) {
-        // The image of emulated hosts disables networkd with this link.
+        // The image of emulated hosts masks networkd with this symlink.
         let networkd = self.root().join("etc/systemd/system/systemd-networkd.service");
         if !networkd.is_symlink() {
             return;
         }
         let address = format!("address replace {}/24 dev host0", self.address());
         for line in [address.as_str(), "link set host0 up"] {
-            eventually(&format!("{}: ip {line}", self.name()), LIMIT, || self.ip(line));
+            eventually(&format!("{}: ip {line}", self.name()), COMMAND_TIMEOUT, || self.ip(line));
         }
     }
 
@@ -46,14 +46,14 @@ impl Host {
         let Some(init) = self.init() else { return false };
         let mut command = Command::new("nsenter");
         command.args(["-t", &init.to_string(), "-n", "--", "ip"]).args(line.split(' '));
-        run(&mut command, LIMIT).success()
+        run(&mut command, COMMAND_TIMEOUT).success()
     }
 
     fn iptables(&self, verb: &[&str], rule: &[String]) -> Run {
         let init = self.init().expect("the host has no power").to_string();
         let mut command = Command::new("nsenter");
         command.args(["-t", &init, "-n", "--", "iptables", "-w", "60"]).args(verb).args(rule);
-        run(&mut command, LIMIT)
+        run(&mut command, COMMAND_TIMEOUT)
     }
 }
 
@@ -74,7 +74,7 @@ pub(super) fn disconnect(network: &Network, machine: &str) {
 pub(super) fn interface(network: &Network, machine: &str) -> Option<String> {
     let links = network.ip("-o link show master br0").stdout;
     let full_name = format!("vb-{machine}");
-    // Other names may begin with this one.
+    // Compares whole words, since `full_name` may be a prefix of other names.
     let mut lines = links.lines();
     let line = lines.find(|line| words(line).any(|word| word == full_name))?;
     words(line).find(|word| word.starts_with("vb-")).map(str::to_owned)

@@ -31,7 +31,7 @@ fn direct_dependencies() -> BTreeSet<String> {
     let packages = metadata["packages"].as_array().unwrap().iter();
     packages
         .flat_map(|package| package["dependencies"].as_array().unwrap())
-        .map(|need| need["name"].as_str().unwrap().to_owned())
+        .map(|dependency| dependency["name"].as_str().unwrap().to_owned())
         .filter(|name| !name.starts_with("mesoform"))
         .collect()
 }

@@ -34,7 +34,7 @@ const PROVISIONING: &[&str] = &[
 /// The services, which must not depend on each other.
 const SERVICES: &[&str] = &["scheduler", "master", "agent", "quorum"];
 /// Crates that only one service may use, and that service.
-const PARTS: &[(&str, &str)] = &[("fetch", "agent")];
+const SERVICE_PRIVATE_CRATES: &[(&str, &str)] = &[("fetch", "agent")];
 /// Crates for both groups, from top to bottom.
 const COMMON: &[&str] = &[
     "coordination",
@@ -54,15 +54,15 @@ const BANNED: &[&str] = &["aws-lc-sys", "aws-lc-rs", "openssl-sys", "libsqlite3-
 
 #[test]
 fn crates_import_only_lower_crates() {
-    let mut wrong = Vec::new();
+    let mut violations = Vec::new();
     for (name, imports) in imports() {
         for import in imports {
             if let Some(cause) = rejection_reason(&name, &import) {
-                wrong.push(format!("{name} -> {import}: {cause}"));
+                violations.push(format!("{name} -> {import}: {cause}"));
             }
         }
     }
-    assert!(wrong.is_empty(), "these imports are not allowed:\n{}", wrong.join("\n"));
+    assert!(violations.is_empty(), "these imports are not allowed:\n{}", violations.join("\n"));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn rejection_reason(name: &str, import: &str) -> Option<&'static str> {
         let is_allowed = position(COMMON, name).is_none() || is_lower(COMMON);
         return (!is_allowed).then_some("it imports a crate above it");
     }
-    if let Some((_, service)) = PARTS.iter().find(|(part, _)| *part == import) {
+    if let Some((_, service)) = SERVICE_PRIVATE_CRATES.iter().find(|(part, _)| *part == import) {
         return (name != *service).then_some("it belongs to another service");
     }
     if position(PROVISIONING, import).is_some() {
@@ -121,11 +121,11 @@ fn imports() -> BTreeMap<String, Vec<String>> {
             package["name"] != "mesoform-tests" && package["name"] != "mesoform-benches"
         })
         .map(|package| {
-            let needs = package["dependencies"].as_array().unwrap().iter();
-            let needs = needs.filter(|need| need["kind"] != "dev");
+            let dependencies = package["dependencies"].as_array().unwrap().iter();
+            let dependencies = dependencies.filter(|dependency| dependency["kind"] != "dev");
             (
                 crate_name(&package["name"]).unwrap(),
-                needs.filter_map(|need| crate_name(&need["name"])).collect(),
+                dependencies.filter_map(|dependency| crate_name(&dependency["name"])).collect(),
             )
         })
         .collect()

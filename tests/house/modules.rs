@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The crates that are checked. Add each crate that has no cycles, until all are here.
-const CHECKED: &[&str] = &[
+const CHECKED_CRATES: &[&str] = &[
     "src/agent",
     "src/cloudconfig",
     "src/coordination",
@@ -32,7 +32,7 @@ type Imports = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
 fn modules_have_no_import_cycles() {
-    let cycles = CHECKED.iter().flat_map(|folder| {
+    let cycles = CHECKED_CRATES.iter().flat_map(|folder| {
         let imports = cycles(imports(&repository().join(folder))).into_iter();
         imports.map(move |(module, others)| format!("{folder}: {module} imports {others:?}"))
     });

@@ -4,7 +4,7 @@ use super::markdown::{Document, code};
 use super::repository;
 use std::collections::BTreeSet;
 
-/// Metrics of the quorum, log targets and a setting of `ansible.cfg`, which look like variables, and their prefix.
+/// Words that only look like variables: the bare prefix, quorum metrics, log targets and an `ansible.cfg` setting.
 const EXCEPTIONS: [&str; 5] = [
     "mesoform_",
     "mesoform_dialect",

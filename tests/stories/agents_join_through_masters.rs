@@ -7,7 +7,7 @@ use mesoform_tests::{Rig, eventually};
 
 use crate::boots_from_user_data::has_joined;
 
-const LIMIT: Duration = Duration::from_secs(400);
+const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
 fn agents_join_through_masters() {
@@ -26,7 +26,7 @@ fn agents_join_through_masters() {
     let document = cluster.run(&render).expect_success().stdout;
     agent.write_user_data(&document);
     agent.boot();
-    eventually("the agent has joined", LIMIT, || has_joined(&agent));
+    eventually("the agent has joined", TIMEOUT, || has_joined(&agent));
     rig.log("the agent has joined");
     cluster.expect_healthy();
     cluster.create_web("/web", 1).expect_answers(1);
@@ -36,12 +36,12 @@ fn agents_join_through_masters() {
     copy.write_user_data(&document);
     copy.boot();
     let refused = "journalctl -u mesoform-master -o cat | grep 'this token was used on'";
-    eventually("the copy is refused", LIMIT, || master.run(refused).success());
+    eventually("the copy is refused", TIMEOUT, || master.run(refused).success());
     assert!(!copy.run("ls /etc/mesoform/pki/agent.crt").success());
     let log = "journalctl -u mesoform-join -o cat";
-    eventually("the log of the copied host contains the reason", LIMIT, || {
+    eventually("the log of the copied host contains the reason", TIMEOUT, || {
         copy.run(log).has_output("this token was used on")
     });
-    // Tokens begin like this.
+    // The log must not contain a token. All tokens have this prefix.
     assert!(!copy.run(log).has_output("mesoform-join-1"));
 }

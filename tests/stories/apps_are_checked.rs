@@ -107,7 +107,7 @@ fn https_is_checked_in_the_network_of_a_container(rig: &Rig, cluster: &Cluster<'
             { "containerPath": "/tls", "hostPath": "/srv/tls", "mode": "RO" },
         ],
     });
-    // The page that makes the instance unhealthy ends the server.
+    // Here, `/cgi-bin/ill` makes the instance unhealthy by killing the HTTPS server.
     let web = WEB.replace("rm ../health", "kill $(cat ../server)");
     let check = without_delays(json!({ "protocol": "MESOS_HTTPS", "port": 8443 }));
     let definition = json!({

@@ -16,7 +16,7 @@ from cloudinit.cmd.main import main
 for words in [['init', '--local'], ['init'], ['modules', '--mode=config'], ['modules', '--mode=final']]:
     main(['cloud-init', *words])
 ";
-/// Disables what cloud-init does without a request in the document, and mesoform does not.
+/// Disables cloud-init's default actions, which mesoform does not take unless the document asks for them.
 const NO_DEFAULT_MODULES: &str =
     "users: []\ndisable_root: true\ngrowpart: {mode: 'off'}\nresize_rootfs: false\n";
 
@@ -56,7 +56,7 @@ fn as_cloud_init_does() {
 /// Documents that fail for both in this environment, and mesoform's error message.
 const EXPECTED_FAILURES: [(&str, &str); 1] = [("locale", "invalid locale settings")];
 
-/// Why a document was not applied, or did not fail as expected.
+/// Returns an error message if applying the document failed unexpectedly, or did not fail as expected.
 fn failure(cloud_init: &Host, name: &str, applied: &mesoform_tests::Run) -> Option<String> {
     let log = fs::read_to_string(cloud_init.root().join("var/log/cloud-init.log")).unwrap();
     if log.contains("Failed loading yaml") {
@@ -100,7 +100,7 @@ fn create_host(rig: &Rig, name: &str) -> Host {
     put("etc/hostname", "tree\n");
     put("etc/hosts", "127.0.0.1 localhost\n127.0.1.1 tree\n");
     put("etc/cloud/cloud.cfg.d/99-tree.cfg", NO_DEFAULT_MODULES);
-    // Makes files equal that differ between hosts of the rig.
+    // Overwrites or removes the files that differ between hosts of the rig.
     put("etc/machine-id", "0123456789abcdef0123456789abcdef\n");
     for path in ["root/.ssh", "etc/ssh", "etc/systemd/network"] {
         fs::remove_dir_all(host.root().join(path)).unwrap();
@@ -128,8 +128,8 @@ echo 'deb [trusted=yes] file:/srv/archive ./' >/etc/apt/sources.list"#;
 
 fn write_user_data(host: &Host, text: &str) {
     host.write_user_data(text);
-    // Without a host name in the document, cloud-init sets this one, and mesoform keeps the present one (`tree`).
-    // A name in the document replaces any other one.
+    // Without a host name in the document, cloud-init uses `local-hostname`, and mesoform keeps the current name
+    // (`tree`). A name in the document overrides both.
     let file = host.root().join("var/lib/cloud/seed/nocloud/meta-data");
     let named = ["hostname:", "fqdn:"].iter().any(|key| text.contains(&format!("\n{key}")));
     let named = named && !text.contains("preserve_hostname");

@@ -11,7 +11,7 @@ use crate::lost_connection::FIND_INCOMPLETE_FILES;
 use crate::suggested_commands::commands_for;
 
 const THREE_HOSTS: &str = "[masters]\nh1 zoo_id=1\nh2 zoo_id=2\nh3 zoo_id=3\n\n[agents]\nh[1:3]\n";
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn unreachable_and_unauthorized_hosts_are_refused() {
@@ -213,21 +213,21 @@ fn up_continues_after_a_full_disk() {
     let Some(rig) = Rig::new("up_continues_after_a_full_disk") else { return };
     let h1 = rig.host("h1");
     let cluster = rig.cluster("[masters]\nh1\n\n[agents]\nh1\n");
-    for (place, inodes) in [("/opt", 4), ("/var/lib/mesoform", 6), ("/etc/mesoform", 7)] {
+    for (mount_point, inodes) in [("/opt", 4), ("/var/lib/mesoform", 6), ("/etc/mesoform", 7)] {
         let small = format!(
-            "mkdir -p {place} && mount -t tmpfs -o size=2g,nr_inodes={inodes} none {place}"
+            "mkdir -p {mount_point} && mount -t tmpfs -o size=2g,nr_inodes={inodes} none {mount_point}"
         );
         h1.run(&small).expect_success();
         let full = cluster.up().expect_problem().expect_output("h1: failed: ");
-        let full = full.expect_output("the disk is full").expect_output(place);
+        let full = full.expect_output("the disk is full").expect_output(mount_point);
         println!("{}", full.stderr);
         full.expect_output("df -i");
-        assert_eq!(h1.run(FIND_INCOMPLETE_FILES).expect_success().text(), "", "{place}");
+        assert_eq!(h1.run(FIND_INCOMPLETE_FILES).expect_success().text(), "", "{mount_point}");
         // The session on the host ends shortly after the command.
         let is_unlocked = || h1.run("test ! -e /var/lib/mesoform/lock").success();
-        eventually("the host is unlocked", LIMIT, is_unlocked);
-        if place != "/etc/mesoform" {
-            h1.run(&format!("umount {place}")).expect_success();
+        eventually("the host is unlocked", TIMEOUT, is_unlocked);
+        if mount_point != "/etc/mesoform" {
+            h1.run(&format!("umount {mount_point}")).expect_success();
         }
     }
     // After space was freed, `up` completes the changes.
@@ -254,7 +254,7 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
         "the disk with the data of its agent is full, so tasks cannot start or \
         write files; free some space in {folder}"
     );
-    eventually("the status names the folder", LIMIT, || cluster.status().has_output(&message));
+    eventually("the status names the folder", TIMEOUT, || cluster.status().has_output(&message));
     host.run(&format!("rm {folder}/ballast")).expect_success();
     web.expect_answers(1);
     cluster.expect_healthy();
@@ -269,7 +269,7 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
 /// The keys of a client fill the disk of the only voter. The commands that `status` suggests free the space again.
 fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     host.move_voter_to_small_disk(96);
-    eventually("all is well on a small disk", LIMIT, || cluster.status().success());
+    eventually("all is well on a small disk", TIMEOUT, || cluster.status().success());
     cluster.fill_voters(&[host]).expect_output("database space exceeded");
     let commands = commands_for(cluster, "h1: the disk with its voter's data is nearly full");
     let [delete, compact] = &commands[..] else { panic!("{commands:?}") };
@@ -280,10 +280,10 @@ fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     let deleted = run(delete, &["filler/", "--prefix", "--write-out=json"]);
     let deleted: Value = serde_json::from_str(deleted.text()).unwrap();
     run(compact, &[&deleted["header"]["revision"].to_string()]);
-    eventually("all is well", LIMIT, || cluster.status().success());
+    eventually("all is well", TIMEOUT, || cluster.status().success());
     cluster.etcdctl(&[host], &["put", "story", "again"]).expect_success();
     host.move_voter_to_own_disk();
-    eventually("all is well on its own disk", LIMIT, || cluster.status().success());
+    eventually("all is well on its own disk", TIMEOUT, || cluster.status().success());
 }
 
 /// First, another program uses the new port. Then the scheduler runs with the old port, as after an interrupted `up`.
@@ -320,14 +320,14 @@ fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
 fn start_server(host: &Host, port: u16, unit: &str, command: &str) {
     host.run(&format!("systemd-run --quiet --unit={unit} {command}")).expect_success();
     let connect = format!("bash -c '</dev/tcp/127.0.0.1/{port}'");
-    eventually("the server listens", LIMIT, || host.run(&connect).success());
+    eventually("the server listens", TIMEOUT, || host.run(&connect).success());
 }
 
 /// The files that a refused `up` must not change.
 fn files(hosts: &[Host]) -> Vec<FileListing> {
     let changed_by_services = ["/var/lib/mesoform/quorum/", "/var/lib/mesoform/agent/agent.json"];
-    let of = |host: &Host| host.list_with_times().without(&changed_by_services);
-    hosts.iter().map(of).collect()
+    let list_files = |host: &Host| host.list_with_times().without(&changed_by_services);
+    hosts.iter().map(list_files).collect()
 }
 
 fn expect_unchanged(before: &[FileListing], hosts: &[Host]) {

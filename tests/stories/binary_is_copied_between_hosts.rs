@@ -5,7 +5,7 @@ use std::time::Duration;
 use mesoform_tests::{Host, Rig, Run, eventually};
 use serde_json::Value;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const UPLINK: &str = "20mbit";
 /// Finds the process that serves the binary, but not the shell that runs this command.
 const FIND_SERVER: &str = "pgrep -f 'mesoform pass-[o]n'";
@@ -14,7 +14,7 @@ const FIND_SERVER: &str = "pgrep -f 'mesoform pass-[o]n'";
 fn binary_is_copied_between_hosts() {
     let Some(rig) = Rig::new("binary_is_copied_between_hosts") else { return };
     let mut hosts = ten_hosts(&rig, 1).to_vec();
-    // As many as in docs/performance.md.
+    // The long run uses 20 hosts, like the measurement in docs/performance.md.
     if std::env::var("MESOFORM_LONG").as_deref() == Ok("1") {
         hosts.extend(ten_hosts(&rig, 11));
     }
@@ -58,12 +58,12 @@ fn binary_reaches_hosts_with_download_problems() {
     rig.slow_uplink(UPLINK);
 
     let mut up = rig.start_mesoform(&["up", "-i", "cluster.ini", "--output", "json"]);
-    eventually("the isolated host has tried", LIMIT, || {
+    eventually("the isolated host has tried", TIMEOUT, || {
         !up.is_running() || has_event(&up.stdout(), isolated, "the download from")
     });
     // The agent of this host has to reach the masters.
     others.for_each(|other| rig.connect(isolated, other));
-    let up = up.wait(LIMIT).expect_success();
+    let up = up.wait(TIMEOUT).expect_success();
     for host in [bare, isolated, corrupting] {
         assert!(
             has_event(&up.stdout, host, "downloading the binary from h1"),
@@ -95,7 +95,7 @@ fn host_that_serves_the_binary_dies() {
     let find_partial_file = "ls /opt/mesoform/versions/*/.arriving.*";
     let serving_host = || hosts.iter().find(|host| host.run(FIND_SERVER).success());
     let mut first = None;
-    eventually("other hosts download from the first", LIMIT, || {
+    eventually("other hosts download from the first", TIMEOUT, || {
         assert!(up.is_running(), "the copying ended too early");
         first = serving_host();
         first.is_some_and(|first| {
@@ -106,7 +106,7 @@ fn host_that_serves_the_binary_dies() {
     let first = first.unwrap();
     rig.log(&format!("{} serves the binary, and loses its power", first.name()));
     first.kill();
-    let up = up.wait(2 * LIMIT).expect_unreachable();
+    let up = up.wait(2 * TIMEOUT).expect_unreachable();
     let rest = || hosts.iter().filter(|host| host.name() != first.name());
     assert!(rest().any(|host| has_event(&up.stdout, host, "the download from")), "{up}");
     for host in rest() {
@@ -138,6 +138,6 @@ fn has_event(events: &str, host: &Host, message: &str) -> bool {
 
 fn expect_no_server(hosts: &[Host]) {
     for host in hosts {
-        eventually("no host serves the binary", LIMIT, || !host.run(FIND_SERVER).success());
+        eventually("no host serves the binary", TIMEOUT, || !host.run(FIND_SERVER).success());
     }
 }

@@ -8,7 +8,7 @@ use mesoform_tests::{Host, Rig, eventually};
 
 use crate::boots_from_user_data::has_joined;
 
-const LIMIT: Duration = Duration::from_secs(400);
+const TIMEOUT: Duration = Duration::from_secs(400);
 /// Succeeds if systemd has started the units that need no other host. The story would not notice if `up` had to start
 /// them, since it ignores [`START_UNIT`] in the changes.
 const STARTED: &str = "! systemctl show --property ActiveState mesoform-quorum mesoform-agent | \
@@ -47,7 +47,7 @@ fn boot_document_has_same_result_as_up() {
         }
     });
     for host in [&h1, &h2] {
-        eventually("the host has joined and started its services", LIMIT, || {
+        eventually("the host has joined and started its services", TIMEOUT, || {
             has_joined(host) && host.run(STARTED).success()
         });
     }

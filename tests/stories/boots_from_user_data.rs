@@ -6,7 +6,7 @@ use std::time::Duration;
 use mesoform_tests::{Host, Rig, eventually};
 
 /// cloud-init needs a while on a busy machine.
-const LIMIT: Duration = Duration::from_secs(400);
+const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
 fn boots_from_user_data() {
@@ -32,19 +32,19 @@ fn boots_from_user_data() {
 
     let [h1, h2, h3] = &hosts;
     h3.boot();
-    eventually("cloud-init is done with the last host", LIMIT, || is_document_applied(h3));
+    eventually("cloud-init is done with the last host", TIMEOUT, || is_document_applied(h3));
     rig.log("one host has booted, and no server is running");
     assert!(!has_joined(h3));
     let inventory = cluster.inventory().display().to_string();
     let server = rig.start_mesoform(&["serve", "-i", &inventory, "--listen", &address]);
-    eventually("the first host has joined", LIMIT, || has_joined(h3));
+    eventually("the first host has joined", TIMEOUT, || has_joined(h3));
     h1.boot();
-    eventually("the second host has joined", LIMIT, || has_joined(h1));
+    eventually("the second host has joined", TIMEOUT, || has_joined(h1));
     rig.log("two hosts have joined; the quorum waits for the third");
     h2.boot();
-    eventually("all hosts have joined", LIMIT, || has_joined(h2));
+    eventually("all hosts have joined", TIMEOUT, || has_joined(h2));
     let leads = || cluster.call_api("GET", "/v2/leader", None).status == 200;
-    eventually("a scheduler leads", LIMIT, leads);
+    eventually("a scheduler leads", TIMEOUT, leads);
     cluster.create_web("/web", 3).expect_answers(3);
     rig.log("the cluster runs an app");
     drop(server);

@@ -9,7 +9,7 @@ use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
 use crate::services_restart::services_restart;
 use crate::suggested_commands::{expect_logs, run_suggested_commands};
 
-const LIMIT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 const SERVICES: [&str; 4] = ["quorum", "master", "scheduler", "agent"];
 /// The certificate that each port presents.
 const PORTS: [(u16, &str); 7] = [
@@ -54,7 +54,7 @@ fn certificates_renew_themselves() {
         host.run("mv /etc/mesoform/pki/issuer.key /root").expect_success();
         run_timer_often(host);
     }
-    eventually("the status warns that certificates are not renewed", LIMIT, || {
+    eventually("the status warns that certificates are not renewed", TIMEOUT, || {
         cluster.status().has_output("its certificates have not been renewed since")
     });
     expect_logs(&hosts, &cluster.status());
@@ -65,9 +65,9 @@ fn certificates_renew_themselves() {
     for host in &hosts {
         for role in SERVICES {
             let what = format!("{} has a new certificate of the {role}", host.name());
-            eventually(&what, LIMIT, || is_long_lived(host, role));
-            let signed = format!("openssl x509 -noout -issuer -in /etc/mesoform/pki/{role}.crt");
-            host.run(&signed).expect_success().expect_output("issuer@");
+            eventually(&what, TIMEOUT, || is_long_lived(host, role));
+            let print_issuer = format!("openssl x509 -noout -issuer -in /etc/mesoform/pki/{role}.crt");
+            host.run(&print_issuer).expect_success().expect_output("issuer@");
         }
     }
     rig.log("all certificates are renewed");
@@ -77,7 +77,7 @@ fn certificates_renew_themselves() {
             .expect_success();
     }
     assert_eq!(self::pids(&hosts), pids, "nothing was restarted");
-    eventually("the warnings have ended", LIMIT, || {
+    eventually("the warnings have ended", TIMEOUT, || {
         let status = cluster.status();
         status.success() && !status.has_output("warning")
     });
@@ -116,7 +116,7 @@ fn up_replaces_missing_certificates(cluster: &Cluster<'_>, hosts: &[Host]) {
     for role in SERVICES.iter().chain(&["ca"]) {
         assert!(status.has_output(&format!(r#""role":"{role}""#)), "{status}");
     }
-    // The beginning of a date.
+    // `not_after` is a date: its year begins with 2.
     assert!(status.has_output(r#""not_after":"2"#), "{status}");
 
     let pids = pids(hosts);
@@ -180,7 +180,7 @@ fn expect_certificates_in_use(host: &Host) {
         let connect = format!("openssl s_client -connect 127.0.0.1:{port} </dev/null 2>/dev/null");
         let file = host.root().join(format!("etc/mesoform/pki/{role}.crt"));
         let what = format!("{} presents the new certificate at {port}", host.name());
-        eventually(&what, LIMIT, || {
+        eventually(&what, TIMEOUT, || {
             let presented = first_certificate(&host.run(&connect).stdout);
             presented.is_some()
                 && presented == first_certificate(&fs::read_to_string(&file).unwrap())
@@ -196,6 +196,6 @@ fn first_certificate(text: &str) -> Option<String> {
 }
 
 fn pids(hosts: &[Host]) -> Vec<i32> {
-    let of = |host: &Host| SERVICES.map(|service| host.service(service).pid());
-    hosts.iter().flat_map(of).collect()
+    let service_pids = |host: &Host| SERVICES.map(|service| host.service(service).pid());
+    hosts.iter().flat_map(service_pids).collect()
 }

@@ -2,8 +2,8 @@
 
 use mesoform_tests::{Changes, Cluster, Host, Rig, Run};
 
-const BEFORE: &str = "[masters]\nh1\n\n[agents]\nh1\nh2\n";
-const AFTER: &str = "[masters]\nh1\n\n[agents]\nh1\nh2 mesoform_attributes='rack:blue'\nh3\n\n\
+const INITIAL_INVENTORY: &str = "[masters]\nh1\n\n[agents]\nh1\nh2\n";
+const CHANGED_INVENTORY: &str = "[masters]\nh1\n\n[agents]\nh1\nh2 mesoform_attributes='rack:blue'\nh3\n\n\
                      [all:vars]\nmesoform_scheduler_port=8081\n";
 
 #[test]
@@ -12,11 +12,11 @@ fn check_predicts_up() {
     let hosts @ [h1, h2, h3] = &rig.hosts(["h1", "h2", "h3"]);
 
     // New hosts.
-    let cluster = rig.cluster(BEFORE);
-    let known = std::fs::read(rig.known_hosts()).unwrap();
-    let (predicted, made, check) =
+    let cluster = rig.cluster(INITIAL_INVENTORY);
+    let known_hosts = std::fs::read(rig.known_hosts()).unwrap();
+    let (predicted, applied, check) =
         check_and_up(&cluster, hosts, || assert!(!cluster.operator_dir().exists()));
-    assert_eq!(predicted, made);
+    assert_eq!(predicted, applied);
     // The CA does not exist yet, so its certificate is not shown.
     let lines = diff_of(&check, "h1", "/etc/mesoform/pki/ca.crt");
     assert_eq!(lines.last().unwrap(), "+(created by the first `mesoform up`)");
@@ -33,17 +33,17 @@ fn check_predicts_up() {
     let binaries =
         predicted.values().flatten().filter(|change| change.starts_with("create binary "));
     assert_eq!(binaries.count(), 2);
-    assert_eq!(std::fs::read(rig.known_hosts()).unwrap(), known);
+    assert_eq!(std::fs::read(rig.known_hosts()).unwrap(), known_hosts);
     cluster.create_web("/web", 2).expect_answers(2);
 
     // No changes.
-    let (predicted, made, _) = check_and_up(&cluster, hosts, || ());
-    assert!(predicted.is_empty() && made.is_empty(), "{predicted:#?}");
+    let (predicted, applied, _) = check_and_up(&cluster, hosts, || ());
+    assert!(predicted.is_empty() && applied.is_empty(), "{predicted:#?}");
 
     // The inventory has a new attribute, port and host.
-    let cluster = rig.cluster(AFTER);
-    let (predicted, made, check) = check_and_up(&cluster, hosts, || ());
-    assert_eq!(predicted, made);
+    let cluster = rig.cluster(CHANGED_INVENTORY);
+    let (predicted, applied, check) = check_and_up(&cluster, hosts, || ());
+    assert_eq!(predicted, applied);
     assert_eq!(predicted.keys().collect::<Vec<_>>(), ["h1", "h2", "h3"]);
     assert!(predicted["h1"].contains("update file /etc/mesoform/scheduler.yml (content)"));
     assert!(
@@ -70,8 +70,8 @@ fn check_predicts_up() {
          touch -d @$v 00$v; done; systemd-run --quiet --unit=old $PWD/001/mesoform 1000",
     )
     .expect_success();
-    let (predicted, made, check) = check_and_up(&cluster, hosts, || ());
-    assert_eq!(predicted, made);
+    let (predicted, applied, check) = check_and_up(&cluster, hosts, || ());
+    assert_eq!(predicted, applied);
     let removed = predicted["h1"].iter().filter(|change| change.starts_with("remove "));
     assert_eq!(removed.collect::<Vec<_>>(), ["remove path /opt/mesoform/versions/002"]);
     h1.run("cd /opt/mesoform/versions; test -e 001 -a ! -e 002 -a -e 003 -a -e 004")
@@ -114,11 +114,11 @@ fn check_and_up(
         let output = output.clone().expect_no_output("PRIVATE KEY").expect_no_output(password);
         output.expect_no_output(line.text().rsplit(':').next().unwrap());
     }
-    let (predicted, made) = (check.changes(), up.changes());
+    let (predicted, applied) = (check.changes(), up.changes());
     for change in predicted.values().flatten() {
         check_output.clone().expect_output(change);
     }
-    (predicted, made, check)
+    (predicted, applied, check)
 }
 
 /// The diff of a file in the output of the check.

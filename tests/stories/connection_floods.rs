@@ -6,8 +6,8 @@ use mesoform_tests::{Cluster, ConnectionFlood, Host, Rig};
 const API_PORTS: [u16; 3] = [8080, 5050, 5051];
 /// The port for the cluster's own services.
 const INTERNAL_PORT: u16 = 5055;
-/// More than the limit for one address.
-const SIZE: usize = 800;
+/// Exceeds the connection limit per client address.
+const CONNECTIONS_PER_PORT: usize = 800;
 const REQUEST: &str = "GET /ping HTTP/1.1\r\nHost: anyone\r\n\r\n";
 
 /// The APIs of the cluster must speak plain HTTP.
@@ -15,13 +15,13 @@ pub fn floods_do_not_block_cluster_services(rig: &Rig, cluster: &Cluster<'_>, ho
     let mut floods: Vec<ConnectionFlood> = Vec::new();
     for host in hosts {
         // These connections send nothing.
-        floods.push(rig.flood(host, INTERNAL_PORT, SIZE, ""));
-        floods.extend(API_PORTS.map(|port| rig.flood(host, port, SIZE, REQUEST)));
+        floods.push(rig.flood(host, INTERNAL_PORT, CONNECTIONS_PER_PORT, ""));
+        floods.extend(API_PORTS.map(|port| rig.flood(host, port, CONNECTIONS_PER_PORT, REQUEST)));
     }
     floods.iter().for_each(ConnectionFlood::expect_all_connected);
     rig.log("all ports have many connections");
     cluster.expect_healthy();
-    // Restarts make all connections between the cluster's services new.
+    // Restarts force the cluster's services to open new connections to each other.
     for service in ["agent", "master", "scheduler"] {
         cluster.restart(service).expect_success();
         rig.log(service);

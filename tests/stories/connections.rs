@@ -16,7 +16,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 fn sudo_variants_work() {
     let Some(rig) = Rig::new("sudo_variants_work") else { return };
     let host = rig.host("h1");
-    let elevated_with = |options: SudoOptions, user: &str| -> Elevated {
+    let run_as_root_with = |options: SudoOptions, user: &str| -> RootCommandResult {
         let mut target = target(&rig, &host, user);
         target.sudo = Some(options);
         run_in_operator_network(&rig, move || async move {
@@ -25,42 +25,42 @@ fn sudo_variants_work() {
             Ok((output.exit.success(), String::from_utf8(output.stdout).unwrap()))
         })
     };
-    let elevated_by = |method, user: &str, password: Option<&str>| {
+    let run_as_root_by = |method, user: &str, password: Option<&str>| {
         let password = password.map(Secret::new);
-        elevated_with(SudoOptions { method, password, ..SudoOptions::default() }, user)
+        run_as_root_with(SudoOptions { method, password, ..SudoOptions::default() }, user)
     };
-    let elevated =
-        |user: &str, password: Option<&str>| elevated_by(BecomeMethod::Sudo, user, password);
+    let run_with_sudo =
+        |user: &str, password: Option<&str>| run_as_root_by(BecomeMethod::Sudo, user, password);
     let expected = (true, "0\nthe \0 input".to_owned());
     let exe = Some("sudo su -".to_owned());
     assert_eq!(
-        elevated_with(SudoOptions { exe, ..SudoOptions::default() }, "admin").unwrap(),
+        run_as_root_with(SudoOptions { exe, ..SudoOptions::default() }, "admin").unwrap(),
         expected
     );
-    assert_eq!(elevated("admin", None).unwrap(), expected);
+    assert_eq!(run_with_sudo("admin", None).unwrap(), expected);
     // A password that sudo does not ask for must not end up in the command's input.
-    assert_eq!(elevated("admin", Some("never asked for")).unwrap(), expected);
-    assert_eq!(elevated("guarded", Some("correct horse")).unwrap(), expected);
-    let refused = elevated("guarded", None).unwrap_err();
+    assert_eq!(run_with_sudo("admin", Some("never asked for")).unwrap(), expected);
+    assert_eq!(run_with_sudo("guarded", Some("correct horse")).unwrap(), expected);
+    let refused = run_with_sudo("guarded", None).unwrap_err();
     assert!(matches!(refused, TransportError::SudoPassword { .. }), "{refused}");
-    let wrong = elevated("guarded", Some("wrong")).unwrap_err();
+    let wrong = run_with_sudo("guarded", Some("wrong")).unwrap_err();
     assert!(matches!(wrong, TransportError::SudoWrongPassword { .. }), "{wrong}");
-    su_and_doas_work(&host, &expected, &elevated_by);
+    su_and_doas_work(&host, &expected, &run_as_root_by);
     host.run("usermod -p '*' admin; sed -i /admin/d /etc/sudoers.d/rig").expect_success();
-    let error = elevated("admin", Some("x")).unwrap_err();
+    let error = run_with_sudo("admin", Some("x")).unwrap_err();
     assert!(matches!(error, TransportError::SudoWrongPassword { .. }), "{error}");
     host.run("mv /usr/bin/sudo /usr/bin/not-sudo").expect_success();
-    let missing = elevated("guarded", None).unwrap_err();
+    let missing = run_with_sudo("guarded", None).unwrap_err();
     assert!(matches!(missing, TransportError::SudoMissing { .. }), "{missing}");
 }
 
 /// Whether a command succeeded as root, and its output.
-type Elevated = Result<(bool, String), TransportError>;
+type RootCommandResult = Result<(bool, String), TransportError>;
 
 fn su_and_doas_work(
     host: &Host,
     expected: &(bool, String),
-    elevated_by: &dyn Fn(BecomeMethod, &str, Option<&str>) -> Elevated,
+    run_as_root_by: &dyn Fn(BecomeMethod, &str, Option<&str>) -> RootCommandResult,
 ) {
     use BecomeMethod::{Doas, Su, Sudo};
     // The login shell is tcsh, whose quoting rules differ from those of all other shells.
@@ -69,13 +69,13 @@ fn su_and_doas_work(
         echo 'permit nopass admin' >/etc/doas.conf; chmod 400 /etc/doas.conf",
     )
     .expect_success();
-    assert_eq!(&elevated_by(Sudo, "guarded", Some("correct horse")).unwrap(), expected);
-    assert_eq!(&elevated_by(Su, "guarded", Some("battery staple")).unwrap(), expected);
-    assert_eq!(&elevated_by(Doas, "admin", None).unwrap(), expected);
+    assert_eq!(&run_as_root_by(Sudo, "guarded", Some("correct horse")).unwrap(), expected);
+    assert_eq!(&run_as_root_by(Su, "guarded", Some("battery staple")).unwrap(), expected);
+    assert_eq!(&run_as_root_by(Doas, "admin", None).unwrap(), expected);
     let refused = |method, user: &str, password, words: &str| {
-        let error = elevated_by(method, user, password).unwrap_err().to_string();
+        let error = run_as_root_by(method, user, password).unwrap_err().to_string();
         assert!(error.contains(words), "{error}");
-        // The message of the program is recognised without waiting for the time limit.
+        // The program's error message is recognised without waiting for the timeout.
         assert!(!error.contains("no result within"), "{error}");
     };
     refused(Su, "guarded", Some("wrong"), "su: Authentication failure");
@@ -111,13 +111,13 @@ fn password_authentication_works() {
             });
             assert_eq!(opened.is_ok(), is_correct, "{method}: {opened:?}");
         }
-        assert_eq!(questions_for_jump_host(&rig, &host), 2, "{method}");
+        assert_eq!(count_jump_host_prompts(&rig, &host), 2, "{method}");
     }
 }
 
-/// Connects to the host three times through itself, as a user without a key, and returns how often this asks for a
-/// password. The first answer is wrong.
-fn questions_for_jump_host(rig: &Rig, host: &Host) -> usize {
+/// Connects to the host three times, with itself as the jump host and a jump user without a key. Returns the number
+/// of password prompts. The first password is wrong.
+fn count_jump_host_prompts(rig: &Rig, host: &Host) -> usize {
     let mut jump = target(rig, host, "guarded");
     (jump.keys, jump.asks_password) = (Vec::new(), true);
     let mut target = target(rig, host, "admin");
@@ -177,7 +177,7 @@ fn uploaded_binary_runs_as_root() {
 fn failed_host_is_detected() {
     let Some(rig) = Rig::new("failed_host_is_detected") else { return };
     let host = rig.host("h1");
-    refused_connections_are_repeated(&rig, &host);
+    refused_connections_are_retried(&rig, &host);
     let target = target(&rig, &host, "root");
     let silent_host = host.clone();
     let lost = run_in_operator_network(&rig, move || async move {
@@ -194,9 +194,9 @@ fn failed_host_is_detected() {
 }
 
 /// With `ansible_ssh_retries`. sshd starts after the first attempt has failed.
-fn refused_connections_are_repeated(rig: &Rig, host: &Host) {
+fn refused_connections_are_retried(rig: &Rig, host: &Host) {
     let refusals = |host: &Host| -> u32 {
-        // The field OutRsts.
+        // Field 15 is `OutRsts`, the number of TCP resets sent.
         let resets = "awk '/^Tcp:/ { resets = $15 } END { print resets }' /proc/net/snmp";
         host.run(resets).text().parse().unwrap()
     };

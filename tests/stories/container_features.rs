@@ -6,7 +6,7 @@ use std::time::Duration;
 use mesoform_tests::{App, Cluster, Host, Request, Rig, eventually};
 use serde_json::{Value, json};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Writes information about its container to a file, and serves that file over HTTP.
 const COLLECT_AND_SERVE: &str = r#"
@@ -45,7 +45,7 @@ pub fn container_options_work(rig: &Rig, cluster: &Cluster<'_>, host: &Host, eng
     let daemon = json!({ "cmd": cmd, "user": "daemon", "container": container() });
     cluster.create_app("/daemon", &daemon).expect_running(1);
     let user = || host.run("cat /srv/out/daemon").stdout;
-    eventually("the app runs as the user of its image", LIMIT, || user().trim() == "root");
+    eventually("the app runs as the user of its image", TIMEOUT, || user().trim() == "root");
     let missing = json!({ "args": ["no-such-program"], "container": container() });
     cluster.create_app("/missing", &missing).expect_failure("exited with status");
     let unknown_network = json!([{ "mode": "container", "name": "back" }]);
@@ -56,7 +56,7 @@ pub fn container_options_work(rig: &Rig, cluster: &Cluster<'_>, host: &Host, eng
 
     for (id, _, expected) in networks {
         let output = || host.run(&format!("cat /srv/out{id}")).stdout;
-        eventually(&format!("the app {id} has its network"), LIMIT, || output().contains(expected));
+        eventually(&format!("the app {id} has its network"), TIMEOUT, || output().contains(expected));
         assert!(id != "/none" || output().lines().next() == Some("lo"), "{}", output());
     }
     check_data_and_ports(rig, &features, host, engine);
@@ -107,7 +107,7 @@ fn check_data_and_ports(rig: &Rig, app: &App<'_>, host: &Host, engine: &str) {
     }
 }
 
-/// Checks that no output is lost or doubled while the command `restart` restarts the container's
+/// Checks that no output is lost or duplicated while the command `restart` restarts the container's
 /// engine.
 pub fn output_survives_engine_restart(
     rig: &Rig,
@@ -125,11 +125,11 @@ pub fn output_survives_engine_restart(
             host.run("cat $(grep -l '^line 1$' /var/lib/mesoform/agent/tasks/*/sandbox/stdout)");
         found.stdout.lines().map(str::to_owned).collect::<Vec<_>>()
     };
-    eventually("the app writes its output", LIMIT, || lines().len() > 10);
+    eventually("the app writes its output", TIMEOUT, || lines().len() > 10);
     for _ in 0..2 {
         host.run(restart).expect_success();
         let before = lines().len();
-        eventually("the output continues", LIMIT, || lines().len() > before + 100);
+        eventually("the output continues", TIMEOUT, || lines().len() > before + 100);
     }
     for (index, line) in lines().iter().enumerate() {
         assert_eq!(*line, format!("line {}", index + 1));
@@ -153,9 +153,9 @@ pub fn images_run_in_a_local_cluster(host: &Host, engine: &str, options: &str) {
     let container = json!({ "type": "DOCKER", "docker": { "image": "debian:12" } });
     let app = json!({ "id": "/local", "cmd": "exec sleep 10000", "container": container });
     let create = format!("curl -sf {apps} -H 'Content-Type: application/json' -d '{app}'");
-    eventually("the user's cluster accepts an app", LIMIT, || host.run(&create).success());
+    eventually("the user's cluster accepts an app", TIMEOUT, || host.run(&create).success());
     let tasks = || host.run(&format!("curl -s {apps}/local/tasks")).stdout;
-    eventually("the app runs", LIMIT, || tasks().contains("TASK_RUNNING"));
+    eventually("the app runs", TIMEOUT, || tasks().contains("TASK_RUNNING"));
     assert_eq!(host.run(&format!("{engine} ps -q")).text().lines().count(), 1);
     host.run("systemctl stop local").expect_success();
     assert_eq!(host.run(&format!("{engine} ps -aq")).expect_success().text(), "");

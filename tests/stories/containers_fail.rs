@@ -1,4 +1,4 @@
-//! Container failures: messages name the cause, and temporary problems solve themselves.
+//! Container failures: messages name the cause, and apps recover from temporary problems.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::task_limits::memory_runs_out;
 
 const INVENTORY: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n";
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const STORAGE: &str = "/var/lib/docker";
 const IMAGES: &str = "/var/lib/mesoform/agent/images.json";
 
@@ -25,7 +25,7 @@ fn containers_fail() {
     let prober = plain.probe(&tasks);
 
     the_disk_is_full(&rig, cluster, host, &registry.address());
-    the_registry_ends_midway(&rig, cluster, host, registry);
+    the_registry_dies_during_a_pull(&rig, cluster, host, registry);
     pulls_fail(&rig, cluster, &registry.address());
     memory_runs_out(&rig, cluster);
     docker_restarts(&rig, cluster, host);
@@ -58,8 +58,8 @@ fn restart_docker(host: &Host, meanwhile: &str) {
     .expect_success();
 }
 
-/// The image takes half a minute on the slow connection, so that the story notices the pull before its end.
-fn the_registry_ends_midway(
+/// The pull takes half a minute on the slow connection, so that the story sees it in progress.
+fn the_registry_dies_during_a_pull(
     rig: &Rig,
     cluster: &Cluster<'_>,
     host: &Host,
@@ -120,7 +120,7 @@ fn pulls_fail(rig: &Rig, cluster: &Cluster<'_>, registry: &str) {
     rig.log("the causes of failed pulls are reported");
 }
 
-/// With Debian's settings, containers end with the daemon.
+/// With Debian's settings, containers stop with the daemon.
 fn docker_restarts(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     let web = cluster.create_web_in_containers("/web", 2);
     let before = web.expect_answers(2);
@@ -153,7 +153,7 @@ fn a_container_ignores_sigterm(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     let container = json!({ "type": "DOCKER", "docker": { "image": "rig/stubborn:1" } });
     cluster.create_app("/stubborn", &json!({ "container": container })).expect_running(1);
     cluster.app("/stubborn").remove();
-    eventually("no container is left", LIMIT, || host.run("docker ps -aq").text().is_empty());
+    eventually("no container is left", TIMEOUT, || host.run("docker ps -aq").text().is_empty());
     rig.log("a container that ignores SIGTERM is killed");
 }
 
@@ -162,7 +162,7 @@ fn old_images_are_removed(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     host.run("docker pull -q debian:12").expect_success();
     cluster.create_web_in_containers("/web", 1).expect_answers(1);
     host.run("systemctl restart mesoform-agent").expect_success();
-    eventually("the agent has recorded the pulled image", LIMIT, || {
+    eventually("the agent has recorded the pulled image", TIMEOUT, || {
         host.run(&format!("grep -q example/webapp {IMAGES}")).success()
     });
     // Sets the time of the last use to 1970.
@@ -171,7 +171,7 @@ fn old_images_are_removed(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
          systemctl start mesoform-agent"
     ))
     .expect_success();
-    eventually("only images that are used or not mesoform's are left", LIMIT, || {
+    eventually("only images that are used or not mesoform's are left", TIMEOUT, || {
         let images = host.run("docker images --format '{{.Repository}}:{{.Tag}}' | sort");
         images.text() == "debian:12\nexample/webapp:v1"
     });

@@ -14,11 +14,11 @@ main(['cloud-init', 'init', '--local'])
 main(['cloud-init', 'init'])
 ";
 
-/// Disables what cloud-init does without a request in the document, and mesoform does not.
+/// Disables cloud-init's default actions, which mesoform does not take unless the document asks for them.
 const NO_DEFAULT_MODULES: &str = "users: []\ngrowpart: {mode: 'off'}\nresize_rootfs: false\n";
 
 /// Uses loop devices as disks. The scripts make them look like disks and replace udev. cloud-init
-/// omits the `p` in names like `nvme0n1p1`, so each partition also gets a link without the `p`.
+/// omits the `p` in names like `nvme0n1p1`, so each partition also gets a symlink without the `p`.
 const STUBS: [(&str, &str); 3] = [
     ("lsblk", "/usr/bin/lsblk \"$@\" | sed 's/\"loop\"/\"disk\"/'"),
     ("partprobe", "exec partx --update \"$1\""),
@@ -138,8 +138,8 @@ impl Machine {
         self.host.run_in_root(&[&["sh", "-c", &script, "sh"], args].concat())
     }
 
-    fn apply(&self, more: &[&str]) -> Run {
-        self.run(&[&["/run/mesoform", "apply", "--cloud-config", "/document"], more].concat())
+    fn apply(&self, extra_args: &[&str]) -> Run {
+        self.run(&[&["/run/mesoform", "apply", "--cloud-config", "/document"], extra_args].concat())
     }
 
     /// Partition tables, file systems and fstab, without random ids.

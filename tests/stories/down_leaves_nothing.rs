@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use mesoform_tests::{App, Cluster, FileListing, Host, Rig, eventually};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const INVENTORY: &str = "[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n";
 
 #[test]
@@ -35,7 +35,7 @@ fn down_leaves_nothing() {
     // The operator's folder remains, since it is needed to create the cluster again.
     assert!(cluster.operator_dir().join("ca.key").exists());
 
-    // If nothing is left to remove, there is no question.
+    // If nothing is left to remove, there is no confirmation prompt.
     for args in [&["down", "--yes"][..], &["down"], &["down", "--keep-data"]] {
         cluster.run(args).expect_success().expect_output("0 changes");
     }
@@ -63,7 +63,7 @@ fn one_host_is_removed(
     let fewer = rig.cluster(&fewer);
     // The command that `status` suggests for a host that has left the inventory.
     let remove = format!("remove it with `mesoform down -l {name}`");
-    eventually("the status names the command", LIMIT, || fewer.status().has_output(&remove));
+    eventually("the status names the command", TIMEOUT, || fewer.status().has_output(&remove));
     rig.write_inventory(INVENTORY);
     let running = [one, other].map(services);
     single.expect_no_gap(|| cluster.run(&["down", "-l", &name, "--yes"]).expect_success());

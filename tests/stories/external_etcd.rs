@@ -9,7 +9,7 @@ use mesoform_tests::{Answer, App, Cluster, Host, Rig, Run, eventually};
 use crate::suggested_commands::{commands_for, run_mesoform};
 use crate::voters::leading_host;
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 const PREFIX: &str = "/cluster/mesoform/";
 const SCHEDULER_PORT: u16 = 8080;
 
@@ -39,7 +39,7 @@ fn external_etcd() {
 
     let killed = leading_host(&cluster, &hosts, "leading_master");
     killed.service("master").kill();
-    eventually("another master leads, and all is well", LIMIT, || {
+    eventually("another master leads, and all is well", TIMEOUT, || {
         let health = cluster.health();
         let new_leader =
             health["leading_master"].as_str().is_some_and(|name| name != killed.name());
@@ -52,7 +52,7 @@ fn external_etcd() {
     let first = etcd.leader(&cluster);
     etcd.kill(first);
     expect_changes_accepted(&web, 5);
-    eventually("the status is good, with a warning for the member", LIMIT, || {
+    eventually("the status is good, with a warning for the member", TIMEOUT, || {
         let status = cluster.status();
         status.success() && status.has_output("all is well") && status.has_output("does not answer")
     });
@@ -62,14 +62,14 @@ fn external_etcd() {
     let second = (first + 1) % 3;
     etcd.kill(second);
     expect_changes_refused(&cluster, &hosts);
-    eventually("`mesoform status` explains the failure", LIMIT, || {
+    eventually("`mesoform status` explains the failure", TIMEOUT, || {
         let status = cluster.status();
         status.code == 2
             && status.has_output("no consensus")
             && status.has_output("mesoform does not manage this etcd")
     });
     let before = prober.answers();
-    eventually("the app continues to answer", LIMIT, || prober.answers() > before + 30);
+    eventually("the app continues to answer", TIMEOUT, || prober.answers() > before + 30);
     rig.log("etcd has lost its majority: changes are refused, and the app answers");
 
     etcd.restart(first);
@@ -79,7 +79,7 @@ fn external_etcd() {
     rig.log(&format!("etcd is back; {} answers, all good", prober.expect_all_answered()));
 
     let problem = "the cluster's client certificate for etcd ended on";
-    certificate_is_replaced(&cluster, &etcd, &hosts, &etcd.ended_certificate(), problem);
+    certificate_is_replaced(&cluster, &etcd, &hosts, &etcd.expired_certificate(), problem);
     let problem = "the quorum has no consensus";
     certificate_is_replaced(&cluster, &etcd, &hosts, &etcd.foreign_certificate(), problem);
     rig.log("an expired and a wrong certificate were replaced");
@@ -117,7 +117,7 @@ fn check_no_own_quorum(etcd: &Etcd, hosts: &[Host]) {
 }
 
 fn expect_changes_accepted(web: &App<'_>, instances: usize) {
-    eventually("changes are accepted", LIMIT, || web.scale(instances).status == 200);
+    eventually("changes are accepted", TIMEOUT, || web.scale(instances).status == 200);
     web.expect_answers(instances);
 }
 
@@ -143,7 +143,7 @@ fn certificate_is_replaced(
         };
         println!("{}", run.expect_success());
     }
-    eventually("all is well", LIMIT, || cluster.status().success());
+    eventually("all is well", TIMEOUT, || cluster.status().success());
 }
 
 /// Changes fail with 503 and an explanation. The first answer may say that it is unknown whether the change was made.
@@ -152,7 +152,7 @@ fn expect_changes_refused(cluster: &Cluster<'_>, hosts: &[Host]) {
     // The first answer may come late, since the schedulers have to notice the failure.
     let create_app = |host: &Host| {
         let request = cluster.request("POST", host, SCHEDULER_PORT, "/v2/apps").body(&late);
-        cluster.send(&request.within(LIMIT))
+        cluster.send(&request.within(TIMEOUT))
     };
     let refused = |answer: &Answer| {
         let message = answer.json()["message"].as_str().unwrap_or_default().to_owned();
@@ -184,7 +184,7 @@ fn commands_refuse_external_etcd(rig: &Rig, cluster: &Cluster<'_>, etcd: &Etcd) 
         let refused = cluster.run(args).expect_refused().expect_output("is an external etcd");
         refused.expect_output(suggestion);
     }
-    // Switching between an etcd and an own quorum needs confirmation, since data is not copied.
+    // Switching between an external etcd and the built-in quorum needs confirmation, since data is not copied.
     rig.write_inventory(MASTERS_AND_AGENTS);
     let refused = cluster.up().expect_refused();
     refused.expect_output("the cluster uses an external etcd").expect_output("mesoform down");
@@ -222,8 +222,8 @@ impl<'r> Etcd<'r> {
             etcd.sign(host.name(), "ec -pkeyopt ec_paramgen_curve:P-256", &extension);
         }
         etcd.sign_client();
-        (0..3).for_each(|at| etcd.install(at));
-        eventually("etcd answers", LIMIT, || etcd.ctl(&["endpoint", "health"]).success());
+        (0..3).for_each(|index| etcd.install(index));
+        eventually("etcd answers", TIMEOUT, || etcd.ctl(&["endpoint", "health"]).success());
         etcd
     }
 
@@ -235,8 +235,8 @@ impl<'r> Etcd<'r> {
         self.file(name).display().to_string()
     }
 
-    fn url(&self, at: usize) -> String {
-        format!("https://{}:2379", self.hosts[at].address())
+    fn url(&self, index: usize) -> String {
+        format!("https://{}:2379", self.hosts[index].address())
     }
 
     /// The variables for the inventory.
@@ -281,8 +281,8 @@ impl<'r> Etcd<'r> {
         self.sign("client", "rsa:2048", "extendedKeyUsage=clientAuth");
     }
 
-    /// A certificate for the client's key that has ended.
-    fn ended_certificate(&self) -> String {
+    /// An expired certificate for the client's key.
+    fn expired_certificate(&self) -> String {
         let [request, ca, key] = ["client.csr", "ca.crt", "ca.key"].map(|name| self.path(name));
         let args = ["x509", "-req", "-days", "0", "-in", &request, "-CA", &ca, "-CAkey", &key];
         let run = self.rig.run("openssl", &[&args[..], &["-CAcreateserial"]].concat());
@@ -296,8 +296,8 @@ impl<'r> Etcd<'r> {
         self.rig.run("openssl", &args).expect_success().stdout
     }
 
-    fn install(&self, at: usize) {
-        let host = &self.hosts[at];
+    fn install(&self, index: usize) {
+        let host = &self.hosts[index];
         let root = host.root();
         fs::copy("/usr/bin/etcd", root.join("usr/local/bin/etcd")).unwrap();
         fs::create_dir_all(root.join("etc/etcd")).unwrap();
@@ -332,27 +332,27 @@ impl<'r> Etcd<'r> {
     /// Index of the leading member, from `mesoform status`.
     fn leader(&self, cluster: &Cluster<'_>) -> usize {
         let mut found = None;
-        eventually("the status names the leading member", LIMIT, || {
+        eventually("the status names the leading member", TIMEOUT, || {
             let leader = cluster.health()["quorum_leader"].take();
-            found = (0..3).find(|at| leader == self.url(*at));
+            found = (0..3).find(|index| leader == self.url(*index));
             found.is_some()
         });
         found.unwrap()
     }
 
-    fn kill(&self, at: usize) {
-        self.hosts[at].run("systemctl kill -s KILL etcd").expect_success();
+    fn kill(&self, index: usize) {
+        self.hosts[index].run("systemctl kill -s KILL etcd").expect_success();
         let is_active = "systemctl is-active etcd";
-        eventually("the member has stopped", LIMIT, || !self.hosts[at].run(is_active).success());
+        eventually("the member has stopped", TIMEOUT, || !self.hosts[index].run(is_active).success());
     }
 
-    fn restart(&self, at: usize) {
+    fn restart(&self, index: usize) {
         let start = "systemctl reset-failed etcd; systemctl start --no-block etcd";
-        self.hosts[at].run(start).expect_success();
+        self.hosts[index].run(start).expect_success();
     }
 
     fn ctl(&self, args: &[&str]) -> Run {
-        let urls = [0, 1, 2].map(|at| self.url(at)).join(",");
+        let urls = [0, 1, 2].map(|index| self.url(index)).join(",");
         let (ca, crt) = (self.path("ca.crt"), self.path("client.crt"));
         let key = self.path("client.key");
         let connection = ["--endpoints", &urls, "--cacert", &ca, "--cert", &crt, "--key", &key];

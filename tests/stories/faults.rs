@@ -10,8 +10,8 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 
-const LIMIT: Duration = Duration::from_secs(240);
-/// Before each change. Starting an instance takes CPU time that the recovery needs.
+const TIMEOUT: Duration = Duration::from_secs(240);
+/// Pause before each change. Starting an instance takes CPU time that the recovery needs.
 const PAUSE: Duration = Duration::from_millis(200);
 
 #[test]
@@ -96,13 +96,13 @@ fn while_apps_change(
 /// The result of a change as the user sees it.
 enum Outcome {
     Acknowledged,
-    /// Refused for another reason than the failure: the app is being deployed.
+    /// Refused for a reason other than the fault: the app is being deployed.
     Refused,
     Unknown,
 }
 
-/// Sends a change to one scheduler after the other. After an unclear answer, the change may have
-/// been made, so a later refusal may refer to this same change.
+/// Sends a change to each scheduler in turn. After an ambiguous response the change may have been
+/// applied, so a later 409 may be a conflict with the change itself.
 fn change(cluster: &Cluster<'_>, hosts: &[Host], method: &str, path: &str, body: &str) -> Outcome {
     let mut unknown = false;
     for host in hosts.iter().filter(|host| host.has_power()) {
@@ -121,7 +121,7 @@ fn change(cluster: &Cluster<'_>, hosts: &[Host], method: &str, path: &str, body:
 
 /// Checks that the hosts run exactly the web servers that the scheduler knows.
 fn expect_only_known_instances(cluster: &Cluster<'_>, hosts: &[Host]) {
-    eventually("every instance is known, and runs once", LIMIT, || {
+    eventually("every instance is known, and runs once", TIMEOUT, || {
         let answer = cluster.call_api("GET", "/v2/tasks", None);
         let known = answer.json()["tasks"].as_array().map_or(0, Vec::len);
         let counts = hosts.iter().map(|host| host.run("pgrep -cx busybox").text().to_owned());

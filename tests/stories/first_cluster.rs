@@ -8,7 +8,7 @@ use crate::five_masters::five_voters_survive_the_loss_of_two;
 use crate::second_run_changes_nothing::second_run_changes_nothing;
 use crate::up_in_a_terminal::up_in_a_terminal;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn first_cluster() {
@@ -79,7 +79,7 @@ fn first_cluster_of_masters_and_separate_agents() {
 }
 
 /// Records all processes on the host with their environments, until the unit `watch` is stopped. The search for secrets
-/// must not run meanwhile, since they are in its command lines.
+/// must not run meanwhile, since its own command lines contain them.
 fn watch_processes(host: &Host) {
     let record = "while :; do ps axewwo args; sleep 0.1; done >/root/processes";
     host.run(&format!("systemd-run --quiet --unit=watch sh -c '{record}'")).expect_success();
@@ -97,7 +97,7 @@ fn etcdctl_is_served(cluster: &Cluster<'_>, hosts: &[&Host]) {
     assert_eq!(members.text().lines().count(), 3, "{members}");
     assert_eq!(members.stdout.matches("started").count(), 3, "{members}");
     etcdctl(&["endpoint", "health"]);
-    eventually("one voter leads", LIMIT, || {
+    eventually("one voter leads", TIMEOUT, || {
         etcdctl(&["endpoint", "status"]).stdout.matches(", true, ").count() == 1
     });
 
@@ -108,13 +108,13 @@ fn etcdctl_is_served(cluster: &Cluster<'_>, hosts: &[&Host]) {
         assert_eq!(got.expect_success().text(), "first", "{}", voter.name());
     }
     let watch = cluster.watch(hosts, "watched");
-    eventually("the watch has begun", LIMIT, || {
+    eventually("the watch has begun", TIMEOUT, || {
         etcdctl(&["put", "watched", "begun"]);
         watch.has_printed("PUT\nwatched\nbegun\n")
     });
     etcdctl(&["put", "watched", "changed"]);
     etcdctl(&["del", "watched"]);
-    eventually("the watch prints both changes", LIMIT, || {
+    eventually("the watch prints both changes", TIMEOUT, || {
         watch.has_printed("PUT\nwatched\nchanged\n") && watch.has_printed("DELETE\nwatched\n")
     });
     assert_eq!(etcdctl(&["del", "story"]).text(), "1");
@@ -128,8 +128,8 @@ fn unauthenticated_clients_are_refused(rig: &Rig, cluster: &Cluster<'_>, hosts: 
     let ca = cluster.operator_dir().join("ca.crt");
     for (port, path) in [(8080, "/v2/apps"), (8080, "/v2/info"), (5050, "/state"), (5051, "/state")]
     {
-        let known = cluster.request("GET", hosts[0], port, path);
-        let answer = rig.http(&known);
+        let authenticated = cluster.request("GET", hosts[0], port, path);
+        let answer = rig.http(&authenticated);
         assert!(answer.ok() || answer.status == 307, "{path}: {answer:?}");
         let request = Request::get(&format!("https://{}:{port}{path}", hosts[0].address()));
         let request = request.ca(&ca);

@@ -15,7 +15,7 @@ fn groups_move_voters_only_on_request() {
     rig.cluster(ROLES).up().expect_success();
     rig.log("the cluster runs with one voter");
 
-    // Only the new host is selected, and it knows no voter.
+    // Only the new voter's host is selected, and it does not know the current voters.
     let output = with_group("h3").run(&["up", "--limit", "h3", "--yes"]).expect_refused();
     output.expect_output("none of the current voters (h1) is a voter in the inventory");
     let three = with_group("h1\nh2\nh3");

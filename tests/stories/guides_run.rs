@@ -9,10 +9,10 @@ use serde_json::json;
 
 use crate::voters::leading_host;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const INVENTORY: &str = "[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\nh[1:3]\n";
 const CONTAINERS: &str = "docker ps -aq";
-const SHUTDOWN_LIMIT: Duration = Duration::from_secs(180);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 fn guides_run() {
@@ -59,7 +59,7 @@ fn guides_run() {
 fn page(rig: &Rig, task: &Task) -> String {
     let request = Request::get(&format!("http://{}/", task.address));
     let mut body = String::new();
-    eventually(&format!("{} answers", task.id), LIMIT, || {
+    eventually(&format!("{} answers", task.id), TIMEOUT, || {
         let answer = rig.http(&request);
         body.clone_from(&answer.body);
         answer.ok()
@@ -130,9 +130,9 @@ fn a_host_dies(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     let web = cluster.app("/web");
     let leading = leading_host(cluster, hosts, "leading_master").name();
     let tasks = web.expect_running(3);
-    let has_one = |host: &&Host| tasks.iter().any(|task| task.host == host.name());
+    let runs_instance = |host: &&Host| tasks.iter().any(|task| task.host == host.name());
     let mut others = hosts.iter().filter(|host| leading != host.name());
-    let failed = others.find(has_one).expect("an instance beside the leader's");
+    let failed = others.find(runs_instance).expect("an instance beside the leader's");
     failed.kill();
     web.expect("its instances run elsewhere", |web: &App<'_>| {
         let answering = web.answering();
@@ -149,7 +149,7 @@ fn a_host_dies(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     rig.log("the host is back, without old containers");
 }
 
-/// Containers get their stop signal and time to end, and their apps run again afterwards.
+/// Containers get their stop signal and grace period, and their apps run again afterwards.
 fn a_host_reboots(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     let leading = leading_host(cluster, hosts, "leading_master").name();
     let host = hosts.iter().find(|host| leading != host.name()).unwrap();
@@ -168,7 +168,7 @@ fn a_host_reboots(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
 
     host.run("systemctl reboot").expect_success();
     // A reboot ends systemd-nspawn, so the test has to start the host again.
-    eventually("the host shuts down", SHUTDOWN_LIMIT, || !host.has_power());
+    eventually("the host shuts down", SHUTDOWN_TIMEOUT, || !host.has_power());
     host.boot();
     app.expect("it has ended in time, and runs again", |_| has_logged("started\nended\nstarted\n"));
     app.expect("the cluster is well again", |_| cluster.status().success().then_some(()));

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::voters::{PowerFailure, leading_host};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn host_dies() {
@@ -43,7 +43,7 @@ fn host_dies() {
     });
     bound.remove();
     cluster.status().expect_unreachable().expect_output(failed.name());
-    change_that_ends_consensus_is_refused(&cluster, &hosts);
+    change_that_loses_quorum_is_refused(&cluster, &hosts);
 
     rig.log("the host boots");
     failed.boot();
@@ -79,8 +79,8 @@ fn host_dies() {
     assert!(!has_task_on(&moved, &host_name), "{moved:?}");
     prober.expect_all_answered();
     let drained = hosts.iter().find(|host| host.name() == host_name).unwrap();
-    // The web server has a process for each connection, which may end later.
-    eventually("no process of an instance is left there", LIMIT, || {
+    // The web server forks for each connection, and these children may exit later.
+    eventually("no process of an instance is left there", TIMEOUT, || {
         drained.run(list_processes).text().is_empty()
     });
     cluster.run(&["undrain", &host_name]).expect_success();
@@ -90,7 +90,7 @@ fn host_dies() {
 }
 
 /// A change that would restart the remaining voters is refused before any file is changed.
-fn change_that_ends_consensus_is_refused(cluster: &Cluster<'_>, hosts: &[Host]) {
+fn change_that_loses_quorum_is_refused(cluster: &Cluster<'_>, hosts: &[Host]) {
     let settings = || {
         let left = hosts.iter().filter(|host| host.has_power());
         left.map(|host| host.run("sha256sum /etc/mesoform/*.yml").text().to_owned()).collect()

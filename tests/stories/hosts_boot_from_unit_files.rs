@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use mesoform_tests::{Host, Rig, eventually};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// Steps that remain for `up`: the parts that documents must not contain, and the units. Running ones are restarted,
 /// since nothing has recorded the files that they were started with.
 const UP_STEPS: [&str; 4] =
@@ -33,7 +33,7 @@ fn hosts_boot_from_unit_files() {
 
     let inventory = cluster.inventory().display().to_string();
     let _server = rig.start_mesoform(&["serve", "-i", &inventory, "--listen", &address]);
-    eventually("all hosts have fetched the binary", LIMIT, || hosts.iter().all(has_binary));
+    eventually("all hosts have fetched the binary", TIMEOUT, || hosts.iter().all(has_binary));
     rig.log("all hosts have the binary");
 
     let check = cluster.run(&["up", "--check", "--output", "json"]).expect_success().changes();

@@ -6,9 +6,9 @@ use std::time::Duration;
 use mesoform_tests::{Host, Rig, eventually};
 use rand::seq::SliceRandom;
 
-const LIMIT: Duration = Duration::from_secs(180);
-/// Stands for minutes: longer than all retries, elections and leases.
-const LONG: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(180);
+/// Simulates a delay of minutes: longer than all retries, elections and leases.
+const BOOT_INTERVAL: Duration = Duration::from_secs(15);
 /// All services that need consensus.
 const SERVICES: [&str; 3] = ["quorum", "master", "scheduler"];
 
@@ -16,7 +16,7 @@ const SERVICES: [&str; 3] = ["quorum", "master", "scheduler"];
 fn hosts_boot_minutes_apart() {
     let Some(rig) = Rig::with_binary("hosts_boot_minutes_apart") else { return };
     let mut hosts = rig.hosts(["h1", "h2", "h3"]);
-    // With this time for agents to register again, the tasks of the last host are replaced sooner.
+    // With a short re-registration timeout for agents, the tasks of the last host are replaced sooner.
     let cluster = rig.cluster(
         "[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\nh[1:3]\n\n\
          [all:vars]\nmesoform_agent_reregister_ms=10000\n",
@@ -32,7 +32,7 @@ fn hosts_boot_minutes_apart() {
     first.boot();
     rig.log(&format!("{} is up, alone", first.name()));
     expect_multi_user_target(first);
-    eventually("the service waits and names the missing voters", LIMIT, || {
+    eventually("the service waits and names the missing voters", TIMEOUT, || {
         let status = first.service("quorum").status();
         let named = |host: &Host| {
             status.contains(host.name()) || status.contains(&host.address().to_string())
@@ -40,22 +40,22 @@ fn hosts_boot_minutes_apart() {
         named(second) && named(third)
     });
     rig.log(&first.service("quorum").status());
-    eventually("the service has waited for a long time", LIMIT, || {
+    eventually("the service has waited for a long time", TIMEOUT, || {
         assert_waiting(first);
         let started = first.service("quorum").started_at();
-        started.is_some_and(|started| uptime() > started + LONG)
+        started.is_some_and(|started| uptime() > started + BOOT_INTERVAL)
     });
     cluster.status().expect_unreachable().expect_output("no consensus");
 
     second.boot();
     rig.log(&format!("{} is up", second.name()));
-    eventually("the services of both are ready", LIMIT, || ready(first) && ready(second));
+    eventually("the services of both are ready", TIMEOUT, || ready(first) && ready(second));
     rig.log("both hosts are ready");
     web.expect_answers(3);
     rig.log("three instances answer");
 
     third.boot();
-    eventually("the third voter has joined", LIMIT, || ready(third) && cluster.status().success());
+    eventually("the third voter has joined", TIMEOUT, || ready(third) && cluster.status().success());
     rig.log("all is well");
     web.scale(6).expect_status(200);
     let tasks = web.expect_answers(6);
@@ -82,7 +82,7 @@ fn assert_waiting(host: &Host) {
 
 /// Waiting services do not delay the boot.
 fn expect_multi_user_target(host: &Host) {
-    eventually("multi-user.target is active", LIMIT, || {
+    eventually("multi-user.target is active", TIMEOUT, || {
         host.run("systemctl is-active multi-user.target").success()
     });
 }

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use mesoform_tests::{App, Cluster, Host, MachineLoad, Rig, eventually, with_background};
 use serde_json::{Value, json};
 
-use crate::voters::{MAX_DELAY, PowerFailure, leading_host};
+use crate::voters::{MAX_LOAD_DELAY, PowerFailure, leading_host};
 
 /// An election takes some seconds on an idle machine.
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// The longest time without an accepted change after the crash of a leader, on an idle machine.
 const MAX_API_GAP: Duration = Duration::from_secs(2);
 
@@ -38,7 +38,7 @@ fn leaders_die() {
             |stopped| longest_time_without_change(&cluster, &changed, stopped),
             || {
                 dead.run(&format!("systemctl kill -s KILL mesoform-{service}")).expect_success();
-                another_leads(&cluster, dead, leader)
+                wait_for_new_leader(&cluster, dead, leader)
             },
         );
         rig.log(&format!(
@@ -46,7 +46,7 @@ fn leaders_die() {
             took.as_secs_f32(),
             gap.as_secs_f32()
         ));
-        assert!(gap < MAX_API_GAP + MAX_DELAY.mul_f64(load.share()), "{gap:?}");
+        assert!(gap < MAX_API_GAP + MAX_LOAD_DELAY.mul_f64(load.share()), "{gap:?}");
         let restarts = dead.run(&format!("systemctl show -P NRestarts mesoform-{service}"));
         assert_eq!(restarts.text(), "1", "systemd starts it again, once");
         web.scale(instances).expect_status(200);
@@ -55,7 +55,7 @@ fn leaders_die() {
     }
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
 
-    // The same with the whole host of a leader.
+    // The leading master's whole host dies.
     let dead = leading_host(&cluster, &hosts, "leading_master");
     let unaffected = web.expect_running(6).into_iter().filter(|task| task.host != dead.name());
     let unaffected: Vec<_> = unaffected.collect();
@@ -85,7 +85,7 @@ fn leaders_die() {
     }
 }
 
-/// Prints log lines with Rust types, links to manuals, or numbers of system errors.
+/// Prints log lines with Rust types, links to manuals, or raw errno values.
 const RAW_ERRORS: &str =
     "journalctl --no-pager -u 'mesoform-*' | grep -E '[a-z]::[A-Z]|docs.rs|os error' | head -n 5";
 
@@ -101,7 +101,7 @@ fn a_disk_fills_up(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'
     let failures = while_requesting_schedulers(cluster, hosts, || {
         rig.log(&format!("the disk of {}'s voter fills up", full.name()));
         full.fill_small_disk();
-        eventually("status names the disk", LIMIT, || {
+        eventually("status names the disk", TIMEOUT, || {
             cluster.status().has_output("this voter accepts no writes; the other voters continue")
         });
         let lost = before.iter().find(|task| task.host != full.name()).unwrap();
@@ -164,17 +164,17 @@ fn longest_time_without_change(
 
 /// Waits until there is another leader and the cluster is healthy. A voter that restarts quickly
 /// may lead the quorum again; masters and schedulers always change.
-fn another_leads(cluster: &Cluster<'_>, dead: &Host, leader: &str) -> Duration {
+fn wait_for_new_leader(cluster: &Cluster<'_>, dead: &Host, leader: &str) -> Duration {
     let mut last = Value::Null;
-    eventually(&format!("another host than {} is {leader}", dead.name()), LIMIT, || {
+    eventually(&format!("another host than {} is {leader}", dead.name()), TIMEOUT, || {
         let health = cluster.health();
         let name = health[leader].as_str();
         let has_leader = name.is_some_and(|name| name != dead.name() || leader == "quorum_leader");
-        let is_well = health["ailments"].as_array().is_some_and(Vec::is_empty);
+        let is_healthy = health["ailments"].as_array().is_some_and(Vec::is_empty);
         if last != health {
             println!("{health}");
             last = health;
         }
-        has_leader && is_well
+        has_leader && is_healthy
     })
 }

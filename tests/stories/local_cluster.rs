@@ -7,7 +7,7 @@ use mesoform_tests::{LocalCluster, Request, Rig, User, eventually};
 
 use crate::many_readers::many_readers;
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 const APPS: &str = "http://127.0.0.1:8080/v2/apps";
 
 #[test]
@@ -22,7 +22,7 @@ fn local_cluster() {
     }
     // The printed request works unchanged.
     user.run(&first_printed_request(&up)).expect_success().expect_output("/hello");
-    eventually("the app of the example runs", LIMIT, || is_running(&rig, "hello"));
+    eventually("the app of the example runs", TIMEOUT, || is_running(&rig, "hello"));
     expect_output_of_example(&user);
     web_pages_are_refused(&rig);
     rig.log("the example runs");
@@ -38,16 +38,16 @@ fn local_cluster() {
         let processes = user.processes().join("\n");
         ["sleep 98765", "sleep 98766", "sleep 98767"].iter().all(|line| processes.contains(line))
     };
-    eventually("the detached processes run", LIMIT, all_sleep);
+    eventually("the detached processes run", TIMEOUT, all_sleep);
 
     up.process.interrupt();
-    let end = up.process.wait(LIMIT).expect_success();
+    let end = up.process.wait(TIMEOUT).expect_success();
     rig.log(&format!("Ctrl-C ended it after {:.1} s in all", end.took.as_secs_f32()));
     assert_eq!(user.processes(), [""; 0], "some processes are left");
 
     let mut up = user.start_local_cluster("--data-dir data");
     up.expect_up();
-    eventually("the apps come back by themselves", LIMIT, || {
+    eventually("the apps come back by themselves", TIMEOUT, || {
         is_running(&rig, "hello") && all_sleep()
     });
     rig.log("the apps are back");
@@ -57,16 +57,16 @@ fn local_cluster() {
     rig.log("after a SIGKILL no processes are left");
     let mut up = user.start_local_cluster("--data-dir data");
     up.expect_up();
-    eventually("the apps come back again", LIMIT, || is_running(&rig, "hello") && all_sleep());
+    eventually("the apps come back again", TIMEOUT, || is_running(&rig, "hello") && all_sleep());
     up.process.interrupt();
-    up.process.wait(LIMIT).expect_success();
+    up.process.wait(TIMEOUT).expect_success();
     assert_eq!(user.processes(), [""; 0], "some processes are left");
     rig.log("the second cluster has ended");
 
     a_port_in_use_is_reported(&rig, &user);
 }
 
-/// Same with the release for aarch64, which runs by emulation.
+/// Runs the example with the release for aarch64, which runs by emulation.
 #[test]
 fn local_cluster_on_aarch64() {
     let Some(rig) = Rig::new("local_cluster_on_aarch64") else { return };
@@ -76,12 +76,12 @@ fn local_cluster_on_aarch64() {
     up.expect_up();
     rig.log("the cluster is up");
     user.run(&first_printed_request(&up)).expect_success().expect_output("/hello");
-    eventually("the app of the example runs", LIMIT, || is_running(&rig, "hello"));
+    eventually("the app of the example runs", TIMEOUT, || is_running(&rig, "hello"));
     expect_output_of_example(&user);
     let agents = rig.http(&Request::get("http://127.0.0.1:5050/slaves")).expect_status(200);
     assert!(agents.body.contains("aarch64"), "{}", agents.body);
     up.process.interrupt();
-    up.process.wait(LIMIT).expect_success();
+    up.process.wait(TIMEOUT).expect_success();
     assert_eq!(user.processes(), [""; 0], "some processes are left");
 }
 
@@ -97,7 +97,7 @@ fn first_printed_request(up: &LocalCluster) -> String {
 /// Waits until the output of the example's app is in its sandbox. The task may run before it has written anything.
 #[track_caller]
 fn expect_output_of_example(user: &User<'_>) {
-    eventually("the output is in the sandbox", LIMIT, || {
+    eventually("the output is in the sandbox", TIMEOUT, || {
         user.run("find data -name stdout | xargs cat").has_output("hello")
     });
 }
@@ -112,7 +112,7 @@ fn an_image_waits_for_an_engine(rig: &Rig) {
     let app = r#"{"id": "/image", "container": {"type": "DOCKER", "docker": {"image": "nginx"}}}"#;
     rig.http(&Request::new("POST", APPS).body(app)).expect_status(201);
     let queue = Request::get("http://127.0.0.1:8080/v2/queue");
-    eventually("the queue says why the app waits", LIMIT, || {
+    eventually("the queue says why the app waits", TIMEOUT, || {
         rig.http(&queue).body.contains("no agent can run container images")
     });
     rig.http(&Request::new("DELETE", &format!("{APPS}/image?force=true"))).expect_status(200);

@@ -7,11 +7,11 @@ use std::time::Duration;
 use mesoform_tests::{MachineLoad, Request, Rig, Run, eventually};
 use serde_json::{Value, json};
 
-const LIMIT: Duration = Duration::from_secs(240);
-/// From an existing base image to a running cluster.
+const TIMEOUT: Duration = Duration::from_secs(240);
+/// The longest time from an existing base image to a running cluster, on an idle machine.
 const MAX_START: Duration = Duration::from_secs(15);
-/// The additional time on a machine whose processes always have to wait for a CPU or a disk.
-const MAX_DELAY: Duration = Duration::from_secs(45);
+/// Added to `MAX_START` in proportion to the time in which the machine's processes wait for a CPU or a disk.
+const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
 const WEB: &str = "mkdir -p www && echo $MESOS_TASK_ID >www/index.html && \
                    exec busybox httpd -f -p $PORT0 -h www";
 
@@ -24,7 +24,7 @@ fn local_machines() {
     let words = [log, &binary, "vagrant", "--backend", "nspawn", "--image", &image];
     let (network, load) = (host_network(&rig), MachineLoad::measure());
     let up = rig.run("env", &words).expect_success();
-    let limit = MAX_START + MAX_DELAY.mul_f64(load.share());
+    let limit = MAX_START + MAX_LOAD_DELAY.mul_f64(load.share());
     // The output has the time of each step.
     println!("{}three machines with their cluster: {:.1?}", up.stderr, up.took);
     assert!(up.took < limit, "{:?}, not {limit:?}", up.took);
@@ -37,31 +37,31 @@ fn local_machines() {
     let apps = format!("https://{}:8080/v2/apps", machines[0].1);
     rig.http(&authenticated_request(&rig, "POST", &apps).body(&app.to_string())).expect_status(201);
     let answers = || count_answering(&rig, &apps, &machines) == 3;
-    eventually("three instances answer", LIMIT, answers);
+    eventually("three instances answer", TIMEOUT, answers);
     rig.log("an app answers");
 
     vagrant(&["up"]).expect_success().expect_output("0 changes on 3 hosts");
-    // Other commands know the machines by the inventory.
-    eventually("all is well", LIMIT, || {
+    // Other commands find the machines through the generated inventory.
+    eventually("all is well", TIMEOUT, || {
         rig.mesoform(&["status", "-i", "vagrant/hosts.ini"]).success()
     });
 
-    // As a power cut; the connection ends with it.
+    // Simulates a power cut. The result is ignored, since the SSH connection breaks.
     vagrant(&["ssh", "node3", "poweroff", "-ff"]);
-    eventually("node3 is off", LIMIT, || {
+    eventually("node3 is off", TIMEOUT, || {
         state(&vagrant(&["status", "-o", "json"]), "node3") == "off"
     });
     vagrant(&["up"]).expect_success();
     rig.log("a machine was off, and runs");
     assert_eq!(vagrant(&["ssh", "node3", "hostname"]).expect_success().text(), "node3");
-    eventually("three instances answer again", LIMIT, answers);
+    eventually("three instances answer again", TIMEOUT, answers);
     rig.log("the app is complete again");
 
     vagrant(&["halt"]).expect_success();
     vagrant(&["status"]).expect_success().expect_output("`mesoform vagrant up` starts them");
     std::fs::remove_dir_all(rig.dir().join("vagrant/.nspawn/machines/node2")).unwrap();
     vagrant(&["up"]).expect_success();
-    eventually("three instances answer after a new start", LIMIT, answers);
+    eventually("three instances answer after a new start", TIMEOUT, answers);
     rig.log("all machines were off, one lost its disk, and the cluster is back");
 
     vagrant(&["up", "--count", "2"]).expect_refused().expect_output("--count");
@@ -72,7 +72,7 @@ fn local_machines() {
         "ls /run/netns | grep {id}; ip -o link | grep {id}; grep {id} /proc/mounts; \
          find /sys/fs/cgroup -maxdepth 2 -name '*{id}*'; pgrep -af {id} | grep -v pgrep"
     );
-    // The shell itself has the words in its command line.
+    // `pgrep` also finds this shell, whose command line contains the id.
     let left = rig.run("sh", &["-c", &left]);
     let left = left.text().lines().filter(|line| !line.contains("ls /run/netns"));
     assert_eq!(left.collect::<Vec<_>>(), Vec::<&str>::new());

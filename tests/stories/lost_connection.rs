@@ -6,7 +6,7 @@ use mesoform_tests::{Rig, eventually};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 /// Lists files that an interrupted change has left behind. Some of the folders may not exist.
 pub const FIND_INCOMPLETE_FILES: &str = "find /opt/mesoform /etc/mesoform /var/lib/mesoform -name '.arriving*' \
     -o -name '*.mesoform' -o -name '*.new' -o -path '*/runs/*/secrets' -o -name '.pair-*' 2>/dev/null || :";
@@ -18,23 +18,23 @@ fn lost_connection() {
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");
 
     // Kills `up` as soon as the command succeeds on this host.
-    for (host, reached) in [
+    for (host, trigger) in [
         (h1, "ls -d /opt/mesoform/versions/*/.arriving.*"),
         (h2, "test -e /var/lib/mesoform/runs/last"),
         (h3, "test -e /var/lib/mesoform/units/mesoform-quorum.service.inputs"),
         (h1, "systemctl is-active mesoform-master"),
     ] {
         let mut up = rig.start_mesoform(&["up", "-i", "cluster.ini"]);
-        eventually(reached, LIMIT, || !up.is_running() || host.run(reached).success());
+        eventually(trigger, TIMEOUT, || !up.is_running() || host.run(trigger).success());
         up.kill_without_children();
-        let killed = up.wait(LIMIT);
+        let killed = up.wait(TIMEOUT);
         println!(
-            "{reached}: killed after {:.1} s, exit {}",
+            "{trigger}: killed after {:.1} s, exit {}",
             killed.took.as_secs_f32(),
             killed.code
         );
-        // Work that has started on the hosts is completed, and then they are unlocked.
-        eventually("the hosts are unlocked", LIMIT, || {
+        // The hosts finish the work that they have started, and then release their locks.
+        eventually("the hosts are unlocked", TIMEOUT, || {
             hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())
         });
     }
@@ -62,7 +62,7 @@ fn disconnected_operator_unlocks_hosts() {
     let is_locked = || h1.run("test -e /var/lib/mesoform/lock").success();
 
     let mut up = rig.start_mesoform(&["up", "-i", "cluster.ini"]);
-    eventually("the operator has the lock", LIMIT, || {
+    eventually("the operator has the lock", TIMEOUT, || {
         assert!(up.is_running(), "the run has ended too early");
         is_locked()
     });
@@ -75,12 +75,12 @@ fn disconnected_operator_unlocks_hosts() {
     rig.isolate(&h1);
     let partitioned_at = std::time::Instant::now();
     kill(operator, Signal::SIGCONT).unwrap();
-    up.wait(2 * LIMIT).expect_unreachable().expect_output("the connection was lost");
+    up.wait(2 * TIMEOUT).expect_unreachable().expect_output("the connection was lost");
     rig.log(&format!(
         "`up` exited {:.0} s after the partition",
         partitioned_at.elapsed().as_secs_f32()
     ));
-    eventually("the host is unlocked", 2 * LIMIT, || !is_locked());
+    eventually("the host is unlocked", 2 * TIMEOUT, || !is_locked());
     rig.log(&format!(
         "the host was unlocked {:.0} s after the partition",
         partitioned_at.elapsed().as_secs_f32()

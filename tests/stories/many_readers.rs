@@ -11,16 +11,16 @@ use std::time::{Duration, Instant};
 use mesoform_tests::{Request, Rig};
 use serde_json::{Value, json};
 
-/// Without a password, as on each cluster for one machine.
+/// The scheduler of a local cluster, which needs no password.
 const SCHEDULER: &str = "127.0.0.1:8080";
 /// The definitions of all apps must fit into an argument of curl.
 const APPS: usize = 2000;
 const READERS: usize = 60;
 const CHANGES: usize = 20;
-/// A ping must be faster than the list by this factor. It does not depend on the speed of the machine.
+/// A ping must be this many times faster than listing the apps. A ratio does not depend on the machine's speed.
 const MIN_RATIO: u32 = 4;
-/// For each part of a response.
-const TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout of each read from the socket.
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub fn many_readers(rig: &Rig) {
     let app = |number| json!({ "id": format!("/many/{number}"), "cmd": "true", "instances": 0 });
@@ -82,7 +82,7 @@ fn read_apps(stopped: &AtomicBool) -> Vec<Duration> {
 fn get(path: &str) -> io::Result<(Duration, Vec<u8>)> {
     let start = Instant::now();
     let mut stream = TcpStream::connect(SCHEDULER)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
+    stream.set_read_timeout(Some(READ_TIMEOUT))?;
     stream.write_all(format!("GET {path} HTTP/1.0\r\nhost: {SCHEDULER}\r\n\r\n").as_bytes())?;
     let mut answer = Vec::new();
     stream.read_to_end(&mut answer)?;

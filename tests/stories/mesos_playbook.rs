@@ -1,5 +1,5 @@
-//! A public playbook of 2014 sets up Mesos on Debian without changes. A local archive replaces those that are gone,
-//! and a module of the operator replaces `apt_key`, which would ask a key server.
+//! A public playbook of 2014 sets up Mesos on Debian without changes. A local apt archive replaces the defunct ones,
+//! and a module of the operator replaces `apt_key`, which would contact a key server.
 
 use std::fs;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ const PLAYBOOK: &str =
 const INVENTORY: &str =
     "[mesos_primaries]\nh1 zoo_id=1 consul_bootstrap=true\n\n[mesos_workers]\nh2\n";
 
-/// Names of the archives, all served by the operator.
+/// Host names of the archives, all served by the operator.
 const ARCHIVES: &str = "archive.example repos.mesosphere.io get.docker.io";
 
 /// Arguments: the folder, Debian's code name, its version without dots, the architecture.
@@ -78,7 +78,7 @@ fn mesos_playbook_runs_unchanged() {
         .unwrap();
 
     // Oracle's Java was in an archive for Ubuntu only.
-    let play = |more: &[&str]| {
+    let play = |extra_args: &[&str]| {
         let args = ["play", PLAYBOOK, "-i", "cluster.ini", "-M", "modules", "--skip-tags", "java"];
         let downloads = [
             "-e",
@@ -86,9 +86,9 @@ fn mesos_playbook_runs_unchanged() {
             "-e",
             "consul_ui_download=http://archive.example/consul/0.4.1_web_ui.zip",
         ];
-        rig.mesoform(&[&args[..], &downloads, more].concat())
+        rig.mesoform(&[&args[..], &downloads, extra_args].concat())
     };
-    // apt caches its lists also for a simulation.
+    // apt updates its cache even in a dry run.
     let files = || h1.list_with_contents().without(&["/opt", "/var/cache/apt"]);
     let before = files();
     play(&["--check"]).expect_success();
@@ -122,8 +122,8 @@ fn make_archive(rig: &Rig, host: &Host) -> PathBuf {
     folder
 }
 
-/// Debian has no Upstart, so the operator adds its folder, and a unit for Consul. The playbook uses the address of the
-/// default route.
+/// Debian has no Upstart, so this creates `/etc/init` and a unit for Consul. It also adds a default route, whose
+/// address the playbook uses.
 fn use_archive(rig: &Rig, host: &Host) {
     let address = rig.operator_address();
     let prepare = format!(

@@ -8,7 +8,7 @@ use crate::suggested_commands::{commands_for, run_mesoform, run_suggested_comman
 use crate::voters::{lose_disks, start_voters, stop_voters, three_hosts_with_all_services};
 use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// The file in the data folder that a command locks while it prepares new data.
 const PREPARATION_LOCK: &str = ".workshop";
 
@@ -63,7 +63,7 @@ fn backup_and_restore() {
     assert_eq!(saved.expect_success().text(), "yes");
     cluster.up().expect_success().expect_output("0 changes");
     assert_eq!(web.expect_answers(2), before, "the running tasks are known and continue");
-    eventually("tasks without an app are killed", LIMIT, || !later.answers(&late[0]));
+    eventually("tasks without an app are killed", TIMEOUT, || !later.answers(&late[0]));
     web.scale(3).expect_status(200);
     web.expect_answers(3);
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
@@ -97,7 +97,7 @@ fn majority_lost_for_good() {
     let prober = web.probe(&before);
     cluster.etcdctl(&[&hosts[2]], &["put", "kept", "yes"]).expect_success();
     // The remaining voter has the last write.
-    eventually("h3 has the key", LIMIT, || {
+    eventually("h3 has the key", TIMEOUT, || {
         let get = ["get", "kept", "--consistency=s", "--print-value-only"];
         cluster.etcdctl(&[&hosts[2]], &get).text() == "yes"
     });
@@ -115,7 +115,7 @@ fn majority_lost_for_good() {
 
     lose_disks(&hosts[..2]);
     rig.log("the disks of h1 and h2 are lost");
-    eventually("there is no consensus", LIMIT, || cluster.status().has_output("no consensus"));
+    eventually("there is no consensus", TIMEOUT, || cluster.status().has_output("no consensus"));
     let empty = cluster.run(&["restart", "quorum", "--force-new-cluster", "h1", "--yes"]);
     empty
         .expect_refused()
@@ -123,18 +123,18 @@ fn majority_lost_for_good() {
     // These voters start only after this check: h3 may send them data until it notices that it has lost its majority.
     start_voters(&hosts[..2]);
     // If its data cannot be prepared, the voter continues with the old data.
-    let identity = sums(&hosts[2]).lines().next().map(str::to_owned);
+    let identity = voter_checksums(&hosts[2]).lines().next().map(str::to_owned);
     let preparation_lock = LockHolder::start(&hosts[2], PREPARATION_LOCK);
     let failed = cluster.run(&[&forced[..], &["--yes"]].concat()).expect_problem();
     println!("{}", failed.expect_output("h3: ").expect_output("another process is preparing"));
     preparation_lock.stop();
     assert_eq!(
-        sums(&hosts[2]).lines().next().map(str::to_owned),
+        voter_checksums(&hosts[2]).lines().next().map(str::to_owned),
         identity,
         "the voter keeps its identity"
     );
     // Without consensus, it does not become `active`.
-    eventually("the quorum service runs again", LIMIT, || {
+    eventually("the quorum service runs again", TIMEOUT, || {
         hosts[2].service("quorum").state() == "activating"
     });
     // Without a terminal, the command prints what it would do and stops.
@@ -158,7 +158,7 @@ fn majority_lost_for_good() {
     web.expect_answers(4);
     // The cluster tolerates a failure again.
     hosts[2].service("quorum").stop();
-    eventually("two of three voters continue", LIMIT, || {
+    eventually("two of three voters continue", TIMEOUT, || {
         cluster.etcdctl(&[&hosts[0], &hosts[1]], &["put", "after", "1"]).success()
     });
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
@@ -194,14 +194,14 @@ fn interrupted_restore_is_completed(rig: &Rig, cluster: &Cluster<'_>, hosts: &[H
 
     // Stopped voters still have data.
     stop_voters(hosts);
-    let before: Vec<String> = hosts.iter().map(sums).collect();
+    let before: Vec<String> = hosts.iter().map(voter_checksums).collect();
     let refused = cluster.run(&restore).expect_refused().expect_output("--overwrite");
     println!("{refused}");
     for host in hosts {
         assert!(refused.has_output(&format!("{} (quorum ", host.name())), "{refused}");
     }
     refused.expect_output("voter not running");
-    assert_eq!(hosts.iter().map(sums).collect::<Vec<_>>(), before, "nothing was changed");
+    assert_eq!(hosts.iter().map(voter_checksums).collect::<Vec<_>>(), before, "nothing was changed");
     cluster.restart("quorum").expect_success();
     assert_eq!(saved(cluster, &hosts[0]), "too late");
     rig.log("the data of stopped voters is detected");
@@ -247,7 +247,7 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
         rig.disconnect(h1, other);
         other.run("systemctl stop ssh.socket ssh.service");
     }
-    eventually("the quorum of h2 and h3 continues", LIMIT, || {
+    eventually("the quorum of h2 and h3 continues", TIMEOUT, || {
         cluster.etcdctl(&[h2, h3], &["put", "saved", "too late"]).success()
     });
     rig.log("h2 and h3 cannot be reached, but their quorum continues");
@@ -264,12 +264,12 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
         rig.connect(h1, other);
         other.run("systemctl start ssh.service").expect_success();
     }
-    eventually("the hosts are reached again", LIMIT, || {
+    eventually("the hosts are reached again", TIMEOUT, || {
         others.iter().all(|h| h.ssh("root", "true").success())
     });
     let two_leaders = "2 quorums have leaders at the same time";
     let advice = "`mesoform restart quorum --force-new-cluster h1` keeps the data of h1";
-    eventually("the status reports both quorums, and a remedy", LIMIT, || {
+    eventually("the status reports both quorums, and a remedy", TIMEOUT, || {
         let status = cluster.status();
         status.code == 2 && status.has_output(two_leaders) && status.has_output(advice)
     });
@@ -296,7 +296,7 @@ fn forced_quorum_refuses_older_voter() {
     rig.disconnect(h2, h3);
     lose_disks(&hosts[..1]);
     start_voters(&hosts[2..]);
-    eventually("both voters report their data, which differs", LIMIT, || {
+    eventually("both voters report their data, which differs", TIMEOUT, || {
         let status = |host| cluster.etcdctl(&[host], &["endpoint", "status"]).success();
         status(h2) && status(h3) && cluster.status().has_output("no consensus")
     });
@@ -326,7 +326,7 @@ fn forced_quorum_refuses_older_voter() {
 
     h2.kill();
     let advice = "`mesoform restart quorum --force-new-cluster h3` starts a new quorum";
-    eventually("the status names the remedy", LIMIT, || cluster.status().has_output(advice));
+    eventually("the status names the remedy", TIMEOUT, || cluster.status().has_output(advice));
     cluster.run(&[&forced[..], &["--yes"]].concat()).expect_unreachable();
     assert_eq!(cluster.etcdctl(&[h3], &get).expect_success().text(), "again");
     rig.log("h2 is off, too, and h3 has started a new quorum");
@@ -349,7 +349,7 @@ fn old_voters_return(cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     let [up] = &commands[..] else { panic!("{commands:?}") };
     println!("{}", run_mesoform(cluster, up));
     second.boot();
-    eventually("the status names the next voter", LIMIT, || {
+    eventually("the status names the next voter", TIMEOUT, || {
         cluster.status().has_output(&problem(second))
     });
     let renew = "systemctl stop mesoform-quorum && /opt/mesoform/bin/mesoform voter renew";
@@ -358,12 +358,12 @@ fn old_voters_return(cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     run_suggested_commands(cluster, hosts, Run::success);
 }
 
-/// The leading master logs that it gives up the agent of h1. The other agents log the start and the
+/// The leading master logs that the agent of h1 is lost. The other agents log the start and the
 /// end of the time without a master, not each attempt to find one.
 fn expect_short_logs(h2: &Host, h3: &Host) {
     let lost = "journalctl --no-pager -u mesoform-master | grep 'host=\"h1\"' | \
         grep -E 'does not respond|did not register again'";
-    eventually("a master has logged that h1 is lost", LIMIT, || {
+    eventually("a master has logged that h1 is lost", TIMEOUT, || {
         [h2, h3].iter().any(|host| host.run(lost).success())
     });
     for host in [h2, h3] {
@@ -378,7 +378,7 @@ fn expect_short_logs(h2: &Host, h3: &Host) {
     }
 }
 
-/// The backup does not fit on the disk: the previous file remains, and no incomplete one.
+/// The backup does not fit on the disk: the previous file is kept, and no partial file is left.
 fn backup_to_a_full_disk(rig: &Rig, cluster: &Cluster<'_>) {
     let disk = rig.dir().join("disk");
     std::fs::create_dir(&disk).unwrap();
@@ -412,9 +412,9 @@ impl<'h> LockHolder<'h> {
 }
 
 /// Checksums of a voter's files. The first line is for its identity.
-fn sums(host: &Host) -> String {
-    let sums = host.run("cd /var/lib/mesoform/quorum && sha256sum voter.json log.redb state.redb");
-    sums.expect_success().text().to_owned()
+fn voter_checksums(host: &Host) -> String {
+    let output = host.run("cd /var/lib/mesoform/quorum && sha256sum voter.json log.redb state.redb");
+    output.expect_success().text().to_owned()
 }
 
 /// The value of the key `saved`.

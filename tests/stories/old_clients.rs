@@ -64,7 +64,7 @@ fn http_request(host: &Host, port: u16, path: &str) -> Request {
     Request::get(&format!("http://{}:{port}{path}", host.address()))
 }
 
-/// The scheduler reaches the masters with any settings for old clients.
+/// Checks that the settings for old clients do not break the scheduler's connection to the masters.
 fn serves_an_app(cluster: &Cluster<'_>, host: &Host, status_of: impl Fn(Request) -> u16) {
     let url = format!("http://{}:{SCHEDULER_PORT}/v2/apps", host.address());
     let create = Request::new("POST", &url).body(&App::web("/web", 3).to_string());

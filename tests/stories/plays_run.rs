@@ -7,7 +7,7 @@ use mesoform_tests::{Rig, eventually};
 
 const BASELINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/baseline.yml");
 
-/// Needs files and answers of the operator's machine. One host fails.
+/// Needs files and lookups from the operator's machine. One host fails.
 const ROLLING: &str = "\
 - hosts: web
   serial: 1
@@ -28,7 +28,7 @@ const ROLLING: &str = "\
 ";
 
 /// Its first task ends when `/tmp/go` exists.
-const LONG: &str = "\
+const BLOCKING_PLAYBOOK: &str = "\
 - hosts: web
   gather_facts: false
   tasks:
@@ -36,7 +36,7 @@ const LONG: &str = "\
     - command: touch /tmp/next
 ";
 
-/// The image shows its environment.
+/// The container serves its environment variables over HTTP.
 const SITE: &str = "\
 - hosts: web
   gather_facts: false
@@ -87,7 +87,7 @@ const REBOOT: &str = "\
     - shell: echo {{ result.rebooted }} >>/srv/reboots
 ";
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn plays_run() {
@@ -99,9 +99,9 @@ fn plays_run() {
     let key = fs::read_to_string(rig.key().with_extension("pub")).unwrap();
     let variables = serde_json::json!({ "operators": [{ "name": "ada", "key": key.trim() }] });
     fs::write(rig.dir().join("operators.json"), variables.to_string()).unwrap();
-    let baseline = |more: &[&str]| {
+    let baseline = |extra_args: &[&str]| {
         let args = ["play", BASELINE, "-i", "cluster.ini", "-e", "@operators.json"];
-        rig.mesoform(&[&args, more].concat())
+        rig.mesoform(&[&args, extra_args].concat())
     };
     // `play` may copy the binary to /opt, also with `--check`.
     let before = h1.list_with_contents().without(&["/opt"]);
@@ -122,7 +122,7 @@ fn plays_run() {
     fs::write(rig.dir().join("rolling.yml"), ROLLING).unwrap();
     fs::write(rig.dir().join("page.html"), "page").unwrap();
     fs::write(rig.dir().join("tool.sh"), "#!/bin/sh\necho tool >>/srv/log\n").unwrap();
-    // Many hosts allow no programs in /tmp.
+    // Many hosts mount /tmp with `noexec`.
     for host in [&h1, &h2] {
         host.run("mount -t tmpfs -o noexec,mode=1777 none /tmp").expect_success();
     }
@@ -148,10 +148,10 @@ fn connection_breaks_during_a_play() {
     let Some(rig) = Rig::with_binary("connection_breaks_during_a_play") else { return };
     let [h1, h2] = rig.hosts(["h1", "h2"]);
     rig.write_inventory("[web]\nh1\nh2\n");
-    fs::write(rig.dir().join("long.yml"), LONG).unwrap();
+    fs::write(rig.dir().join("long.yml"), BLOCKING_PLAYBOOK).unwrap();
     let mut play = rig.start_mesoform(&["play", "long.yml", "-i", "cluster.ini"]);
     for host in [&h1, &h2] {
-        eventually("the first task runs", LIMIT, || {
+        eventually("the first task runs", TIMEOUT, || {
             assert!(play.is_running(), "{}{}", play.stdout(), play.stderr());
             host.run("test -e /tmp/begun").success()
         });
@@ -160,9 +160,9 @@ fn connection_breaks_during_a_play() {
     rig.log("h1 is isolated");
     for host in [&h1, &h2] {
         host.run("touch /tmp/go").expect_success();
-        eventually("the next task has run", LIMIT, || host.run("test -e /tmp/next").success());
+        eventually("the next task has run", TIMEOUT, || host.run("test -e /tmp/next").success());
     }
-    let ended = play.wait(2 * LIMIT).expect_unreachable();
+    let ended = play.wait(2 * TIMEOUT).expect_unreachable();
     ended.expect_output("fatal: [h1]: UNREACHABLE!").expect_output("ok=2    changed=2");
     rig.log("the operator was informed");
 }
@@ -173,15 +173,15 @@ fn plays_continue_after_a_lost_connection() {
     let Some(rig) = Rig::with_binary("plays_continue_after_a_lost_connection") else { return };
     let h1 = rig.host("h1");
     rig.write_inventory("[web]\nh1\n");
-    fs::write(rig.dir().join("long.yml"), LONG).unwrap();
+    fs::write(rig.dir().join("long.yml"), BLOCKING_PLAYBOOK).unwrap();
     let mut play = rig.start_mesoform(&["play", "long.yml", "-i", "cluster.ini"]);
-    eventually("the first task runs", LIMIT, || {
+    eventually("the first task runs", TIMEOUT, || {
         assert!(play.is_running(), "{}{}", play.stdout(), play.stderr());
         h1.run("test -e /tmp/begun").success()
     });
     h1.run("kill $(pgrep -f 'apply --sessio[n]')").expect_success();
     h1.run("touch /tmp/go").expect_success();
-    play.wait(LIMIT).expect_success().expect_output("ok=2    changed=2");
+    play.wait(TIMEOUT).expect_success().expect_output("ok=2    changed=2");
 }
 
 #[test]
@@ -192,8 +192,8 @@ fn play_manages_containers() {
     rig.write_inventory("[web]\nh1\n");
     fs::write(rig.dir().join("site.yml"), SITE).unwrap();
     fs::write(rig.dir().join("no_site.yml"), NO_SITE).unwrap();
-    let play = |playbook: &str, more: &[&str]| {
-        rig.mesoform(&[&["play", playbook, "-i", "cluster.ini"], more].concat())
+    let play = |playbook: &str, extra_args: &[&str]| {
+        rig.mesoform(&[&["play", playbook, "-i", "cluster.ini"], extra_args].concat())
     };
     play("site.yml", &["-e", "color=red", "--check"]).expect_success().expect_output("changed=5");
     h1.run("test -z \"$(docker ps --all --quiet; docker volume ls --quiet)\"").expect_success();
@@ -220,14 +220,14 @@ fn plays_continue_after_reboots() {
     fs::write(rig.dir().join("reboot.yml"), REBOOT).unwrap();
     let mut play = rig.start_mesoform(&["play", "reboot.yml", "-i", "cluster.ini"]);
     for host in &hosts {
-        eventually("the host shuts down", LIMIT, || {
+        eventually("the host shuts down", TIMEOUT, || {
             assert!(play.is_running(), "{}{}", play.stdout(), play.stderr());
             !host.has_power()
         });
         // A reboot ends systemd-nspawn, so the test has to start the host again.
         host.boot();
     }
-    play.wait(3 * LIMIT).expect_success().expect_output("ok=3    changed=2");
+    play.wait(3 * TIMEOUT).expect_success().expect_output("ok=3    changed=2");
     for host in &hosts {
         host.run("cat /srv/reboots").expect_output("True");
     }

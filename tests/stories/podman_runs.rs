@@ -12,7 +12,7 @@ use crate::container_features::{
 };
 use crate::task_limits::memory_runs_out;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 const INVENTORY: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n\n[mesos_slaves:vars]\n\
     mesoform_docker=yes\nmesoform_registry_config=registries.json\nmesoform_container_allow=privileged\n\
     mesoform_docker_registries={'insecure': ['10.77.0.1:5001'], 'mirrors': ['http://10.77.0.1:5000']}\n";
@@ -72,7 +72,7 @@ fn podman_of_a_user_is_found(rig: &Rig, host: &Host, registry: &str) {
     ))
     .expect_success();
     let ping = format!("curl -sf --unix-socket {socket} http://podman/_ping");
-    eventually("Podman's API answers", LIMIT, || host.run(&ping).success());
+    eventually("Podman's API answers", TIMEOUT, || host.run(&ping).success());
     host.run(&format!("chown admin {socket}")).expect_success();
     for (user, variable) in [
         ("root", format!("XDG_RUNTIME_DIR={folder}")),

@@ -9,7 +9,7 @@ use rand::{RngExt, SeedableRng};
 
 use crate::quorum_grows_and_shrinks::{expect_voters, voter_replaced};
 
-const LIMIT: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 /// Maximum number of kills.
 const ROUNDS: usize = 6;
 /// Each round widens the range of the kills by this many lines of output: fewer than a run prints after its first change.
@@ -34,12 +34,12 @@ fn prune_is_killed() {
     let before = web.expect_answers(2);
     for round in 0..ROUNDS {
         // Later rounds are killed later.
-        let point = rng.random_range(0..KILL_WINDOW_LINES * (round + 1));
-        let Some(last) = kill_after(&rig, point) else {
-            rig.log(&format!("round {round}: `up` exited before line {point}"));
+        let line_number = rng.random_range(0..KILL_WINDOW_LINES * (round + 1));
+        let Some(last) = kill_after(&rig, line_number) else {
+            rig.log(&format!("round {round}: `up` exited before line {line_number}"));
             break;
         };
-        rig.log(&format!("round {round}: killed at line {point}: {last}"));
+        rig.log(&format!("round {round}: killed at line {line_number}: {last}"));
         expect_recovery(&cluster, &hosts, round);
     }
     cluster.run(&["up", "--prune"]).expect_success();
@@ -54,29 +54,29 @@ fn prune_is_killed() {
     }
 }
 
-/// Kills `up --prune` after it has printed `point` lines since the first change, and returns the
+/// Kills `up --prune` after it has printed `line_number` lines since the first change, and returns the
 /// last line. Returns `None` if the command ended before.
-fn kill_after(rig: &Rig, point: usize) -> Option<String> {
+fn kill_after(rig: &Rig, line_number: usize) -> Option<String> {
     let args = ["up", "--prune", "--output", "json", "-i", "cluster.ini"];
     let mut up = rig.start_mesoform(&args);
     let mut last = None;
-    eventually("the run has printed this line, or ended", LIMIT, || {
+    eventually("the run has printed this line, or ended", TIMEOUT, || {
         let output = up.stdout();
         let begun = output.lines().skip_while(|line| !line.contains(r#""phase":"lock""#));
-        last = begun.skip(1).nth(point).map(str::to_owned);
+        last = begun.skip(1).nth(line_number).map(str::to_owned);
         last.is_some() || !up.is_running()
     });
     up.kill_without_children();
-    let ended = up.wait(LIMIT);
+    let ended = up.wait(TIMEOUT);
     (ended.code == 137).then(|| last.unwrap_or_default())
 }
 
 /// Work that has started is completed, the hosts are unlocked, and the remaining voters have
 /// consensus.
 fn expect_recovery(cluster: &Cluster<'_>, hosts: &[Host], round: usize) {
-    eventually("the hosts are unlocked", LIMIT, || {
+    eventually("the hosts are unlocked", TIMEOUT, || {
         hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())
     });
     let put = ["put", "round", &round.to_string()];
-    eventually("the quorum serves", LIMIT, || cluster.etcdctl(&[&hosts[0]], &put).success());
+    eventually("the quorum serves", TIMEOUT, || cluster.etcdctl(&[&hosts[0]], &put).success());
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use mesoform_tests::{Rig, eventually};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 const DOCUMENT: &str = r#"#cloud-config
 users:
@@ -33,8 +33,8 @@ fn pushes_a_document() {
     rig.write_inventory("[web]\nh1\nh2 ansible_user=admin\n");
     let key = fs::read_to_string(rig.key().with_extension("pub")).unwrap();
     let write = |text: &str| fs::write(rig.dir().join("document.yaml"), text).unwrap();
-    let push = |more: &[&str]| {
-        rig.mesoform(&[&["push", "document.yaml", "-i", "cluster.ini"], more].concat())
+    let push = |extra_args: &[&str]| {
+        rig.mesoform(&[&["push", "document.yaml", "-i", "cluster.ini"], extra_args].concat())
     };
     write(
         "#cloud-config\nruncmd: [true]\npackagez: [x]\nwrite_files:\n  - {path: etc/x, mode: '0644'}\n",
@@ -95,13 +95,13 @@ fn pushes_a_document() {
     h1.run("rm /root/broken").expect_success();
     push(&[]).expect_success().expect_output("1 change on 2 hosts");
 
-    // Commands for each boot also run at the next one.
+    // `bootcmd` runs at once, and again at the next boot.
     write("#cloud-config\nbootcmd:\n  - echo boot >>/root/boots\n");
     push(&[]).expect_success();
     assert_eq!(h1.run("cat /root/boots").text(), "boot");
     h1.kill();
     h1.boot();
-    eventually("bootcmd has run again", LIMIT, || h1.run("cat /root/boots").text() == "boot\nboot");
+    eventually("bootcmd has run again", TIMEOUT, || h1.run("cat /root/boots").text() == "boot\nboot");
     h2.kill();
     push(&[]).expect_unreachable();
 }

@@ -8,7 +8,7 @@ use mesoform_tests::{Cluster, Host, Rig, eventually};
 use crate::quorum_lost_and_recovered::{assert_kept, write_during};
 use crate::suggested_commands::{commands_in, run_mesoform};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// The name of old data that a restore has replaced. `up --prune` must keep it.
 const LAST_COPY: &str = "/var/lib/mesoform/quorum/.replaced-story";
 
@@ -46,7 +46,7 @@ fn quorum_grows_and_shrinks() {
         expect_voters(&three, &hosts[0], "h1 h2 h3 h4 h5");
         let advice = "h3 is a member of the quorum, but not a voter in the inventory; \
             `mesoform up --prune` removes it";
-        eventually("the status names the command", LIMIT, || three.status().has_output(advice));
+        eventually("the status names the command", TIMEOUT, || three.status().has_output(advice));
         hosts[1].run(&format!("mkdir {LAST_COPY}")).expect_success();
         let output = three.run(&["up", "--prune", "--check"]).expect_success();
         for host in ["h2", "h3"] {
@@ -90,7 +90,7 @@ fn remove_master(rig: &Rig, [h1, h2, ..]: &[Host; 5]) {
     if !status_of_h1().has_output(leads) {
         h1.service("master").kill();
     }
-    eventually("the master on h2 leads", LIMIT, || status_of_h1().has_output(leads));
+    eventually("the master on h2 leads", TIMEOUT, || status_of_h1().has_output(leads));
     let commands = commands_in(&status_of_h1(), leads);
     let [prune] = &commands[..] else { panic!("{commands:?}") };
     let output = run_mesoform(&fewer, prune).expect_success();
@@ -147,7 +147,7 @@ pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
 #[track_caller]
 pub fn expect_voters(cluster: &Cluster<'_>, voter: &Host, names: &str) {
     let mut output = String::new();
-    eventually(&format!("{names} vote"), LIMIT, || {
+    eventually(&format!("{names} vote"), TIMEOUT, || {
         output = cluster.etcdctl(&[voter], &["member", "list"]).stdout;
         let mut voters: Vec<&str> = Vec::new();
         for line in output.lines() {

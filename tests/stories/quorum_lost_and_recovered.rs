@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::voters::{leading_host, three_hosts_with_all_services};
 use mesoform_tests::{Answer, App, Cluster, Host, Rig, eventually, with_background};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 #[test]
 fn quorum_lost_and_recovered() {
@@ -26,8 +26,8 @@ fn quorum_lost_and_recovered() {
     rig.log(&format!("{} and {} have stopped voting", lost[0].name(), lost[1].name()));
     // Changes are also refused while the schedulers have not noticed the failure, though the answer may come late.
     let late = App::web("/late", 2).to_string();
-    let (mut create, mut scale) = (Refused::default(), Refused::default());
-    let request = |host| cluster.request("POST", host, 8080, "/v2/apps").body(&late).within(LIMIT);
+    let (mut create, mut scale) = (Refusals::default(), Refusals::default());
+    let request = |host| cluster.request("POST", host, 8080, "/v2/apps").body(&late).within(TIMEOUT);
     let requests: Vec<_> = hosts.iter().map(request).collect();
     std::thread::scope(|scope| {
         let sent = requests.iter().map(|request| scope.spawn(|| cluster.send(request)));
@@ -35,7 +35,7 @@ fn quorum_lost_and_recovered() {
         sent.into_iter().for_each(|answer| create.add_refusal(&answer.join().unwrap()));
     });
 
-    eventually("the status names the problem and the remedy", LIMIT, || {
+    eventually("the status names the problem and the remedy", TIMEOUT, || {
         let status = cluster.status();
         status.code == 2 && status.has_output("no consensus") && status.has_output(RESTART_QUORUM)
     });
@@ -50,7 +50,7 @@ fn quorum_lost_and_recovered() {
     }
     rig.log("changes are refused");
     let answered = prober.answers();
-    eventually("the app continues to answer", LIMIT, || prober.answers() > answered + 30);
+    eventually("the app continues to answer", TIMEOUT, || prober.answers() > answered + 30);
 
     cluster.restart("zookeeper-equivalent").expect_success();
     rig.log("the quorum is back");
@@ -60,7 +60,7 @@ fn quorum_lost_and_recovered() {
     // all.
     match cluster.call_api("GET", "/v2/apps/late", None).status {
         404 => drop(cluster.call_api("POST", "/v2/apps", Some(&late)).expect_status(201)),
-        _ => create.expect_unknown(),
+        _ => create.expect_unknown_outcome(),
     }
     cluster.app("/late").expect_answers(2);
     let app = cluster.call_api("GET", "/v2/apps/web", None).expect_status(200).json();
@@ -69,7 +69,7 @@ fn quorum_lost_and_recovered() {
         web.scale(5).expect_status(200);
     } else {
         assert_eq!(app["app"]["instances"], 5);
-        scale.expect_unknown();
+        scale.expect_unknown_outcome();
     }
     let after = web.expect_answers(5);
     assert!(before.iter().all(|task| after.contains(task)), "{before:?} {after:?}");
@@ -81,9 +81,9 @@ const RESTART_QUORUM: &str = "mesoform restart zookeeper-equivalent";
 
 /// The answers to repeated attempts to make a change.
 #[derive(Default)]
-struct Refused(Vec<Answer>);
+struct Refusals(Vec<Answer>);
 
-impl Refused {
+impl Refusals {
     /// The answer must be 503 with an explanation.
     #[track_caller]
     fn add_refusal(&mut self, answer: &Answer) {
@@ -96,7 +96,7 @@ impl Refused {
 
     /// A change may only have been made if the leader lost the quorum during the request.
     #[track_caller]
-    fn expect_unknown(&self) {
+    fn expect_unknown_outcome(&self) {
         let unknown = self.0.iter().any(|answer| answer.body.contains("unknown whether"));
         assert!(unknown, "the change was made, although it was refused: {:?}", self.0);
     }
@@ -117,7 +117,7 @@ fn quorum_restart_keeps_writes() {
     }
     assert_kept(&cluster, &hosts, &written);
     rig.log(&format!("{} writes were acknowledged, and all are there", written.len()));
-    assert_one_after_the_other(&hosts);
+    assert_rolling_restart(&hosts);
     cluster.expect_healthy();
 }
 
@@ -150,7 +150,7 @@ pub fn write_during(cluster: &Cluster<'_>, hosts: &[Host], work: impl FnOnce()) 
     };
     let count = || written.lock().unwrap().len();
     with_background(write, || {
-        eventually("a first write", LIMIT, || count() > 0);
+        eventually("a first write", TIMEOUT, || count() > 0);
         let before = count();
         work();
         assert!(count() > before, "no write succeeded meanwhile");
@@ -159,7 +159,7 @@ pub fn write_during(cluster: &Cluster<'_>, hosts: &[Host], work: impl FnOnce()) 
 }
 
 /// Each voter was ready before the next one stopped.
-fn assert_one_after_the_other(hosts: &[Host]) {
+fn assert_rolling_restart(hosts: &[Host]) {
     let mut stopped: Vec<_> = hosts
         .iter()
         .map(|host| {

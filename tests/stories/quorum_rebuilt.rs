@@ -10,13 +10,13 @@ use serde_json::Value;
 use crate::suggested_commands::{commands_for, run_mesoform};
 use crate::voters::leading_host;
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 const MASTER_PORT: u16 = 5050;
 /// The command that mesoform suggests.
 const ACCEPT_QUORUM: &str = "mesoform restart agent --accept-quorum";
 /// The problem that `status` reports when no voter has data.
 const LOST_QUORUM: &str = "the data of the quorum is lost";
-/// In the order of stopping.
+/// The services, in the order in which they are stopped.
 const SERVICES: [&str; 3] = ["scheduler", "master", "quorum"];
 
 /// The three hosts have all roles, and `web` has three instances.
@@ -46,13 +46,13 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     let status = cluster.status().expect_problem().expect_output(ACCEPT_QUORUM);
     println!("{status}");
     for host in hosts {
-        eventually("the agent explains why it waits", LIMIT, || {
+        eventually("the agent explains why it waits", TIMEOUT, || {
             let status = host.service("agent").status();
             status.contains("has accepted messages from masters of quorum")
                 && status.contains(ACCEPT_QUORUM)
         });
     }
-    eventually("the API shows that the apps are lost", LIMIT, || {
+    eventually("the API shows that the apps are lost", TIMEOUT, || {
         cluster.call_api("GET", "/v2/apps/web", None).status == 404
     });
 
@@ -70,7 +70,7 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     let answers = prober.expect_all_answered();
     rig.log(&format!("the old instances gave {answers} answers"));
     tear_down_disconnected_framework(cluster, hosts);
-    eventually("the old instances end", LIMIT, || !old.iter().any(|task| web.answers(task)));
+    eventually("the old instances end", TIMEOUT, || !old.iter().any(|task| web.answers(task)));
     let new = cluster.create_web("/web", 3).expect_answers(3);
     assert!(new.iter().all(|task| !ids(&old).contains(&&task.id)), "{old:?} {new:?}");
     // The acceptance is permanent, and is not part of the plan.
@@ -124,7 +124,7 @@ fn lose_all_voters(hosts: &[Host]) {
 #[track_caller]
 fn tear_down_disconnected_framework(cluster: &Cluster<'_>, hosts: &[Host]) {
     let mut advice = String::new();
-    eventually("the status warns of the disconnected framework", LIMIT, || {
+    eventually("the status warns of the disconnected framework", TIMEOUT, || {
         let health = cluster.health();
         let is_about_framework = |warning: &&Value| {
             let text = warning["what"].as_str().unwrap_or_default();

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use mesoform_tests::{Request, Rig, Run, eventually};
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
 fn rig_boots() {
@@ -48,13 +48,13 @@ fn rig_boots() {
     rig.isolate(&h3);
     assert!(!can_reach_sshd(&h1, &h3) && !h3.ssh("root", "true").success());
     rig.reconnect(&h3);
-    eventually("h3 is reached", LIMIT, || h3.ssh("root", "true").success());
+    eventually("h3 is reached", TIMEOUT, || h3.ssh("root", "true").success());
 
     // A paused host accepts connections but does not answer.
     h2.pause();
     assert!(!h2.ssh("root", "true").success());
     h2.resume();
-    eventually("h2 goes on", LIMIT, || h2.ssh("root", "true").success());
+    eventually("h2 goes on", TIMEOUT, || h2.ssh("root", "true").success());
 }
 
 /// Images and packages come from the operator's address, without internet access.
@@ -67,12 +67,12 @@ fn hosts_run_containers() {
     host.run("docker run -d --name web -p 80:80 -e SAYS=hello example/webapp:v1").expect_success();
     let page = Request::get(&format!("http://{}/", host.address()));
     let serves = || rig.http(&page).body.contains("SAYS=hello");
-    eventually("the container answers", LIMIT, serves);
+    eventually("the container answers", TIMEOUT, serves);
     host.run("docker run --rm -m 32m rig/hungry:1").expect_code(137);
     host.kill();
     host.boot();
     host.run("docker start web").expect_success();
-    eventually("the container is still there", LIMIT, serves);
+    eventually("the container is still there", TIMEOUT, serves);
 
     bare.boot();
     bare.run("apt-get update && apt-get install -y docker.io && docker info").expect_success();
@@ -145,7 +145,7 @@ fn expected_numbers_are_complete() {
 
 #[track_caller]
 fn expect_reachable(one: &mesoform_tests::Host, other: &mesoform_tests::Host) {
-    eventually(&format!("{} reaches {}", one.name(), other.name()), LIMIT, || {
+    eventually(&format!("{} reaches {}", one.name(), other.name()), TIMEOUT, || {
         can_reach_sshd(one, other)
     });
 }

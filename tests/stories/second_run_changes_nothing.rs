@@ -14,7 +14,7 @@ pub fn second_run_changes_nothing(
         let find = [".mesoform", "-type", "f", "-printf", "%p\t%m %i %T+\n"];
         FileListing::parse(&rig.run("find", &find).expect_success().stdout)
     };
-    let before = hosts.each_ref().map(|host| (files(host), running(host)));
+    let before = hosts.each_ref().map(|host| (files(host), running_processes(host)));
     let operator_files_before = operator_files();
     let prober = web.probe(&tasks);
 
@@ -28,7 +28,7 @@ pub fn second_run_changes_nothing(
     assert_eq!(web.expect_answers(3), tasks);
     for (host, (files_before, running_before)) in hosts.iter().zip(&before) {
         files_before.expect_same(&files(host));
-        assert_eq!(&running(host), running_before, "{}", host.name());
+        assert_eq!(&running_processes(host), running_before, "{}", host.name());
     }
     // Each run adds a log.
     let changed: Vec<String> = operator_files_before
@@ -48,7 +48,7 @@ fn files(host: &Host) -> FileListing {
 }
 
 /// Services and tasks, with ids that change at each start.
-fn running(host: &Host) -> (String, Vec<String>) {
+fn running_processes(host: &Host) -> (String, Vec<String>) {
     let show = "systemctl show --property=Id,MainPID,InvocationID,ActiveEnterTimestampMonotonic \
                 'mesoform-*.service'";
     (host.run(show).expect_success().stdout, host.web_server_tasks())

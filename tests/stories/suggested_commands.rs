@@ -8,7 +8,7 @@ use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
 use crate::quorum_grows_and_shrinks::id_of;
 use crate::voters::{leading_host, lose_disks, start_voters, stop_voters};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// Maximum number of suggested commands to run before the test fails.
 const MAX_COMMANDS: usize = 6;
 /// Leaves the host as if its system had been installed again. The agent stops first: while it runs, it can end the unit
@@ -47,20 +47,20 @@ fn suggested_commands() {
         rig.cluster(&format!("[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\n{agents}\n"))
     };
     let cluster = cluster_with("h[1:3]");
-    let is_well = |status: &Run| status.success() && !status.has_output("warning: ");
+    let is_healthy = |status: &Run| status.success() && !status.has_output("warning: ");
     // Nothing is installed.
-    run_suggested_commands(&cluster, &hosts, is_well);
+    run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("the cluster runs");
     let web = cluster.create_web("/web", 2);
     web.expect_answers(2);
 
     h2.service("agent").pause();
-    run_suggested_commands(&cluster, &hosts, is_well);
+    run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("an agent that hung runs again");
 
     h3.run(WRONG_CLOCK).expect_success();
     assert!(cluster.status().has_output("h3: its clock is"));
-    run_suggested_commands(&cluster, &hosts, is_well);
+    run_suggested_commands(&cluster, &hosts, is_healthy);
     h3.run("systemctl is-enabled story-ntp").expect_success();
     rig.log("an NTP client runs");
 
@@ -71,15 +71,15 @@ fn suggested_commands() {
     h2.run("sed -i 's/:5050/:5059/' /etc/mesoform/master.yml").expect_success();
     assert!(cluster.status().has_output("settings from before the last `mesoform up`"));
     h3.run(REINSTALL).expect_success();
-    run_suggested_commands(&cluster, &hosts, is_well);
+    run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("a service runs again, a certificate is new, and an agent and a host are installed");
 
     h1.service("scheduler").stop();
     stop_voters(&hosts[..2]);
     assert!(cluster.status().has_output("h1: these services are not running: quorum, scheduler"));
-    run_suggested_commands(&cluster, &hosts, is_well);
+    run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("the quorum has consensus again");
-    a_voter_loses_its_vote(&cluster, &hosts, is_well);
+    a_voter_loses_its_vote(&cluster, &hosts, is_healthy);
     rig.log("all voters vote again");
 
     // The agent of h3 is not in the inventory any more.
@@ -87,17 +87,17 @@ fn suggested_commands() {
     web.expect_answers(3);
     let fewer = cluster_with("h[1:2]");
     assert!(fewer.status().has_output("warning: the agent on h3 receives tasks"));
-    run_suggested_commands(&fewer, &hosts, is_well);
+    run_suggested_commands(&fewer, &hosts, is_healthy);
     assert_ne!(h3.service("agent").state(), "active");
     assert_eq!(web.answering().len(), 3, "its instance was replaced before it ended");
 }
 
 /// A voter is removed from the quorum, but not from the inventory. Then another one, which also loses its data: it joins
 /// again by itself, but cannot vote.
-fn a_voter_loses_its_vote(cluster: &Cluster<'_>, hosts: &[Host], is_well: impl Fn(&Run) -> bool) {
+fn a_voter_loses_its_vote(cluster: &Cluster<'_>, hosts: &[Host], is_healthy: impl Fn(&Run) -> bool) {
     let follow_advice = |problem: &str| {
-        eventually(problem, LIMIT, || cluster.status().has_output(problem));
-        run_suggested_commands(cluster, hosts, &is_well);
+        eventually(problem, TIMEOUT, || cluster.status().has_output(problem));
+        run_suggested_commands(cluster, hosts, &is_healthy);
     };
     let removed = remove_follower(cluster, hosts).name();
     follow_advice(&format!("{removed}: its voter is not a member of the quorum"));
@@ -118,22 +118,22 @@ fn remove_follower<'h>(cluster: &Cluster<'_>, hosts: &'h [Host]) -> &'h Host {
 }
 
 /// Runs the first command that `status` suggests, then the first one of the next `status`, until
-/// `is_well` is true.
+/// `is_healthy` is true.
 #[track_caller]
 pub fn run_suggested_commands(
     cluster: &Cluster<'_>,
     hosts: &[Host],
-    is_well: impl Fn(&Run) -> bool,
+    is_healthy: impl Fn(&Run) -> bool,
 ) {
     let mut status = cluster.status();
     for _ in 0..MAX_COMMANDS {
-        // Some problems end by themselves: `status` suggests no command for them.
-        eventually("the status is well or suggests a command", LIMIT, || {
+        // Some problems resolve on their own: `status` suggests no command for them.
+        eventually("the status is well or suggests a command", TIMEOUT, || {
             status = cluster.status();
-            is_well(&status) || suggested_command(&status).is_some()
+            is_healthy(&status) || suggested_command(&status).is_some()
         });
         println!("{status}");
-        if is_well(&status) {
+        if is_healthy(&status) {
             return;
         }
         expect_logs(hosts, &status);
@@ -148,7 +148,7 @@ pub fn run_suggested_commands(
 #[track_caller]
 pub fn commands_for(cluster: &Cluster<'_>, problem: &str) -> Vec<String> {
     let mut commands = Vec::new();
-    eventually(&format!("the status suggests a command: {problem}"), LIMIT, || {
+    eventually(&format!("the status suggests a command: {problem}"), TIMEOUT, || {
         commands = commands_in(&cluster.status(), problem);
         !commands.is_empty()
     });
@@ -161,20 +161,20 @@ pub fn commands_in(status: &Run, problem: &str) -> Vec<String> {
     suggestions(status, problem).into_iter().map(|(_, command)| command).collect()
 }
 
-/// Runs a suggested `mesoform` command. Confirms its question, since the test has no terminal.
+/// Runs a suggested `mesoform` command. Adds `--yes` where needed, since the test has no terminal.
 #[track_caller]
 pub fn run_mesoform(cluster: &Cluster<'_>, command: &str) -> Run {
     let words: Vec<&str> = command.split_whitespace().collect();
     let ["mesoform", args @ ..] = &words[..] else { panic!("{command} is no mesoform command") };
-    let asks = match args {
+    let needs_confirmation = match args {
         ["down" | "restore", ..] | ["restart", "quorum", ..] => true,
         _ => args.contains(&"--accept-quorum"),
     };
-    let yes: &[&str] = if asks { &["--yes"] } else { &[] };
+    let yes: &[&str] = if needs_confirmation { &["--yes"] } else { &[] };
     cluster.run(&[args, yes].concat())
 }
 
-/// A suggested command, after the host that has the problem.
+/// The host that has the problem, if any, and the suggested command.
 type SuggestedCommand = (Option<String>, String);
 
 /// All commands in the lines about problems that contain this text.

@@ -5,17 +5,17 @@ use mesoform_tests::{App, Cluster, Host, Rig};
 use serde_json::{Value, json};
 
 /// Starts processes until it cannot start another one, and keeps them.
-const FORK: &str =
+const FORK_LOOP: &str =
     "cd $MESOS_SANDBOX; mkfifo pipe; (while :; do read line <pipe & done); exec sleep 10000";
 /// Uses more than its share of a CPU. The variable only marks the command line for `pgrep`.
-const COMPUTE: &str = "limited=yes; while :; do :; done";
-/// Prints the CPU time of the group's processes in hundredths of a second, and then the periods of its CPU quota.
+const BUSY_LOOP: &str = "limited=yes; while :; do :; done";
+/// Prints the CPU time of the cgroup's processes in hundredths of a second, and then the periods of its CPU quota.
 const MEASURE_CPU: &str = "\
     sed 's|.*|/proc/&/stat|' cgroup.procs | xargs awk '{ sum += $14 + $15 } END { print \"time\", sum }'; \
     grep -w -e nr_periods -e nr_throttled cpu.stat";
 
-/// Checks that tasks cannot use more processes and CPU time than their limits, while others continue. `container`: that
-/// of the tasks, or null for plain processes.
+/// Checks that tasks cannot use more processes and CPU time than their limits, while others continue. `container`: the
+/// apps' `container` field, or null for plain processes.
 pub fn tasks_stay_within_limits(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container: &Value) {
     let other = cluster.create_web("/other", 1);
     // The web server starts a process for each request.
@@ -31,11 +31,11 @@ pub fn tasks_stay_within_limits(rig: &Rig, cluster: &Cluster<'_>, host: &Host, c
 
 fn processes_are_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container: &Value) {
     // The processes need about 900 MiB.
-    let definition = json!({ "mem": 1536, "cmd": FORK, "container": container });
+    let definition = json!({ "mem": 1536, "cmd": FORK_LOOP, "container": container });
     let app = cluster.create_app("/forks", &definition);
     let tasks = app.expect_running(1);
     let events = app.expect("it has as many processes as it may", |_| {
-        let events = in_group(host, "pids", "mkfifo [p]ipe", "cat pids.max pids.events")?;
+        let events = run_in_cgroup(host, "pids", "mkfifo [p]ipe", "cat pids.max pids.events")?;
         (!events.ends_with("max 0")).then_some(events)
     });
     assert!(events.starts_with("4096\n"), "{events}");
@@ -45,16 +45,16 @@ fn processes_are_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, containe
 
 fn cpu_time_is_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container: &Value) {
     let limits = json!({ "cpus": 0.1 });
-    let definition = json!({ "cmd": COMPUTE, "resourceLimits": limits, "container": container });
+    let definition = json!({ "cmd": BUSY_LOOP, "resourceLimits": limits, "container": container });
     let app = cluster.create_app("/computes", &definition);
     let (periods, time) = app.expect("it has waited for new periods of its quota", |_| {
-        let measured = in_group(host, "cpu", "[l]imited=yes", MEASURE_CPU)?;
+        let measured = run_in_cgroup(host, "cpu", "[l]imited=yes", MEASURE_CPU)?;
         let number = |name: &str| -> Option<u64> {
             let mut lines = measured.lines();
             lines.find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
         };
-        let (periods, waited) = (number("nr_periods")?, number("nr_throttled")?);
-        (waited >= 10).then_some((periods, number("time")?))
+        let (periods, throttled) = (number("nr_periods")?, number("nr_throttled")?);
+        (throttled >= 10).then_some((periods, number("time")?))
     });
     // A period lasts 0.1 s. The task may use 1 hundredth of a second in each; with a whole CPU, it would use 10.
     assert!(time < 5 * periods, "{time} hundredths of a second in {periods} periods");
@@ -63,8 +63,8 @@ fn cpu_time_is_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container:
 }
 
 /// Runs a command in the control group of the task whose command line matches `pattern`, which must not match itself.
-/// Version 1 of control groups has a tree for each controller.
-fn in_group(host: &Host, controller: &str, pattern: &str, command: &str) -> Option<String> {
+/// `controller` selects the hierarchy on cgroup v1.
+fn run_in_cgroup(host: &Host, controller: &str, pattern: &str, command: &str) -> Option<String> {
     let run = host.run(&format!(
         "groups=/proc/$(pgrep -nf '{pattern}')/cgroup && \
          v1=$(sed -n 's|^[0-9]*:[^:]*\\b{controller}\\b[^:]*:|/{controller}|p' $groups) && \

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::task_limits::tasks_stay_within_limits;
 
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Log files are rotated at 1 MiB.
 const INVENTORY: &str =
@@ -33,7 +33,7 @@ exec busybox httpd -f -p $PORT0 -h www"#;
 #[test]
 fn tasks_are_confined() {
     let Some(rig) = Rig::with_binary("tasks_are_confined") else { return };
-    // The control groups of other hosts are read-only, so that systemd cannot limit tasks there.
+    // Needs `container_host`: on the rig's other hosts, cgroups are read-only, so systemd cannot limit tasks.
     let h1 = &rig.container_host("h1");
     h1.boot();
     let cluster = &rig.cluster(INVENTORY);
@@ -120,9 +120,9 @@ fn volumes_do_not_lead_to_hidden_files(rig: &Rig, cluster: &Cluster<'_>, host: &
     };
     let cmd = "mkdir www; { cat given/word; touch given/mine || echo read-only; touch data/mine; ls data; } \
                >www/index.html 2>/dev/null; exec busybox httpd -f -p $PORT0 -h www";
-    let output = served(rig, cluster, "/volumes", cmd, container("/srv/given"));
+    let output = served_page(rig, cluster, "/volumes", cmd, container("/srv/given"));
     assert_eq!(output, "given\nread-only\nmine\n");
-    // Home folders are hidden from the agent, so it cannot see that this is a link.
+    // Home folders are hidden from the agent, so it cannot see that this is a symlink.
     create(cluster, "/link", cmd, container("/home/admin/settings"))
         .expect_failure("must not access /etc/mesoform");
     for id in ["/volumes", "/link"] {
@@ -130,14 +130,14 @@ fn volumes_do_not_lead_to_hidden_files(rig: &Rig, cluster: &Cluster<'_>, host: &
     }
 }
 
-/// What a task with `more` in its definition can access.
-fn accessible_resources(rig: &Rig, cluster: &Cluster<'_>, id: &str, more: Value) -> String {
-    served(rig, cluster, id, LIST_ACCESS, more)
+/// What a task with `overrides` in its definition can access.
+fn accessible_resources(rig: &Rig, cluster: &Cluster<'_>, id: &str, overrides: Value) -> String {
+    served_page(rig, cluster, id, LIST_ACCESS, overrides)
 }
 
 /// The page that an app with one instance serves.
-fn served(rig: &Rig, cluster: &Cluster<'_>, id: &str, cmd: &str, more: Value) -> String {
-    let app = create(cluster, id, cmd, more);
+fn served_page(rig: &Rig, cluster: &Cluster<'_>, id: &str, cmd: &str, overrides: Value) -> String {
+    let app = create(cluster, id, cmd, overrides);
     app.expect("the task serves its output", |app| {
         let task = app.tasks().pop()?;
         let answer = rig.http(&Request::get(&format!("http://{}/", task.address)));
@@ -145,10 +145,10 @@ fn served(rig: &Rig, cluster: &Cluster<'_>, id: &str, cmd: &str, more: Value) ->
     })
 }
 
-fn create<'a>(cluster: &'a Cluster<'_>, id: &str, cmd: &str, more: Value) -> App<'a> {
+fn create<'a>(cluster: &'a Cluster<'_>, id: &str, cmd: &str, overrides: Value) -> App<'a> {
     let mut definition = json!({ "id": id, "instances": 1, "cpus": 0.1, "mem": 32, "cmd": cmd });
     let fields = definition.as_object_mut().unwrap();
-    fields.extend(more.as_object().unwrap().clone());
+    fields.extend(overrides.as_object().unwrap().clone());
     cluster.call_api("POST", "/v2/apps", Some(&definition.to_string())).expect_status(201);
     cluster.app(id)
 }
@@ -182,7 +182,7 @@ fn root_for_all_tasks_prints_a_warning(rig: &Rig, cluster: &Cluster<'_>) {
     let root = ["-e", "mesoform_task_user=root"];
     let warning = "tasks run as root (mesoform_task_user=root)";
     cluster.run(&[&["up"][..], &root].concat()).expect_success().expect_output(warning);
-    eventually("all is well, with a warning", LIMIT, || {
+    eventually("all is well, with a warning", TIMEOUT, || {
         let status = cluster.run(&[&["status"][..], &root].concat());
         status.success() && status.has_output(warning)
     });

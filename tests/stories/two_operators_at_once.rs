@@ -11,8 +11,8 @@ use nix::unistd::Pid;
 use crate::hosts_move::hosts_move;
 use crate::quorum_rebuilt::quorum_rebuilt;
 
-const LOCK_LIMIT: Duration = Duration::from_secs(120);
-const LIMIT: Duration = Duration::from_secs(300);
+const LOCK_TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[test]
 fn two_operators_at_once() {
@@ -22,7 +22,7 @@ fn two_operators_at_once() {
 
     // Two first runs at the same time, on new hosts and without an operator's folder.
     let runs = [0; 2].map(|_| rig.start_mesoform(&["up", "-i", "cluster.ini"]));
-    let runs = runs.map(|run| run.wait(LIMIT));
+    let runs = runs.map(|run| run.wait(TIMEOUT));
     let (succeeded, refused): (Vec<&Run>, Vec<&Run>) = runs.iter().partition(|run| run.success());
     assert!(!succeeded.is_empty(), "both runs failed: {runs:#?}");
     for run in refused {
@@ -38,7 +38,7 @@ fn two_operators_at_once() {
     let attribute = "[masters]\nh[1:3]\n\n[agents]\nh[1:3] mesoform_attributes='rack:blue'\n";
     let cluster = rig.cluster(attribute);
     let mut first = rig.start_mesoform(&["up", "-i", "cluster.ini"]);
-    eventually("the first run has all locks", LOCK_LIMIT, || {
+    eventually("the first run has all locks", LOCK_TIMEOUT, || {
         assert!(first.is_running(), "the run has ended too early");
         hosts.iter().all(|host| host.run("test -e /var/lib/mesoform/lock").success())
     });
@@ -46,15 +46,15 @@ fn two_operators_at_once() {
     kill(holder, Signal::SIGSTOP).unwrap();
     // Start all at once, since a session without heartbeats ends after 30 s.
     let commands = [&["up"][..], &["down", "--yes"], &["restart", "agent"]];
-    let seconds = commands.map(|args| rig.start_mesoform(&[args, &["-i", "cluster.ini"]].concat()));
-    for second in seconds.map(|second| second.wait(LIMIT)) {
+    let second_runs = commands.map(|args| rig.start_mesoform(&[args, &["-i", "cluster.ini"]].concat()));
+    for second in second_runs.map(|second| second.wait(TIMEOUT)) {
         let second = second.expect_refused();
         let who = format!("(pid {}) is changing this host (run ", first.pid());
         let second = second.expect_output(&who).expect_output("nothing was changed");
         second.expect_output("h1: failed: ");
     }
     kill(holder, Signal::SIGCONT).unwrap();
-    first.wait(LIMIT).expect_success();
+    first.wait(TIMEOUT).expect_success();
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     cluster.expect_healthy();
     assert_eq!(web.expect_answers(3), tasks);

@@ -7,7 +7,7 @@ use mesoform_tests::{Rig, eventually};
 
 use crate::boots_from_user_data::has_joined;
 
-const LIMIT: Duration = Duration::from_secs(400);
+const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
 fn unknown_agents_join() {
@@ -28,13 +28,13 @@ fn unknown_agents_join() {
     for host in [&a1, &a2] {
         host.write_user_data(&document);
         host.boot();
-        eventually("the host has joined", LIMIT, || has_joined(host));
+        eventually("the host has joined", TIMEOUT, || has_joined(host));
     }
     rig.log("two agents have joined that were not in the inventory");
     cluster.create_web("/web", 2).expect_answers(2);
     a3.write_user_data(&document);
     a3.boot();
-    eventually("a third host is refused, since the token is for two", LIMIT, || {
+    eventually("a third host is refused, since the token is for two", TIMEOUT, || {
         a3.run("journalctl -u mesoform-join -o cat").has_output("this token is for 2 hosts")
     });
     assert!(!has_joined(&a3));

@@ -7,7 +7,7 @@ use mesoform_tests::{Host, Rig, eventually};
 
 use crate::boots_from_user_data::has_joined;
 
-const LIMIT: Duration = Duration::from_secs(400);
+const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
 fn unknown_masters_join() {
@@ -30,9 +30,9 @@ fn unknown_masters_join() {
         host.write_user_data(document);
     }
     n2.boot();
-    eventually("the first host waits for the others", LIMIT, || is_waiting(&n2, "1 of 3 masters"));
+    eventually("the first host waits for the others", TIMEOUT, || is_waiting(&n2, "1 of 3 masters"));
     a1.boot();
-    eventually("an agent waits for masters", LIMIT, || {
+    eventually("an agent waits for masters", TIMEOUT, || {
         is_waiting(&a1, "masters of the cluster have not joined yet")
     });
     rig.log("two hosts wait, and run no services");
@@ -43,16 +43,16 @@ fn unknown_masters_join() {
     n2.boot();
     let _server = serve();
     n3.boot();
-    eventually("the second host waits", LIMIT, || {
+    eventually("the second host waits", TIMEOUT, || {
         is_waiting(&n3, "2 of 3 masters have joined (n2, n3)")
     });
     n1.boot();
     for host in [&n1, &n2, &n3, &a1] {
-        eventually("all hosts have joined", LIMIT, || has_joined(host));
+        eventually("all hosts have joined", TIMEOUT, || has_joined(host));
     }
     rig.log("all hosts have joined");
     let leads = || cluster.call_api("GET", "/v2/leader", None).status == 200;
-    eventually("a scheduler leads", LIMIT, leads);
+    eventually("a scheduler leads", TIMEOUT, leads);
     cluster.create_web("/web", 4).expect_answers(4);
     rig.log("the cluster runs an app");
 

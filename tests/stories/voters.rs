@@ -5,13 +5,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use mesoform_tests::{Cluster, Host, MachineLoad, Rig, Task, eventually};
 
-const LIMIT: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 /// The documentation promises that the tasks of a failed host are replaced within this time.
 const MAX_REPLACEMENT: Duration = Duration::from_secs(15);
-/// The additional time on a machine whose processes always have to wait for a CPU or a disk: masters send their pings
-/// late, and may lose their leadership.
-pub const MAX_DELAY: Duration = Duration::from_secs(45);
+/// Extra time, in proportion to how long the machine's processes wait for a CPU or a disk. Under load, masters send
+/// their pings late, and may lose their leadership.
+pub const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
 
 /// Three hosts with all roles and a running cluster.
 pub fn three_hosts_with_all_services(rig: &Rig) -> ([Host; 3], Cluster<'_>) {
@@ -26,7 +26,7 @@ pub fn three_hosts_with_all_services(rig: &Rig) -> ([Host; 3], Cluster<'_>) {
 #[track_caller]
 pub fn leading_host<'h>(cluster: &Cluster<'_>, hosts: &'h [Host], leader: &str) -> &'h Host {
     let mut found = None;
-    eventually(&format!("the status names the {leader}"), LIMIT, || {
+    eventually(&format!("the status names the {leader}"), TIMEOUT, || {
         let health = cluster.health();
         found = hosts.iter().find(|host| health[leader] == host.name());
         found.is_some()
@@ -47,13 +47,13 @@ impl PowerFailure {
         Self { time: Timestamp::now(), load: MachineLoad::measure() }
     }
 
-    /// Checks how long the scheduler took to replace the host's tasks. `tasks` are all that run now. Their start and
-    /// the requests of the story do not count, since they take long on a busy machine.
+    /// Checks how long the scheduler took to replace the host's tasks. `tasks` are all running tasks. Measures until
+    /// they were staged, since their startup and the story's requests are slow on a busy machine.
     #[track_caller]
     pub fn expect_replaced_in_time(&self, rig: &Rig, tasks: &[Task]) {
         let last = tasks.iter().map(|task| task.staged_at).max().expect("tasks");
         let took = Duration::try_from(last.duration_since(self.time)).expect("a new task");
-        let limit = MAX_REPLACEMENT + MAX_DELAY.mul_f64(self.load.share());
+        let limit = MAX_REPLACEMENT + MAX_LOAD_DELAY.mul_f64(self.load.share());
         rig.log(&format!("the tasks were replaced after {took:.1?}, with a limit of {limit:.1?}"));
         assert!(took < limit, "{took:?}, not {limit:?}");
     }

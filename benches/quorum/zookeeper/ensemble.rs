@@ -101,8 +101,8 @@ fn peer(ports: &[String]) -> String {
     format!("{}:{election}", ports[0])
 }
 
-/// The command that starts a member with the default settings, but without a limit for sessions, and with the command
-/// `srvr`, which shows the leader.
+/// The command that starts a member with the default settings, except that it has no connection limit and enables the
+/// `srvr` command, which shows the leader.
 fn member_command(home: &Path, index: usize, address: &str, peers: &[String]) -> Command {
     let data = home.join("data");
     std::fs::create_dir_all(&data).unwrap();

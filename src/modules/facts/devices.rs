@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-/// The names of each device in a folder such as `/dev/disk/by-uuid`.
+/// Maps each device to the names of its symlinks in a folder such as `/dev/disk/by-uuid`.
 type Links = BTreeMap<String, Vec<String>>;
 
 /// The facts `devices` and `device_links`. `blocks` is the folder `/sys/block`, and `disks` the folder `/dev/disk`.
@@ -50,7 +50,7 @@ fn links_in(folder: &Path) -> Links {
     links
 }
 
-/// The devices that are made of each device, such as RAID arrays.
+/// Maps each device to the devices built on top of it, such as RAID arrays.
 fn masters(blocks: &Path) -> Links {
     let mut masters = Links::new();
     for name in names_in(blocks) {
@@ -61,7 +61,7 @@ fn masters(blocks: &Path) -> Links {
     masters
 }
 
-/// `folder`: its folder in `/sys/block`.
+/// `folder` is the device's folder in `/sys/block`.
 fn device(name: &str, folder: &Path, links: &[(&str, Links)]) -> Value {
     let text = |file: &str| match file_text(folder.join(file)) {
         text if text.is_empty() => Value::Null,

@@ -9,15 +9,15 @@ pub fn facts() -> Facts {
     let id = value("ID");
     let name = distribution_name(&id, &value("NAME"));
     let version = match id.as_str() {
-        // `/etc/os-release` has no minor version of these distributions.
+        // `/etc/os-release` lacks the minor version on these distributions.
         "debian" => Some(file_text("/etc/debian_version")).filter(|version| version.contains('.')),
-        "centos" => released_version(&file_text("/etc/centos-release")),
+        "centos" => release_version(&file_text("/etc/centos-release")),
         _ => None,
     };
     let version = version.unwrap_or_else(|| value("VERSION_ID"));
     let codename = match value("VERSION_CODENAME") {
         codename if !codename.is_empty() => codename,
-        _ => in_brackets(&value("VERSION")).unwrap_or_else(|| "NA".to_owned()),
+        _ => in_parentheses(&value("VERSION")).unwrap_or_else(|| "NA".to_owned()),
     };
     let family = family(&id, &value("ID_LIKE"));
     let (file, variety) = release_file(&id, family, value("NAME").contains("Stream"));
@@ -62,7 +62,7 @@ fn lsb(name: &str, version: &str, codename: &str, description: &str) -> serde_js
     })
 }
 
-/// The file in which Ansible finds a distribution, and its name for files of this kind. `family`: see [`family`].
+/// Returns Ansible's `distribution_file_path` and `distribution_file_variety`. `family` comes from [`family`].
 fn release_file(id: &str, family: &str, is_stream: bool) -> (&'static str, &'static str) {
     match (id, family) {
         ("amzn", _) => ("/etc/os-release", "Amazon"),
@@ -78,13 +78,13 @@ fn release_file(id: &str, family: &str, is_stream: bool) -> (&'static str, &'sta
     }
 }
 
-/// `7.9` in `CentOS Linux release 7.9.2009 (Core)`.
-fn released_version(text: &str) -> Option<String> {
+/// Extracts `7.9` from `CentOS Linux release 7.9.2009 (Core)`.
+fn release_version(text: &str) -> Option<String> {
     let version = text.split_once("release ")?.1.split(' ').next()?;
     Some(version.split('.').take(2).collect::<Vec<_>>().join("."))
 }
 
-/// `NAME="value"` lines.
+/// Parses `NAME="value"` lines.
 fn settings(text: &str) -> BTreeMap<String, String> {
     let pair = |line: &str| {
         let (name, value) = line.split_once('=')?;
@@ -93,8 +93,8 @@ fn settings(text: &str) -> BTreeMap<String, String> {
     text.lines().filter_map(pair).collect()
 }
 
-/// `bookworm` in `12 (bookworm)`.
-fn in_brackets(text: &str) -> Option<String> {
+/// Extracts `bookworm` from `12 (bookworm)`.
+fn in_parentheses(text: &str) -> Option<String> {
     Some(text.split_once('(')?.1.split_once(')')?.0.to_owned())
 }
 
@@ -144,7 +144,7 @@ fn family(id: &str, like: &str) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use super::{release_file, released_version};
+    use super::{release_file, release_version};
 
     #[test]
     fn distributions_are_found_in_the_files_of_their_families() {
@@ -165,7 +165,7 @@ mod tests {
             ("CentOS Stream release 9", Some("9")),
             ("", None),
         ] {
-            assert_eq!(released_version(text).as_deref(), version, "{text}");
+            assert_eq!(release_version(text).as_deref(), version, "{text}");
         }
     }
 }

@@ -7,24 +7,24 @@ use std::sync::mpsc::{Receiver, channel};
 use std::thread::Builder;
 use std::time::{Duration, Instant};
 
-/// Memory, processors, DMI, mounts, the kernel's command line and virtualization. `limit`: how long the file systems may
-/// take to tell their sizes.
-pub fn facts(limit: Duration) -> Facts {
+/// Memory, processors, DMI, mounts, the kernel's command line and virtualization. `timeout` limits the time to query
+/// file system sizes.
+pub fn facts(timeout: Duration) -> Facts {
     let mut facts = Facts::new();
     facts.extend(memory());
     facts.extend(processors());
     facts.extend(dmi());
     let table = file_text("/proc/self/mounts");
-    facts.insert("mounts".into(), mounts(&table, limit, statvfs));
-    let boot: serde_json::Map<String, Value> = file_text("/proc/cmdline")
+    facts.insert("mounts".into(), mounts(&table, timeout, statvfs));
+    let cmdline: serde_json::Map<String, Value> = file_text("/proc/cmdline")
         .split_whitespace()
         .map(|word| match word.split_once('=') {
             Some((name, value)) => (name.to_owned(), value.into()),
             None => (word.to_owned(), true.into()),
         })
         .collect();
-    facts.insert("cmdline".into(), boot.clone().into());
-    facts.insert("proc_cmdline".into(), boot.into());
+    facts.insert("cmdline".into(), cmdline.clone().into());
+    facts.insert("proc_cmdline".into(), cmdline.into());
     let uptime = file_text("/proc/uptime");
     let seconds = uptime.split('.').next().and_then(|seconds| seconds.parse::<u64>().ok());
     facts.insert("uptime_seconds".into(), seconds.into());
@@ -78,14 +78,14 @@ fn processors() -> Facts {
     let cores = values("cpu cores").first().and_then(|cores| cores.parse::<usize>().ok());
     let cores = cores.unwrap_or(1).max(1);
     let threads = (logical_cpus / (sockets * cores)).max(1);
-    let mut described = Vec::new();
+    let mut descriptions = Vec::new();
     for (index, model) in values("model name").into_iter().enumerate() {
         let vendor = values("vendor_id").get(index).cloned().unwrap_or_default();
-        described.extend([index.to_string(), vendor, model]);
+        descriptions.extend([index.to_string(), vendor, model]);
     }
     let mut facts = Facts::new();
     for (name, value) in [
-        ("processor", json!(described)),
+        ("processor", json!(descriptions)),
         ("processor_count", json!(sockets)),
         ("processor_cores", json!(cores)),
         ("processor_threads_per_core", json!(threads)),
@@ -122,9 +122,9 @@ fn dmi() -> Facts {
     facts
 }
 
-/// The mounts of devices and network file systems in the kernel's table. `measure` reads their sizes, which are left out
-/// after the time limit: the kernel does not answer while the server of a network file system is away.
-fn mounts(table: &str, limit: Duration, measure: fn(&str) -> nix::Result<Statvfs>) -> Value {
+/// The mounts of devices and network file systems in the kernel's table. `measure` reads their sizes. A size is
+/// omitted after `timeout`, since `statvfs` blocks while the server of a network file system is unreachable.
+fn mounts(table: &str, timeout: Duration, measure: fn(&str) -> nix::Result<Statvfs>) -> Value {
     let mut mounts = Vec::new();
     for line in table.lines() {
         let fields: Vec<&str> = line.split(' ').collect();
@@ -142,7 +142,7 @@ fn mounts(table: &str, limit: Duration, measure: fn(&str) -> nix::Result<Statvfs
     }
     let begin = Instant::now();
     let with_size = |(mut mount, size): (Value, Receiver<nix::Result<Statvfs>>)| {
-        if let Ok(Ok(found)) = size.recv_timeout(limit.saturating_sub(begin.elapsed())) {
+        if let Ok(Ok(found)) = size.recv_timeout(timeout.saturating_sub(begin.elapsed())) {
             add_size(&mut mount, &found);
         }
         mount
@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_system_without_its_server_does_not_block_the_facts() {
+    fn an_unreachable_network_file_system_does_not_block_the_facts() {
         let table =
             "srv:/data /data nfs4 rw 0 0\n/dev/sda1 / ext4 rw 0 0\ntmpfs /tmp tmpfs rw 0 0\n";
         let measure = |point: &str| match point {

@@ -26,7 +26,7 @@ pub fn facts(folder: &Path, system: &System) -> Value {
     Value::Object(facts)
 }
 
-/// The output of a fact's program, or why there is none.
+/// Runs a fact script. Returns its stdout, or an error message.
 fn program_output(path: &str, system: &System) -> Result<String, String> {
     let output = system.query(&Command::new(path));
     let output = output.map_err(|error| format!("error loading fact: {error}"))?;

@@ -1,5 +1,5 @@
-//! Facts about a host, under Ansible's names and in its spellings. They are read from files of the kernel and the
-//! system, which takes milliseconds and needs no programs. Only the custom facts in `local` may run programs.
+//! Facts about a host, with Ansible's names and value formats. They are read from `/proc`, `/sys` and
+//! `/etc`, which takes milliseconds and needs no programs. Only the custom facts in `local` may run programs.
 
 mod devices;
 mod distribution;
@@ -16,7 +16,7 @@ use std::time::Duration;
 
 pub type Facts = Map<String, Value>;
 
-/// Families of distributions, the programs of their package managers, and the modules for these.
+/// Distribution family, package manager executable, and module name.
 const PACKAGE_MANAGERS: &[(&str, &str, &str)] = &[
     ("Debian", "apt-get", "apt"),
     ("RedHat", "dnf", "dnf"),
@@ -26,11 +26,11 @@ const PACKAGE_MANAGERS: &[(&str, &str, &str)] = &[
     ("Archlinux", "pacman", "pacman"),
 ];
 
-/// All facts, each with the prefix `ansible_`. `limit`: how long file systems may take to tell their sizes.
-pub fn gather(fact_path: &Path, limit: Duration, system: &System) -> Facts {
+/// All facts, each with the prefix `ansible_`. `timeout` limits the time to query file system sizes.
+pub fn gather(fact_path: &Path, timeout: Duration, system: &System) -> Facts {
     let mut facts = Facts::new();
     facts.extend(distribution::facts());
-    facts.extend(hardware::facts(limit));
+    facts.extend(hardware::facts(timeout));
     facts.extend(devices::facts(Path::new("/sys/block"), Path::new("/dev/disk")));
     facts.extend(ssh_host_keys());
     facts.extend(network::facts());
@@ -49,7 +49,7 @@ pub fn gather(fact_path: &Path, limit: Duration, system: &System) -> Facts {
     prefixed
 }
 
-/// The text of a file without white space around it. Empty if the file does not exist.
+/// Reads a file and trims whitespace. Returns an empty string if the file cannot be read.
 fn file_text(path: impl AsRef<Path>) -> String {
     fs::read_to_string(path).unwrap_or_default().trim().to_owned()
 }
@@ -66,7 +66,7 @@ fn package_manager_of(family: &str, is_installed: impl Fn(&str) -> bool) -> &'st
     all.find(|(_, program, _)| is_installed(program)).map_or("unknown", |(_, _, module)| module)
 }
 
-/// The managers of services and packages.
+/// The service manager and the package manager.
 fn managers(system: &System) -> Facts {
     let mut facts = Facts::new();
     let init = file_text("/proc/1/comm");
@@ -106,7 +106,7 @@ fn security() -> Facts {
     facts
 }
 
-/// The public keys with which this host proves its identity over SSH.
+/// The public SSH host keys.
 fn ssh_host_keys() -> Facts {
     let mut facts = Facts::new();
     for name in ["dsa", "ecdsa", "ed25519", "rsa"] {

@@ -15,7 +15,7 @@ struct Route {
     metric: u32,
 }
 
-/// An IPv4 address of an interface, and the mask of its network.
+/// An IPv4 address of an interface, and its netmask.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Ipv4Entry {
     address: Ipv4Addr,
@@ -28,7 +28,7 @@ impl Ipv4Entry {
     }
 
     /// Whether another address is in the same network.
-    fn reaches(self, other: Ipv4Addr) -> bool {
+    fn is_same_subnet(self, other: Ipv4Addr) -> bool {
         Self { address: other, ..self }.network() == self.network()
     }
 }
@@ -97,8 +97,8 @@ fn routes(table: &str) -> Vec<Route> {
     table.lines().skip(1).filter_map(route).collect()
 }
 
-/// The IPv4 addresses of this machine, with the names of their interfaces. The kernel returns the main address of an
-/// interface first, and then those that were added, such as the virtual addresses of keepalived.
+/// The IPv4 addresses of this machine, with the names of their interfaces. The kernel returns the primary address of an
+/// interface first, and then the secondary ones, such as the virtual addresses of keepalived.
 fn ipv4_addresses() -> Vec<(String, Ipv4Entry)> {
     let ipv4 = |address: Option<SockaddrStorage>| Some(address?.as_sockaddr_in()?.ip());
     let entry = |found: InterfaceAddress| {
@@ -114,12 +114,12 @@ struct Ipv6Entry {
     address: Ipv6Addr,
     prefix: u32,
     scope: &'static str,
-    /// Whether new connections use the address: it is not temporary, deprecated, or still being checked.
+    /// Whether new connections use the address: it is not temporary, deprecated, or tentative.
     is_usable: bool,
 }
 
 /// `IFA_F_TEMPORARY`, `IFA_F_DADFAILED`, `IFA_F_DEPRECATED` and `IFA_F_TENTATIVE` of the kernel.
-const UNUSABLE: u32 = 0x01 | 0x08 | 0x20 | 0x40;
+const UNUSABLE_FLAGS: u32 = 0x01 | 0x08 | 0x20 | 0x40;
 
 /// The addresses by interface.
 fn ipv6_addresses(table: &str) -> BTreeMap<String, Vec<Ipv6Entry>> {
@@ -135,7 +135,7 @@ fn ipv6_addresses(table: &str) -> BTreeMap<String, Vec<Ipv6Entry>> {
         };
         let prefix = u32::from_str_radix(prefix, 16).unwrap_or(128);
         let flags = u32::from_str_radix(flags, 16).unwrap_or(0);
-        let is_usable = flags & UNUSABLE == 0;
+        let is_usable = flags & UNUSABLE_FLAGS == 0;
         let address = Ipv6Addr::from_bits(bits);
         let entry = Ipv6Entry { address, prefix, scope, is_usable };
         found.entry(name.to_owned()).or_default().push(entry);
@@ -201,14 +201,14 @@ fn interface_type(folder: &Path) -> &'static str {
     }
 }
 
-/// The address from which connections leave the network.
+/// The source address of the default route.
 fn default_ipv4(routes: &[Route], by_interface: &BTreeMap<String, Vec<Ipv4Entry>>) -> Value {
     let defaults = routes
         .iter()
         .filter(|route| route.destination.is_unspecified() && route.mask.is_unspecified());
     let Some(route) = defaults.min_by_key(|route| route.metric) else { return json!({}) };
     let ipv4 = by_interface.get(&route.interface).cloned().unwrap_or_default();
-    let in_network_of_gateway = ipv4.iter().find(|ipv4| ipv4.reaches(route.gateway));
+    let in_network_of_gateway = ipv4.iter().find(|ipv4| ipv4.is_same_subnet(route.gateway));
     let Some(source) = in_network_of_gateway.or(ipv4.first()) else { return json!({}) };
     let mut fact = ipv4_fact(*source);
     fact["gateway"] = route.gateway.to_string().into();
@@ -221,7 +221,7 @@ fn default_ipv4(routes: &[Route], by_interface: &BTreeMap<String, Vec<Ipv4Entry>
 fn default_ipv6(routes: &str, by_interface: &BTreeMap<String, Vec<Ipv6Entry>>) -> Value {
     let routes = routes.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        // `00`: the length of the network's prefix.
+        // `00`: the prefix length.
         let [network, "00", _, _, gateway, metric, _, _, _, interface] = fields[..] else {
             return None;
         };
@@ -234,10 +234,10 @@ fn default_ipv6(routes: &str, by_interface: &BTreeMap<String, Vec<Ipv6Entry>>) -
     let Some((_, gateway, interface)) = routes.min_by_key(|(metric, ..)| *metric) else {
         return json!({});
     };
-    let known = by_interface.get(interface).into_iter().flatten().filter(|ipv6| ipv6.is_usable);
+    let candidates = by_interface.get(interface).into_iter().flatten().filter(|ipv6| ipv6.is_usable);
     // The kernel prefers public addresses to unique local ones, and these to link-local ones.
     let rank = |ipv6: &&Ipv6Entry| (ipv6.scope != "global", ipv6.address.is_unique_local());
-    let Some(source) = known.min_by_key(rank) else { return json!({}) };
+    let Some(source) = candidates.min_by_key(rank) else { return json!({}) };
     let mut fact = ipv6_fact(source);
     if !gateway.is_unspecified() {
         fact["gateway"] = gateway.to_string().into();

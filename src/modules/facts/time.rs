@@ -22,21 +22,21 @@ pub fn facts() -> Facts {
         "weekday_number": local("%w"),
         "weeknumber": local("%W"),
         "epoch": epoch.to_string(),
-        // As in Ansible, this is text, too.
+        // As in Ansible, this is also a string.
         "epoch_int": epoch.to_string(),
         "iso8601": in_utc("%Y-%m-%dT%H:%M:%SZ"),
         "iso8601_micro": in_utc("%Y-%m-%dT%H:%M:%S.%6fZ"),
         "iso8601_basic": local("%Y%m%dT%H%M%S%6f"),
         "iso8601_basic_short": local("%Y%m%dT%H%M%S"),
         "tz": local("%Z"),
-        "tz_dst": summer_zone(&now),
+        "tz_dst": dst_abbreviation(&now),
         "tz_offset": local("%z"),
     });
     Facts::from_iter([("date_time".to_owned(), facts)])
 }
 
-/// The abbreviation of the time zone in summer, such as `CEST`. In the south, this is January.
-fn summer_zone(now: &Zoned) -> String {
+/// The time zone abbreviation during DST, such as `CEST`. In the southern hemisphere, DST is in January.
+fn dst_abbreviation(now: &Zoned) -> String {
     let first_of = |month| now.with().month(month).day(1).build().unwrap_or_else(|_| now.clone());
     let (january, july) = (first_of(1), first_of(7));
     let summer = if january.offset() > july.offset() { january } else { july };
@@ -58,7 +58,7 @@ mod tests {
             let zone = TimeZone::posix(zone).unwrap();
             for day in [0, 180] {
                 let now = Timestamp::from_second(day * 86_400).unwrap().to_zoned(zone.clone());
-                assert_eq!(summer_zone(&now), summer, "{now}");
+                assert_eq!(dst_abbreviation(&now), summer, "{now}");
             }
         }
     }

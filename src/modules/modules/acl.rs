@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 
-/// Access control lists: permissions of a file for more than one user and group.
+/// Manages the POSIX access control list (ACL) of a file.
 pub struct Acl;
 
 impl Module for Acl {
@@ -27,7 +27,7 @@ impl Module for Acl {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path = arguments.need_path("path")?;
+        let path = arguments.required_path("path")?;
         let Some(file) = system.stat(&path)? else {
             return Err(ModuleError::new("Path not found or not accessible."));
         };
@@ -37,11 +37,11 @@ impl Module for Acl {
             None => "current acl".to_owned(),
         };
         // In check mode, earlier tasks have not created the file or the user, and `setfacl` would fail.
-        let has_unknown_name = |entry: &Entry| !entry.is_known(system);
+        let has_unknown_name = |entry: &Entry| !entry.entity_exists(system);
         if system.check && (file.is_predicted || entry.as_ref().is_some_and(has_unknown_name)) {
             return Ok(Outcome::new(entry.is_some()).with("msg", message));
         }
-        let shown = path.display().to_string();
+        let path_text = path.display().to_string();
         let mut options: Vec<&str> = Vec::new();
         let is_default = entry.as_ref().map_or(arguments.flag("default"), |entry| entry.is_default);
         options.extend(is_default.then_some("-d"));
@@ -57,9 +57,9 @@ impl Module for Acl {
             let verb = if arguments.value("state") == "present" { "-m" } else { "-x" };
             let setfacl = |test_option: Option<&str>| {
                 let command = Command::new("setfacl").args(test_option).args(&options).args(mask);
-                command.args([verb, &entry.text, &shown])
+                command.args([verb, &entry.text, &path_text])
             };
-            // `--test` changes nothing, and prints `*,*` after the path of a file that would keep its list.
+            // `--test` changes nothing, and prints `*,*` after the path of a file whose ACL would not change.
             let planned = lines(&setfacl(Some("--test")), system)?;
             changed = !planned.iter().all(|line| line.ends_with("*,*"));
             if changed {
@@ -67,14 +67,14 @@ impl Module for Acl {
             }
         }
         let get = Command::new("getfacl").args(["--omit-header", "--absolute-names"]);
-        let acl = lines(&get.args(&options).args([&shown]), system)?;
+        let acl = lines(&get.args(&options).args([&path_text]), system)?;
         Ok(Outcome::new(changed).with("msg", message).with("acl", acl))
     }
 }
 
 /// The entry that a task sets or removes.
 struct Entry {
-    /// Whether the entry is for new files in a folder.
+    /// Whether the entry belongs to a folder's default ACL, which new files inherit.
     is_default: bool,
     kind: &'static str,
     /// The name of the user or group. Empty for the owner, and for the types without names.
@@ -92,7 +92,7 @@ impl Entry {
         let kind = arguments.text("etype");
         let (is_query, is_absent) = (state == "query", state == "absent");
         let has_parts = kind.is_some() || !entity.is_empty() || !permissions.is_empty();
-        let mistakes = [
+        let checks = [
             (
                 is_query && arguments.flag("recursive"),
                 "'recursive' MUST NOT be set when 'state=query'.",
@@ -115,7 +115,7 @@ impl Entry {
                 "'entity' MUST be set when 'state=absent'.",
             ),
         ];
-        if let Some((_, message)) = mistakes.iter().find(|(is_wrong, _)| *is_wrong) {
+        if let Some((_, message)) = checks.iter().find(|(is_invalid, _)| *is_invalid) {
             return Err(ModuleError::new(*message));
         }
         if is_query {
@@ -139,8 +139,8 @@ impl Entry {
         Ok(Some(Self { is_default, kind, entity, text }))
     }
 
-    /// Whether the host has the user or group. `setfacl` refuses unknown names.
-    fn is_known(&self, system: &System) -> bool {
+    /// Whether the user or group exists on the host. `setfacl` refuses unknown names.
+    fn entity_exists(&self, system: &System) -> bool {
         match self.kind {
             _ if self.entity.is_empty() => true,
             "user" => system.uid(&self.entity).is_ok(),
@@ -152,7 +152,7 @@ impl Entry {
 
 const KINDS: [&str; 4] = ["user", "group", "mask", "other"];
 
-/// Whether `short` is the word or its first letters.
+/// Whether `short` is a non-empty prefix of `word`.
 fn is_short_for(short: &str, word: &str) -> bool {
     !short.is_empty() && word.starts_with(&short.to_lowercase())
 }
@@ -175,7 +175,7 @@ fn parse_entry(entry: &str, is_absent: bool) -> Result<(bool, String, String, St
     }
 }
 
-/// The lines that a program prints, without comments.
+/// Runs a command and returns its stdout lines, without comments.
 fn lines(command: &Command, system: &System) -> Result<Vec<String>> {
     let output = system.query(command).map_err(|error| error.with_package("acl"))?;
     if !output.is_success() {

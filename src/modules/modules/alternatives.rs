@@ -2,7 +2,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System, text_of};
 use serde_json::Value;
 
-/// The program behind a common name such as `editor` or `java`.
+/// Selects the program for a generic name such as `editor` or `java`, with `update-alternatives`.
 pub struct Alternatives;
 
 impl Module for Alternatives {
@@ -51,11 +51,11 @@ impl Module for Alternatives {
         }
         let slaves = slaves(arguments);
         let priority = arguments.integer("priority");
-        let is_as_wanted = |alternative: &Choice| {
+        let is_up_to_date = |alternative: &Choice| {
             priority.is_none_or(|priority| alternative.priority == priority)
                 && slaves.iter().all(|[_, name, path]| alternative.has_slave(name, path))
         };
-        if !path.is_empty() && !alternative.is_some_and(is_as_wanted) {
+        if !path.is_empty() && !alternative.is_some_and(is_up_to_date) {
             let link = arguments.path("link").map(|path| path.display().to_string());
             let missing = || {
                 ModuleError::new(
@@ -96,9 +96,9 @@ fn slaves(arguments: &Arguments) -> Vec<[String; 3]> {
 struct Group {
     /// Whether the link follows the alternative with the highest priority.
     is_auto: bool,
-    /// The path of the common name, such as `/usr/bin/editor`.
+    /// The symlink of the generic name, such as `/usr/bin/editor`.
     link: Option<String>,
-    /// The alternative to which the link leads.
+    /// The alternative that the symlink points to.
     current: Option<String>,
     choices: Vec<Choice>,
 }
@@ -166,7 +166,7 @@ impl Group {
         group
     }
 
-    /// The best alternative of a family.
+    /// The path of the family's alternative with the highest priority.
     fn best_path(&self, family: &str) -> Option<String> {
         let all = self.choices.iter().filter(|choice| choice.family.as_deref() == Some(family));
         all.max_by_key(|choice| choice.priority).map(|choice| choice.path.clone())

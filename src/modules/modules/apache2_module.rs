@@ -4,7 +4,7 @@ use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 /// A module of the Apache HTTP server, on Debian and similar systems.
 pub struct Apache2Module;
 
-/// Parts of names for `a2enmod`, and the names that `apache2ctl -M` prints for these modules. Other names follow a rule.
+/// Modules with irregular identifiers: a substring of the `a2enmod` name, and the name that `apache2ctl -M` prints.
 const IDENTIFIERS: &[(&str, &str)] =
     &[("evasive", "evasive20_module"), ("php8", "php_module"), ("shib", "mod_shib")];
 
@@ -20,7 +20,7 @@ impl Module for Apache2Module {
             Argument::text("state").default("present").one_of(&["absent", "present"]),
             Argument::flag("force"),
             Argument::flag("ignore_configcheck"),
-            // Without effect: this module does not warn.
+            // Ignored: this module does not warn.
             Argument::flag("warn_mpm_absent").default("yes"),
         ]];
         ALL

@@ -56,7 +56,7 @@ impl Module for Apt {
             Argument::text("dpkg_options").default("force-confdef,force-confold"),
             Argument::integer("policy_rc_d"),
             Argument::integer("lock_timeout").default("60"),
-            // Without effect: this module always uses `apt-get`, and needs no Python.
+            // Ignored: this module always uses `apt-get`, and needs no Python.
             Argument::flag("force_apt_get"),
             Argument::flag("auto_install_module_deps").default("yes"),
         ]];
@@ -76,7 +76,7 @@ impl Module for Apt {
         let mut names = arguments.list("name");
         let state = arguments.value("state");
         let upgrades_all = names.iter().any(|name| name == "*") && state == "latest";
-        // For `apt-get install`, `*` would mean all packages of the archive.
+        // For `apt-get install`, `*` would mean all available packages.
         names.retain(|name| !name.is_empty() && name != "*");
         let upgrade = match arguments.value("upgrade").as_str() {
             "dist" | "full" => Some(FULL_UPGRADE),
@@ -96,16 +96,16 @@ impl Module for Apt {
                 let mut existing = Vec::new();
                 let installed = installed(&names, system)?;
                 for name in &names {
-                    let plain = without_version(name);
+                    let unversioned = without_version(name);
                     // `jq=1.6` means only this version.
-                    if plain != name && !is_installed(name, &installed, system)? {
+                    if unversioned != name && !is_installed(name, &installed, system)? {
                         continue;
                     }
-                    let found = removable(plain, purges, system)?;
-                    match plain.contains(['*', '?', '[']) {
+                    let found = removable(unversioned, purges, system)?;
+                    match unversioned.contains(['*', '?', '[']) {
                         // `apt-get` would read some patterns as regular expressions.
                         true => existing.extend(found),
-                        false => existing.extend((!found.is_empty()).then(|| plain.to_owned())),
+                        false => existing.extend((!found.is_empty()).then(|| unversioned.to_owned())),
                     }
                 }
                 if !existing.is_empty() {
@@ -125,12 +125,12 @@ impl Module for Apt {
         }
         outcome.changed = outputs.iter().any(|(changed, _)| *changed);
         // If the task does nothing else, an update of the package lists counts as a change, and so does `clean`.
-        let does_more = !names.is_empty() || upgrade.is_some() || arguments.has("deb");
-        outcome.changed |= (updated || arguments.flag("clean")) && !does_more;
+        let has_other_work = !names.is_empty() || upgrade.is_some() || arguments.has("deb");
+        outcome.changed |= (updated || arguments.flag("clean")) && !has_other_work;
         if arguments.flag("autoclean") || arguments.flag("clean") {
             let verb = if arguments.flag("clean") { "clean" } else { "autoclean" };
             let output = system.change(&Command::new("apt-get").args(["-y", verb]))?;
-            // `autoclean` names each package file that it deletes.
+            // `autoclean` prints each package file that it deletes.
             outcome.changed |= output.text().contains("Del ");
         }
         let joined = |text: fn(&Output) -> String| {
@@ -162,21 +162,21 @@ fn changed_packages(output: &str) -> String {
     lines[..end].join("\n")
 }
 
-/// Installs the packages that are missing or have another version than the task names. With `state: latest`, it also
-/// updates the others.
+/// Installs the packages that are missing or differ from the requested version. With `state: latest`, also
+/// upgrades the installed ones.
 fn install(names: &[String], arguments: &Arguments, system: &System) -> Result<(bool, Output)> {
     let installed = installed(names, system)?;
     let updates = arguments.value("state") == "latest";
-    let (mut chosen, mut kept) = (Vec::new(), Vec::new());
+    let (mut to_install, mut already_installed) = (Vec::new(), Vec::new());
     for name in names {
         let is_installed = is_installed(name, &installed, system)?;
         if is_installed && !updates {
-            kept.push(name.as_str());
+            already_installed.push(name.as_str());
             continue;
         }
         // Always true without a minimum version: `apt-get` itself reports packages that it cannot install.
         if is_minimum_available(name, arguments, system)? {
-            chosen.push(name.clone());
+            to_install.push(name.clone());
             continue;
         }
         // An installed package that is new enough stays. With `only_upgrade`, missing packages are ignored.
@@ -191,15 +191,15 @@ fn install(names: &[String], arguments: &Arguments, system: &System) -> Result<(
         let message = format!("no available installation candidate for {name}");
         return Err(ModuleError::new(message));
     }
-    mark_as_manual(&kept, system)?;
-    match chosen.is_empty() {
+    mark_as_manual(&already_installed, system)?;
+    match to_install.is_empty() {
         true => Ok((false, Output::default())),
-        false => apt_get(&["install"], &chosen, arguments, system),
+        false => apt_get(&["install"], &to_install, arguments, system),
     }
 }
 
-/// Makes apt keep installed packages that a task names. Otherwise, it may remove them again with those packages for which
-/// it has installed them.
+/// Marks the packages as manually installed. Otherwise, `autoremove` may remove those that were installed as
+/// dependencies.
 fn mark_as_manual(names: &[&str], system: &System) -> Result<()> {
     let states = system.read(Path::new("/var/lib/apt/extended_states"))?.unwrap_or_default();
     let states = String::from_utf8_lossy(&states);
@@ -211,7 +211,7 @@ fn mark_as_manual(names: &[&str], system: &System) -> Result<()> {
     Ok(())
 }
 
-/// Installs a `.deb` file of the host or from a URL.
+/// Installs a `.deb` file from a path on the host or from a URL.
 fn install_file(deb: &str, arguments: &Arguments, system: &mut System) -> Result<(bool, Output)> {
     let folder = private_folder()?;
     let path = if deb.contains("://") {

@@ -11,7 +11,7 @@ use std::time::SystemTime;
 /// The folder of the package lists.
 const LISTS: &str = "/var/lib/apt/lists";
 
-/// Converts the name in a task for `apt-get`, which has no minimum versions: for `jq>=1.6`, it gets `jq`, and installs
+/// Converts a package spec to `apt-get` syntax, which has no minimum versions: `jq>=1.6` becomes `jq`, which installs
 /// the newest version.
 fn apt_get_name(name: &str) -> String {
     match name.split_once(">=") {
@@ -20,7 +20,7 @@ fn apt_get_name(name: &str) -> String {
     }
 }
 
-/// Runs `apt-get` with the options of the task. `verb` is a word such as `install`, and perhaps options for it. Returns
+/// Runs `apt-get` with the options of the task. `verb` is a subcommand such as `install`, with its options. Returns
 /// whether packages have changed, and the output.
 pub fn apt_get(
     verb: &[&str],
@@ -121,13 +121,13 @@ fn is_not_found(stderr: &str) -> bool {
         .any(|cause| stderr.contains(cause))
 }
 
-/// When the package lists were last updated, in seconds since 1970.
+/// When the package lists were last updated, as a Unix timestamp.
 pub fn cache_time() -> Option<i64> {
     let stamps = ["/var/lib/apt/periodic/update-success-stamp", LISTS];
     stamps.iter().find_map(|path| fs::metadata(path).ok()).map(|found| found.mtime())
 }
 
-/// The command that updates the package lists. apt repeats failed downloads itself, after increasing pauses.
+/// The command that updates the package lists. apt itself retries failed downloads, with backoff.
 fn update_command(arguments: &Arguments) -> Command {
     let mut command = Command::new("apt-get").args(["update"]).env("LC_ALL", "C");
     for (option, argument, default) in [

@@ -97,7 +97,7 @@ impl Module for AptKey {
     }
 }
 
-/// The hexadecimal digits of a key's id, in upper case and without `0x`.
+/// Normalizes a key id to upper-case hex without `0x`.
 fn hex_digits(id: &str) -> Result<String> {
     let digits: String = id.trim().chars().filter(|c| !c.is_whitespace()).collect();
     let digits = digits.to_uppercase();
@@ -108,7 +108,7 @@ fn hex_digits(id: &str) -> Result<String> {
     }
 }
 
-/// The files with a key whose fingerprint ends with `id`: of the task's keyring or, without one, of all trusted files.
+/// Finds the files with a key whose fingerprint ends with `id`. Searches `keyring` if given, else all trusted files.
 fn files_with_key(id: &str, keyring: Option<&Path>, system: &System) -> Result<Vec<PathBuf>> {
     let folder = Path::new(FOLDER);
     let files = match keyring {
@@ -177,7 +177,7 @@ pub fn fingerprints(key: &[u8]) -> Vec<String> {
 }
 
 struct PublicKey {
-    /// Whether it is the main key of its owner, and not a subkey.
+    /// Whether it is a primary key rather than a subkey.
     is_primary: bool,
     /// In upper case.
     fingerprint: String,

@@ -1,4 +1,4 @@
-//! Installed and available packages, by the names in tasks: `jq`, `jq=1.6*`, `jq>=1.6` or `libc6:i386`.
+//! Installed and available packages, looked up by package spec: `jq`, `jq=1.6*`, `jq>=1.6` or `libc6:i386`.
 
 use super::find::Glob;
 use crate::error::Result;
@@ -15,7 +15,7 @@ pub fn package_name(name: &str) -> &str {
     without_version(name).split(':').next().unwrap_or(name).trim()
 }
 
-/// Whether apt has installed a package only because another one needs it. `states`: the content of `extended_states`.
+/// Whether apt installed a package automatically, as a dependency. `states`: the content of `extended_states`.
 pub fn is_automatic(package: &str, states: &str) -> bool {
     let mut packages = states.split("\n\n").filter(|entry| entry.contains("Auto-Installed: 1"));
     packages.any(|entry| entry.lines().any(|line| line.strip_prefix("Package: ") == Some(package)))
@@ -55,7 +55,7 @@ pub fn removable(name: &str, purges: bool, system: &System) -> Result<Vec<String
     Ok(found.map(|(package, _)| package.to_owned()).collect())
 }
 
-/// Whether a package is installed, in the version that the task names, such as `jq=1.6*` or `jq>=1.6`.
+/// Whether a package is installed, in a version that satisfies the spec, such as `jq=1.6*` or `jq>=1.6`.
 pub fn is_installed(
     name: &str,
     installed: &BTreeMap<String, String>,
@@ -87,7 +87,7 @@ pub fn installed_version<'a>(
     version.map(String::as_str)
 }
 
-/// The versions of the installed packages, by names with and without the architecture. A virtual package counts as
+/// The versions of the installed packages, keyed by both `name` and `name:arch`. A virtual package counts as
 /// installed if another package provides it.
 pub fn installed(names: &[String], system: &System) -> Result<BTreeMap<String, String>> {
     let format = "${Package}\t${Architecture}\t${Version}\t${db:Status-Status}\t${Provides}\n";
@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn versions_decide_whether_a_package_is_as_wanted() {
+    fn installed_version_must_satisfy_the_spec() {
         let installed = BTreeMap::from([("jq".to_owned(), "1.6-2".to_owned())]);
         let system = System::new().unwrap();
         for (name, wanted) in [
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn packages_that_apt_installed_for_others_are_recognised() {
+    fn automatically_installed_packages_are_recognised() {
         let states = "Package: libjq1\nArchitecture: amd64\nAuto-Installed: 1\n\n\
                       Package: jq\nArchitecture: amd64\nAuto-Installed: 0\n";
         assert!(is_automatic("libjq1", states));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A package repository for apt, in one line of any of its source files.
+/// Adds or removes an apt repository, which is one line in any of the `.list` source files.
 pub struct AptRepository;
 
 impl Module for AptRepository {
@@ -27,7 +27,7 @@ impl Module for AptRepository {
             Argument::integer("update_cache_retry_max_delay"),
             Argument::flag("validate_certs").default("yes"),
             Argument::text("codename"),
-            // Without effect: this module needs no Python.
+            // Ignored: this module needs no Python.
             Argument::flag("install_python_apt").default("yes"),
         ]];
         ALL
@@ -38,7 +38,7 @@ impl Module for AptRepository {
     }
 }
 
-/// A source file that gets other content.
+/// A pending change to a source file.
 struct Change {
     path: PathBuf,
     /// `None`: the file is new.
@@ -50,20 +50,20 @@ struct Change {
 fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let repo = arguments.value("repo");
     let line = match repo.strip_prefix("ppa:") {
-        Some(archive) => personal_archive(archive, arguments)?,
+        Some(archive) => ppa_source_line(archive, arguments)?,
         None => repo.clone(),
     };
     let wanted = normalized(&line)
         .ok_or_else(|| ModuleError::new(format!("Invalid repository string: {repo}")))?;
-    let parts = folder.join("sources.list.d");
+    let sources_dir = folder.join("sources.list.d");
     let (changes, mode) = match arguments.value("state").as_str() {
-        "absent" => (removals(&wanted, folder, &parts, system)?, None),
+        "absent" => (removals(&wanted, folder, &sources_dir, system)?, None),
         _ => {
             let mode = arguments.any("mode").map(Mode::parse).transpose()?;
-            let change = addition(&line, &wanted, folder, &parts, arguments, system)?;
+            let change = addition(&line, &wanted, folder, &sources_dir, arguments, system)?;
             if let (Some(_), Some(archive)) = (&change, repo.strip_prefix("ppa:")) {
                 let validates = arguments.flag("validate_certs");
-                trust_personal_archive("https://api.launchpad.net", archive, validates, system)?;
+                trust_ppa("https://api.launchpad.net", archive, validates, system)?;
             }
             (change.into_iter().collect(), mode.or(Some(Mode::Exact(0o644))))
         }
@@ -91,7 +91,7 @@ fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Ou
         let path = change.path.display().to_string();
         if change.old.is_none() {
             added.push(path);
-        } else if change.new.trim_ascii().is_empty() && change.path.starts_with(&parts) {
+        } else if change.new.trim_ascii().is_empty() && change.path.starts_with(&sources_dir) {
             system.remove(&change.path)?;
             removed.push(path);
         }
@@ -100,13 +100,13 @@ fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Ou
     Ok(outcome.with("repo", repo).with("state", arguments.value("state")))
 }
 
-/// The source files that exist, with their texts.
-fn source_files(folder: &Path, parts: &Path, system: &System) -> Result<Vec<(PathBuf, Vec<u8>)>> {
+/// The source files that exist, with their contents.
+fn source_files(folder: &Path, sources_dir: &Path, system: &System) -> Result<Vec<(PathBuf, Vec<u8>)>> {
     let mut paths = vec![folder.join("sources.list")];
-    if parts.is_dir() {
-        let names = system.names(parts)?;
+    if sources_dir.is_dir() {
+        let names = system.names(sources_dir)?;
         let lists = names.iter().filter(|name| name.ends_with(".list"));
-        paths.extend(lists.map(|name| parts.join(name)));
+        paths.extend(lists.map(|name| sources_dir.join(name)));
     }
     let mut files = Vec::new();
     for path in paths {
@@ -121,9 +121,9 @@ fn has_source(content: &[u8], wanted: &str) -> bool {
 }
 
 /// The changes that remove the source from all files.
-fn removals(wanted: &str, folder: &Path, parts: &Path, system: &System) -> Result<Vec<Change>> {
+fn removals(wanted: &str, folder: &Path, sources_dir: &Path, system: &System) -> Result<Vec<Change>> {
     let mut changes = Vec::new();
-    for (path, old) in source_files(folder, parts, system)? {
+    for (path, old) in source_files(folder, sources_dir, system)? {
         if !has_source(&old, wanted) {
             continue;
         }
@@ -143,36 +143,36 @@ fn addition(
     line: &str,
     wanted: &str,
     folder: &Path,
-    parts: &Path,
+    sources_dir: &Path,
     arguments: &Arguments,
     system: &mut System,
 ) -> Result<Option<Change>> {
-    if source_files(folder, parts, system)?.iter().any(|(_, text)| has_source(text, wanted)) {
+    if source_files(folder, sources_dir, system)?.iter().any(|(_, text)| has_source(text, wanted)) {
         return Ok(None);
     }
-    let path = parts.join(match arguments.text("filename") {
+    let path = sources_dir.join(match arguments.text("filename") {
         Some(name) => format!("{}.list", name.trim_end_matches(".list")),
         None => file_name(line)?,
     });
-    system.make_folders(parts, &Attributes::default())?;
+    system.make_folders(sources_dir, &Attributes::default())?;
     let old = system.read(&path)?;
     let new = with_line(old.as_deref().unwrap_or_default(), wanted);
     Ok(Some(Change { path, old, new }))
 }
 
-/// The owner and the name in `owner/name`.
-fn parts_of_archive(archive: &str) -> (&str, &str) {
+/// Splits `owner/name`. The name defaults to `ppa`.
+fn split_ppa(archive: &str) -> (&str, &str) {
     archive.split_once('/').unwrap_or((archive, "ppa"))
 }
 
-/// Adds the key of `ppa:owner/name` to those that apt trusts. `launchpad`: the address of the service that knows it.
-fn trust_personal_archive(
+/// Adds the key of `ppa:owner/name` to apt's trusted keys. `launchpad` is the base URL of the Launchpad API.
+fn trust_ppa(
     launchpad: &str,
     archive: &str,
     validates_certificates: bool,
     system: &mut System,
 ) -> Result<()> {
-    let (owner, name) = parts_of_archive(archive);
+    let (owner, name) = split_ppa(archive);
     let url = format!("{launchpad}/1.0/~{owner}/+archive/{name}");
     let mut request = Request::get(&url, Duration::from_secs(30), system);
     request.headers.push(("Accept".to_owned(), "application/json".to_owned()));
@@ -194,7 +194,7 @@ fn trust_personal_archive(
 }
 
 /// The line of a source file for `ppa:owner/name`. `archive` is the part after `ppa:`.
-fn personal_archive(archive: &str, arguments: &Arguments) -> Result<String> {
+fn ppa_source_line(archive: &str, arguments: &Arguments) -> Result<String> {
     let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
     let value = |name: &str| {
         let line = release.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
@@ -206,7 +206,7 @@ fn personal_archive(archive: &str, arguments: &Arguments) -> Result<String> {
         return Err(ModuleError::new(message));
     }
     let codename = arguments.text("codename").or_else(|| value("VERSION_CODENAME"));
-    let (owner, name) = parts_of_archive(archive);
+    let (owner, name) = split_ppa(archive);
     let codename = codename.unwrap_or_default();
     Ok(format!("deb https://ppa.launchpadcontent.net/{owner}/{name}/ubuntu {codename} main"))
 }
@@ -219,7 +219,7 @@ fn normalized(line: &str) -> Option<String> {
     is_source.then(|| line.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-/// The content with another line at the end.
+/// Returns `content` with `line` appended.
 fn with_line(content: &[u8], line: &str) -> Vec<u8> {
     let is_complete = content.is_empty() || content.ends_with(b"\n");
     let separator = if is_complete { "" } else { "\n" };
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn sources_stay_as_they_are_if_the_lists_cannot_be_updated() {
         let folder = tempfile::tempdir().unwrap();
-        let (apt_get, parts) =
+        let (apt_get, sources_dir) =
             (folder.path().join("apt-get"), folder.path().join("sources.list.d"));
         let mut system = System::new().unwrap();
         let path = format!("{}:/usr/bin:/bin", folder.path().display());
@@ -274,7 +274,7 @@ mod tests {
             let given = given.as_object().cloned().unwrap();
             let arguments = Arguments::new(&AptRepository, given, "/").unwrap();
             let outcome = apply(folder.path(), &arguments, &mut system);
-            (outcome.ok().map(|outcome| outcome.changed), parts.join("x.list").exists())
+            (outcome.ok().map(|outcome| outcome.changed), sources_dir.join("x.list").exists())
         };
         assert_eq!(run("present", 1), (None, false));
         assert_eq!(run("present", 0), (Some(true), true));
@@ -285,7 +285,7 @@ mod tests {
 
     /// In check mode, the key is not downloaded.
     #[test]
-    fn launchpad_names_the_keys_of_personal_archives() {
+    fn ppa_keys_are_looked_up_on_launchpad() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", listener.local_addr().unwrap());
         let server = std::thread::spawn(move || {
@@ -304,7 +304,7 @@ mod tests {
         let mut system = System::new().unwrap();
         system.check = true;
         system.environment = vec![("http_proxy".to_owned(), String::new())];
-        let mut trust = |archive| trust_personal_archive(&address, archive, true, &mut system);
+        let mut trust = |archive| trust_ppa(&address, archive, true, &mut system);
         trust("joe/php").unwrap();
         let error = trust("joe").unwrap_err();
         assert!(error.to_string().contains("does not name the key"), "{error}");
@@ -319,7 +319,7 @@ mod tests {
         system.check = true;
         system.environment = vec![("https_proxy".to_owned(), String::new())];
         let launchpad = format!("https://{address}");
-        trust_personal_archive(&launchpad, "joe/php", false, &mut system).unwrap();
+        trust_ppa(&launchpad, "joe/php", false, &mut system).unwrap();
     }
 
     #[test]

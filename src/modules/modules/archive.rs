@@ -11,8 +11,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use zip::write::SimpleFileOptions;
 
-/// Larger files get the format ZIP64 in zip archives. It is necessary from 4 GiB, also if only the compressed data,
-/// which can be a little larger, reaches this size.
+/// Larger files are stored as ZIP64. The limit of plain zip is 4 GiB; this leaves a margin, since compressed data can
+/// be slightly larger than its input.
 const MAX_ZIP32_SIZE: u64 = 4_000_000_000;
 
 /// Packs files and folders into an archive, or compresses a single file.
@@ -94,9 +94,9 @@ impl Module for Archive {
 
 /// The files and folders that a task names. A path that ends with a slash means the contents of the folder.
 struct Sources {
-    /// As in the task.
+    /// The paths as given in the task.
     given: Vec<String>,
-    /// With patterns replaced by the paths that match.
+    /// The paths after glob expansion.
     expanded: Vec<String>,
     excluded: Vec<String>,
     has_patterns: bool,
@@ -126,17 +126,17 @@ impl Sources {
     }
 }
 
-/// What is packed, and where.
+/// The source paths, destination and format of the archive to create.
 struct Plan {
     dest: String,
-    /// The path of `dest`, with links resolved.
+    /// The path of `dest`, with symlinks resolved.
     path: PathBuf,
     format: String,
     /// The source paths that exist.
     found: Vec<String>,
     /// The source paths that do not exist.
     missing: Vec<String>,
-    /// The folder that the names in the archive begin at.
+    /// The folder that the names in the archive are relative to.
     root: String,
     /// Whether the result contains several files or a folder. Otherwise, it is one compressed file.
     is_archive: bool,
@@ -163,7 +163,7 @@ impl Plan {
             || is_folder(first)?;
         let format = arguments.value("format");
         let dest = match arguments.path("dest") {
-            Some(_) => arguments.shown_path("dest"),
+            Some(_) => arguments.display_path("dest"),
             None if !is_archive => format!("{first}.{format}"),
             None => {
                 let message = "Error, must specify \"dest\" when archiving multiple files or trees";
@@ -198,17 +198,17 @@ impl Plan {
             let (format, dest) = (&self.format, &self.dest);
             ModuleError::new(format!("Error when writing {format} archive at {dest}: {error}"))
         };
-        let draft = mesoform_files::create_beside(&self.path, 0o600).map_err(fail)?;
+        let temp_file = mesoform_files::create_beside(&self.path, 0o600).map_err(fail)?;
         let archived = if self.is_archive || self.has_archive_format() {
             let mut entries = self.entries(exclude).map_err(fail)?;
             // The archive can be in one of the folders, but must not contain itself.
-            let own_files = [draft.path(), self.path.as_path()];
+            let own_files = [temp_file.path(), self.path.as_path()];
             let own_files =
                 own_files.map(|path| fs::metadata(path).ok().map(|found| file_id(&found)));
             entries.retain(|entry| !own_files.contains(&Some(file_id(&entry.metadata))));
             let packed = match self.format.as_str() {
-                "zip" => zip(draft.as_file(), &entries),
-                format => compress(format, draft.as_file(), |out| tar(out, &entries)),
+                "zip" => zip(temp_file.as_file(), &entries),
+                format => compress(format, temp_file.as_file(), |out| tar(out, &entries)),
             };
             packed.map_err(fail)?;
             // As in Ansible, zip archives do not list folders.
@@ -217,19 +217,19 @@ impl Plan {
         } else {
             let copy =
                 |out: &mut dyn Write| io::copy(&mut File::open(&self.found[0])?, out).map(drop);
-            compress(&self.format, draft.as_file(), copy).map_err(fail)?;
+            compress(&self.format, temp_file.as_file(), copy).map_err(fail)?;
             self.found.clone()
         };
         let sum = |path: &Path| checksum::of_file("sha1", path).and_then(io::Result::ok);
-        let changed = sum(draft.path()) != sum(&self.path);
+        let changed = sum(temp_file.path()) != sum(&self.path);
         if changed {
-            system.replace(draft, &self.path)?;
+            system.replace(temp_file, &self.path)?;
         }
         Ok((changed, archived))
     }
 
-    /// Whether a pattern excludes a path. As in Ansible, patterns are for whole paths in zip archives, and otherwise for
-    /// the names in the archive.
+    /// Whether a pattern excludes a path. As in Ansible, patterns match the full path for zip, and the name in the
+    /// archive for other formats.
     fn is_excluded(&self, path: &Path, patterns: &[Glob]) -> bool {
         let name = match self.format.as_str() {
             "zip" => path,
@@ -248,7 +248,7 @@ impl Plan {
         let mut entries = Vec::new();
         for path in paths {
             let name = path.strip_prefix(&self.root).unwrap_or(&path).to_owned();
-            // As in Ansible, zip archives contain the targets of links.
+            // As in Ansible, zip archives follow symlinks.
             let metadata = match self.format.as_str() {
                 "zip" => fs::metadata(&path)?,
                 _ => fs::symlink_metadata(&path)?,
@@ -269,7 +269,7 @@ struct Entry {
     metadata: Metadata,
 }
 
-/// The folder that contains all paths, with a slash at its end.
+/// The closest common parent folder of the paths, with a trailing slash.
 fn common_folder(paths: &[String]) -> String {
     let mut folders = paths.iter().map(|path| &path[..path.rfind('/').map_or(0, |at| at + 1)]);
     let first = folders.next().unwrap_or_default();
@@ -282,7 +282,7 @@ fn common_folder(paths: &[String]) -> String {
     common.to_owned()
 }
 
-/// Adds everything below a folder, in the same order each time, so that a second archive is the same.
+/// Adds a folder's contents recursively, in sorted order, so that archives are reproducible.
 fn add_contents(folder: PathBuf, paths: &mut Vec<PathBuf>) -> io::Result<()> {
     let mut pending = vec![folder];
     while let Some(folder) = pending.pop() {
@@ -369,7 +369,7 @@ fn zip(file: &File, entries: &[Entry]) -> io::Result<()> {
     archive.finish().map(drop).map_err(io::Error::other)
 }
 
-/// The local time for a zip archive. Times before 1980 become 1980, since these archives have no earlier ones.
+/// The local time for a zip archive. Times before 1980 become 1980, since zip cannot represent them.
 fn zip_time(seconds: i64) -> zip::DateTime {
     let time = Timestamp::from_second(seconds).unwrap_or_default().to_zoned(TimeZone::system());
     let part = |number: i8| u8::try_from(number).unwrap_or_default();
@@ -384,8 +384,8 @@ fn zip_time(seconds: i64) -> zip::DateTime {
     .unwrap_or_default()
 }
 
-/// Removes what was packed. As in Ansible, `exclusion_patterns` protects files that the task names, but no files in its
-/// folders, which are removed as a whole.
+/// Removes the archived source paths. As in Ansible, `exclusion_patterns` protects files that the task names, but
+/// no files in its folders, which are removed as a whole.
 fn remove(paths: &[String], archived: &[String], system: &mut System) -> Result<()> {
     for path in paths {
         let location = absolute(Path::new(path));

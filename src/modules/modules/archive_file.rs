@@ -35,8 +35,7 @@ pub enum Content {
     File(Vec<u8>),
     Folder,
     Link(PathBuf),
-    /// The path of a file with the same content. It is a path in the archive, until `unarchive` replaces it by the path
-    /// on the host.
+    /// The link's target. This is a path within the archive until `unarchive` rewrites it to the path on the host.
     HardLink(PathBuf),
 }
 
@@ -55,10 +54,10 @@ fn read_entries_within(
     visit: Visit<'_>,
 ) -> Result<&'static str> {
     let mut archive = BufReader::new(archive);
-    let mut begin = Vec::new();
-    archive.by_ref().take(6).read_to_end(&mut begin).map_err(failed)?;
-    archive.rewind().map_err(failed)?;
-    let (handler, reader): (_, Box<dyn Read>) = match &begin[..] {
+    let mut magic = Vec::new();
+    archive.by_ref().take(6).read_to_end(&mut magic).map_err(unpack_error)?;
+    archive.rewind().map_err(unpack_error)?;
+    let (handler, reader): (_, Box<dyn Read>) = match &magic[..] {
         [b'P', b'K', ..] => return zip(archive, limit, visit).map(|()| "ZipArchive"),
         [0x1f, 0x8b, ..] => ("TgzArchive", Box::new(flate2::read::MultiGzDecoder::new(archive))),
         [b'B', b'Z', b'h', ..] => {
@@ -75,32 +74,32 @@ fn read_entries_within(
         [] => return Err(ModuleError::new("the archive is empty")),
         _ => ("TarArchive", Box::new(archive)),
     };
-    tar(SizeLimit { source: reader, left: limit }, visit).map(|()| handler)
+    tar(SizeLimit { source: reader, remaining: limit }, visit).map(|()| handler)
 }
 
-fn failed(error: io::Error) -> ModuleError {
+fn unpack_error(error: io::Error) -> ModuleError {
     ModuleError::new(format!("Failed to unpack: {error}"))
 }
 
-/// A reader that returns an error after `left` bytes.
+/// A reader that returns an error after `remaining` bytes.
 struct SizeLimit<R> {
     source: R,
-    left: u64,
+    remaining: u64,
 }
 
 impl<R: Read> Read for SizeLimit<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.source.read(buffer)?;
-        let left = self.left.checked_sub(length as u64);
-        self.left = left.ok_or_else(|| io::Error::other("the content is larger than 8 GiB"))?;
+        let remaining = self.remaining.checked_sub(length as u64);
+        self.remaining = remaining.ok_or_else(|| io::Error::other("the content is larger than 8 GiB"))?;
         Ok(length)
     }
 }
 
 fn tar(reader: impl Read, visit: Visit<'_>) -> Result<()> {
     let mut archive = tar::Archive::new(reader);
-    for entry in archive.entries().map_err(failed)? {
-        let entry = entry.and_then(tar_entry).map_err(failed)?;
+    for entry in archive.entries().map_err(unpack_error)? {
+        let entry = entry.and_then(tar_entry).map_err(unpack_error)?;
         if let Some(entry) = entry {
             visit(entry)?;
         }
@@ -137,12 +136,12 @@ fn tar_entry<R: Read>(mut entry: tar::Entry<'_, R>) -> io::Result<Option<Entry>>
 }
 
 fn zip(archive: BufReader<Box<dyn Archive>>, limit: u64, visit: Visit<'_>) -> Result<()> {
-    let mut left = limit;
+    let mut remaining = limit;
     let mut archive =
-        zip::ZipArchive::new(archive).map_err(|error| failed(io::Error::other(error)))?;
+        zip::ZipArchive::new(archive).map_err(|error| unpack_error(io::Error::other(error)))?;
     for index in 0..archive.len() {
-        let mut file = archive.by_index(index).map_err(|error| failed(io::Error::other(error)))?;
-        let name = file.name().map_err(|error| failed(io::Error::other(error)))?;
+        let mut file = archive.by_index(index).map_err(|error| unpack_error(io::Error::other(error)))?;
+        let name = file.name().map_err(|error| unpack_error(io::Error::other(error)))?;
         let path = PathBuf::from(name.into_owned());
         let is_folder = file.is_dir();
         // As in unzip, without setuid and similar bits.
@@ -152,9 +151,9 @@ fn zip(archive: BufReader<Box<dyn Archive>>, limit: u64, visit: Visit<'_>) -> Re
         let content = match is_folder {
             true => Content::Folder,
             false => {
-                let mut limited = SizeLimit { source: &mut file, left };
-                let bytes = read_all(&mut limited).map_err(failed)?;
-                left = limited.left;
+                let mut limited = SizeLimit { source: &mut file, remaining };
+                let bytes = read_all(&mut limited).map_err(unpack_error)?;
+                remaining = limited.remaining;
                 Content::File(bytes)
             }
         };

@@ -4,7 +4,7 @@ use crate::system::{FileKind, System};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, md5_hex, sha1_hex};
 use std::path::Path;
 
-/// Creates one file from the files of a folder.
+/// Concatenates the files in a folder into one file.
 pub struct Assemble;
 
 impl Module for Assemble {
@@ -32,7 +32,7 @@ impl Module for Assemble {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let (source, dest) = (arguments.need_path("src")?, arguments.need_path("dest")?);
+        let (source, dest) = (arguments.required_path("src")?, arguments.required_path("dest")?);
         let files = match arguments.flag("remote_src") {
             true => fragments(&source, system)?,
             // The operator's machine sends everything below the folder. As in Ansible, files in subfolders are ignored.

@@ -4,7 +4,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use serde_json::{Map, Value};
 use std::fs;
 
-/// The state and the result of a task in the background.
+/// Returns the status and result of an `async` task.
 pub struct AsyncStatus;
 
 impl Module for AsyncStatus {
@@ -26,7 +26,7 @@ impl Module for AsyncStatus {
         let path = file.display().to_string();
         let Ok(text) = fs::read(&file) else {
             if system.check {
-                // The task that starts the job has only predicted its changes.
+                // In check mode, the `async` task has not started a job.
                 return Ok(Outcome::skipped("The job does not run in check mode")
                     .with("ansible_job_id", id)
                     .with("started", true)

@@ -5,7 +5,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// The SSH keys that can log in as a user.
+/// Manages the keys in a user's `authorized_keys` file.
 pub struct AuthorizedKey;
 
 impl Module for AuthorizedKey {
@@ -117,15 +117,14 @@ struct Key {
     comment: String,
 }
 
-/// The beginnings of the types of keys.
 const KEY_TYPE_PREFIXES: [&str; 4] = ["ssh-", "ecdsa-", "sk-ssh-", "sk-ecdsa-"];
 
 impl Key {
     fn parse(line: &str) -> Option<Self> {
         let begins_with_type =
             |rest: &str| KEY_TYPE_PREFIXES.iter().any(|kind| rest.starts_with(kind));
-        // Options can precede the type. Quoted ones may contain spaces, and quotes after a backslash. Without options, the
-        // comment may begin like a type: `ssh-key-2024-01-01`.
+        // Options can precede the type. Quoted values may contain spaces and escaped quotes. Without options, the
+        // comment may look like a key type: `ssh-key-2024-01-01`.
         let searched = if begins_with_type(line) { "" } else { line };
         let (mut start, mut is_quoted, mut is_escaped) = (0, false, false);
         for (at, c) in searched.char_indices() {

@@ -5,7 +5,7 @@ use crate::system::{Attributes, System};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, Rule};
 use std::path::Path;
 
-/// Some lines of a file between two markers.
+/// Inserts, updates or removes a block of text between two marker lines.
 pub struct BlockInFile;
 
 impl Module for BlockInFile {
@@ -103,7 +103,7 @@ fn remove_old_block(
     Ok(found.map_or(lines.len(), |at| at + usize::from(after.is_some())))
 }
 
-/// Inserts the lines of the block before the line `at`, and the empty lines around them that the task wants.
+/// Inserts the block before line `at`, with the blank lines that `prepend_newline` and `append_newline` request.
 fn insert_block(
     lines: &mut Vec<String>,
     mut at: usize,

@@ -2,7 +2,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The Linux capabilities of a program, which replace `setuid`.
+/// Sets or removes the Linux file capabilities of an executable.
 pub struct Capabilities;
 
 impl Module for Capabilities {
@@ -20,7 +20,7 @@ impl Module for Capabilities {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path = arguments.need_path("path")?.display().to_string();
+        let path = arguments.required_path("path")?.display().to_string();
         let state = arguments.value("state");
         let output = system.query(&Command::new("getcap").args([&path]))?;
         if !output.is_success() {

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 
 /// Runs a program without a shell.
 pub struct Command;
-/// Runs a line in a shell.
+/// Runs a command line in a shell.
 pub struct Shell;
-/// Runs a line in a shell, without the options of `shell`.
+/// Runs a command line in a shell, without the options of `shell`.
 pub struct Raw;
 /// Runs a script from the operator's machine.
 pub struct Script;
@@ -32,7 +32,7 @@ const COMMON_ARGUMENTS: &[Argument] = &[
     Argument::flag("strip_empty_ends").default("yes"),
     // Only `command` uses it.
     Argument::flag("expand_argument_vars").default("yes"),
-    // Without effect. Playbooks for Ansible 2.13 and before turn off warnings with it.
+    // Ignored. Playbooks for Ansible 2.13 and before turn off warnings with it.
     Argument::flag("warn"),
 ];
 
@@ -157,8 +157,8 @@ impl Module for Script {
         }
         if system.check {
             // As in Ansible, check mode predicts a change only for scripts with `creates` or `removes`.
-            let is_known = ["creates", "removes"].iter().any(|name| arguments.path(name).is_some());
-            return Ok(if is_known { Outcome::new(true) } else { skipped_in_check_mode() });
+            let has_creates_or_removes = ["creates", "removes"].iter().any(|name| arguments.path(name).is_some());
+            return Ok(if has_creates_or_removes { Outcome::new(true) } else { skipped_in_check_mode() });
         }
         let working_folder = working_folder(arguments)?;
         let content = system.attachments.first().and_then(|file| file.content.clone());
@@ -206,7 +206,7 @@ pub fn working_folder(arguments: &Arguments) -> Result<Option<PathBuf>> {
     }
 }
 
-/// Runs the program of `command` or `shell`. `cmd`: the field of the result with this name.
+/// Runs the program of `command` or `shell`. `cmd` is the value for the result's `cmd` field.
 fn execute(
     mut command: crate::Command,
     cmd: Value,
@@ -238,8 +238,8 @@ fn execute(
     Ok(with_output(if strips { without_empty_ends(output) } else { output }, outcome))
 }
 
-/// The result of a command that does not run, because of `creates` or `removes`, or in check mode. `outcome` has the
-/// fields of all results.
+/// The result of a command that does not run, because of `creates` or `removes`, or in check mode. `outcome` holds the
+/// fields common to all results.
 pub fn result_without_run(
     outcome: &Outcome,
     arguments: &Arguments,
@@ -285,7 +285,7 @@ fn delta(duration: jiff::SignedDuration) -> String {
 }
 
 /// The path of `creates` or `removes`, and why it skips the command. `None` if the command must run. Relative paths
-/// start from `folder`.
+/// are resolved against `folder`.
 fn skip_reason(
     arguments: &Arguments,
     folder: Option<&Path>,
@@ -301,12 +301,12 @@ fn skip_reason(
     if let Some(path) = path("creates")
         && exists(&path, system)?
     {
-        return Ok(Some((arguments.shown_path("creates"), "exists")));
+        return Ok(Some((arguments.display_path("creates"), "exists")));
     }
     if let Some(path) = path("removes")
         && !exists(&path, system)?
     {
-        return Ok(Some((arguments.shown_path("removes"), "does not exist")));
+        return Ok(Some((arguments.display_path("removes"), "does not exist")));
     }
     Ok(None)
 }
@@ -319,7 +319,7 @@ fn exists(path: &Path, system: &System) -> Result<bool> {
     Ok(!super::find::matching_paths(path, system).is_empty())
 }
 
-/// The command and empty outputs, for a command that cannot run.
+/// The result fields `cmd` and empty `stdout` and `stderr`, for a command that cannot run.
 fn no_outputs(outcome: &Outcome) -> Map<String, Value> {
     let command = outcome.fields.get("cmd").cloned().unwrap_or_default();
     [("cmd", command), ("stdout", "".into()), ("stderr", "".into())]
@@ -340,7 +340,7 @@ fn skipped_in_check_mode() -> Outcome {
         .with("stderr", "")
 }
 
-/// Removes newlines at the end of both outputs.
+/// Strips trailing newlines from stdout and stderr.
 pub fn without_empty_ends(mut output: Output) -> Output {
     for text in [&mut output.stdout, &mut output.stderr] {
         while text.ends_with(b"\n") || text.ends_with(b"\r") {

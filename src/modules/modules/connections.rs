@@ -4,7 +4,7 @@ use crate::error::Result;
 use crate::{Arguments, ModuleError};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, ToSocketAddrs as _};
 
-/// States by their numbers in `/proc/net/tcp`.
+/// TCP states, keyed by their hex codes in `/proc/net/tcp`.
 const STATES: [(&str, &str); 6] = [
     ("01", "ESTABLISHED"),
     ("02", "SYN_SENT"),
@@ -14,13 +14,13 @@ const STATES: [(&str, &str); 6] = [
     ("06", "TIME_WAIT"),
 ];
 
-/// The connections whose end `wait_for` with `state: drained` awaits.
+/// Selects the connections that must close for `wait_for` with `state: drained`.
 pub struct ConnectionFilter {
     /// Addresses of this host. An unspecified one, such as `0.0.0.0`, matches all.
     local: Vec<IpAddr>,
     /// Connections with these remote addresses are ignored.
     excluded: Vec<IpAddr>,
-    /// The numbers of the states that count as active.
+    /// The codes of the states that count as active.
     states: Vec<&'static str>,
 }
 
@@ -75,8 +75,8 @@ fn addresses(host: &str) -> Result<Vec<IpAddr>> {
     Ok(found.map(|address| address.ip()).collect())
 }
 
-/// Parses an address as the kernel writes it: words of 32 bits in the byte order of the machine. Returns IPv4 addresses
-/// within IPv6 as IPv4.
+/// Parses an address as the kernel writes it: 32-bit hex words in native byte order. Converts IPv4-mapped IPv6
+/// addresses to IPv4.
 fn parse_address(text: &str) -> Option<IpAddr> {
     let mut bytes = Vec::new();
     for at in (0..text.len()).step_by(8) {

@@ -1,4 +1,4 @@
-use super::find::leads_to_other_folder;
+use super::find::links_to_non_ancestor_folder;
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::{
@@ -8,7 +8,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, md5_hex, sh
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-/// Copies files from the operator's machine or on the host, or writes a text. `template` does the same with a rendered text.
+/// Copies files from the operator's machine or on the host, or writes inline content. Also implements `template`.
 pub struct Copy;
 
 impl Module for Copy {
@@ -54,10 +54,10 @@ impl Module for Copy {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        // This text keeps a `/` at the end, which means a folder.
-        let dest_text = arguments.shown_path("dest");
+        // Unlike `dest`, this string keeps a trailing `/`, which denotes a folder.
+        let dest_text = arguments.display_path("dest");
         let is_folder_wanted = dest_text.ends_with('/');
-        let dest = arguments.need_path("dest")?;
+        let dest = arguments.required_path("dest")?;
         let source = arguments.text("src");
         let files = match (arguments.any("content"), arguments.flag("remote_src")) {
             (Some(content), _) => vec![inline_content(content)],
@@ -85,7 +85,7 @@ impl Module for Copy {
             }
             return copy_file(&path, file, arguments, system);
         }
-        // Without a `/` at the end, the folder itself is copied, too.
+        // Without a trailing `/`, the folder itself is copied, not only its contents.
         let target = match (source.as_deref().is_some_and(|source| source.ends_with('/')), name) {
             (false, Some(name)) => dest.join(name),
             _ => dest.clone(),
@@ -99,26 +99,26 @@ impl Module for Copy {
         }
         // As in Ansible, the files of a folder on the host keep their modes, and `mode` is for the folder itself.
         let keeps_modes = arguments.flag("remote_src");
-        let mut new_folders = folder_attributes(arguments)?;
+        let mut new_folder_attributes = folder_attributes(arguments)?;
         let top = files.first().filter(|file| keeps_modes && file.path.is_empty());
-        new_folders.mode = new_folders.mode.or(top.map(|top| Mode::Exact(top.mode)));
+        new_folder_attributes.mode = new_folder_attributes.mode.or(top.map(|top| Mode::Exact(top.mode)));
         let source_path = expand_path(source.as_deref().unwrap_or_default(), &system.home);
         // The source is listed before the copy, since the target can be in it.
         let remote_paths = match arguments.flag("remote_src") {
             true => paths_below(&source_path, arguments.flag("local_follow"), system)?,
             false => Vec::new(),
         };
-        let mut changed = system.make_folders(&target, &new_folders)?;
+        let mut changed = system.make_folders(&target, &new_folder_attributes)?;
         let mut outcome = Outcome::default();
         for file in &files {
             let path = target.join(&file.path);
-            let written = copy_entry(&path, file, &new_folders, arguments, system)?;
+            let written = copy_entry(&path, file, &new_folder_attributes, arguments, system)?;
             changed |= written.changed;
             outcome = outcome.with_diff(written.diff);
         }
         for remote_path in &remote_paths {
             let path = target.join(remote_path.strip_prefix(&source_path).unwrap_or(remote_path));
-            let written = copy_remote_entry(&path, remote_path, &new_folders, arguments, system)?;
+            let written = copy_remote_entry(&path, remote_path, &new_folder_attributes, arguments, system)?;
             changed |= written.changed;
             outcome = outcome.with_diff(written.diff);
         }
@@ -145,7 +145,7 @@ fn inline_content(content: &Value) -> Attachment {
     Attachment { path: String::new(), content, mode: 0o644, is_secret: false, link: None }
 }
 
-/// The file or folder of the host that `src` names.
+/// Reads `src` on the host, for `remote_src`.
 fn remote_file(source: Option<&str>, system: &System) -> Result<Attachment> {
     let source = source.ok_or_else(|| ModuleError::new("src is required with remote_src"))?;
     let path = expand_path(source, &system.home);
@@ -158,8 +158,8 @@ fn remote_file(source: Option<&str>, system: &System) -> Result<Attachment> {
     Ok(Attachment { path: String::new(), content, mode: file.mode, is_secret: false, link: None })
 }
 
-/// The paths of everything below a folder of the host. Each folder is before its contents. If links are followed, those
-/// to a folder above them count as empty folders.
+/// Lists a folder on the host recursively, parents before children. If symlinks are followed, a symlink to one of its
+/// ancestors counts as an empty folder.
 fn paths_below(folder: &Path, follows_links: bool, system: &System) -> Result<Vec<PathBuf>> {
     let (mut found, mut pending) = (Vec::new(), vec![folder.to_owned()]);
     while let Some(folder) = pending.pop() {
@@ -167,7 +167,7 @@ fn paths_below(folder: &Path, follows_links: bool, system: &System) -> Result<Ve
             let file = system.lstat(&path)?;
             let is_folder = match file.map(|file| file.kind) {
                 Some(FileKind::Folder) => true,
-                Some(FileKind::Link(_)) => follows_links && leads_to_other_folder(&path),
+                Some(FileKind::Link(_)) => follows_links && links_to_non_ancestor_folder(&path),
                 _ => false,
             };
             if is_folder {
@@ -179,21 +179,21 @@ fn paths_below(folder: &Path, follows_links: bool, system: &System) -> Result<Ve
     Ok(found)
 }
 
-/// Copies a file, folder or link from a folder of the host to `path`. `new_folders`: the attributes of new folders.
+/// Copies a file, folder or symlink from the host to `path`.
 fn copy_remote_entry(
     path: &Path,
     source: &Path,
-    new_folders: &Attributes,
+    new_folder_attributes: &Attributes,
     arguments: &Arguments,
     system: &mut System,
 ) -> Result<Written> {
     let follows_links = arguments.flag("local_follow");
     let file = if follows_links { system.stat(source)? } else { system.lstat(source)? };
-    // A link can lead to no file, and another program can remove the file meanwhile.
+    // The symlink may be dangling, or another process may have removed the file.
     let Some(file) = file else { return Ok(Written::default()) };
     let content = match &file.kind {
         FileKind::Folder => None,
-        FileKind::Link(target) => return copy_link(path, target, new_folders, system),
+        FileKind::Link(target) => return copy_link(path, target, new_folder_attributes, system),
         _ => match system.read(source)? {
             None => return Ok(Written::default()),
             content => content,
@@ -201,14 +201,14 @@ fn copy_remote_entry(
     };
     let file =
         Attachment { path: String::new(), content, mode: file.mode, is_secret: false, link: None };
-    copy_entry(path, &file, new_folders, arguments, system)
+    copy_entry(path, &file, new_folder_attributes, arguments, system)
 }
 
-/// Creates a link at `path`. `new_folders`: the attributes of new folders, from which it gets its owner and group.
+/// Creates a symlink at `path`, with the owner and group of `new_folder_attributes`.
 fn copy_link(
     path: &Path,
     target: &Path,
-    new_folders: &Attributes,
+    new_folder_attributes: &Attributes,
     system: &mut System,
 ) -> Result<Written> {
     let kind = FileKind::Link(target.to_owned());
@@ -216,26 +216,26 @@ fn copy_link(
     if !is_same {
         system.link(path, target)?;
     }
-    let changed = system.set_attributes(path, new_folders)? || !is_same;
+    let changed = system.set_attributes(path, new_folder_attributes)? || !is_same;
     Ok(Written { changed, ..Written::default() })
 }
 
-/// Copies a file, folder or link from a folder to `path`. `new_folders`: the attributes of new folders.
+/// Copies a file, folder or symlink to `path`.
 fn copy_entry(
     path: &Path,
     file: &Attachment,
-    new_folders: &Attributes,
+    new_folder_attributes: &Attributes,
     arguments: &Arguments,
     system: &mut System,
 ) -> Result<Written> {
     if let Some(target) = &file.link {
-        return copy_link(path, Path::new(target), new_folders, system);
+        return copy_link(path, Path::new(target), new_folder_attributes, system);
     }
     let keeps_mode = arguments.flag("remote_src");
     let source_mode = keeps_mode.then_some(Mode::Exact(file.mode));
     if file.content.is_none() {
-        let mode = source_mode.or_else(|| new_folders.mode.clone());
-        let changed = system.make_folders(path, &Attributes { mode, ..new_folders.clone() })?;
+        let mode = source_mode.or_else(|| new_folder_attributes.mode.clone());
+        let changed = system.make_folders(path, &Attributes { mode, ..new_folder_attributes.clone() })?;
         return Ok(Written { changed, ..Written::default() });
     }
     if !arguments.flag("force") && system.lstat(path)?.is_some() {

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 /// A job in a crontab. A comment line before it contains its name.
 pub struct Cron;
 
-/// The beginning of the comment with the name of a job.
+/// The prefix of the comment that names a job.
 const NAME_PREFIX: &str = "#Ansible: ";
 
 impl Module for Cron {
@@ -52,7 +52,7 @@ impl Module for Cron {
             let message = "To use cron_file=... parameter you must specify user=... as well";
             return Err(ModuleError::new(message));
         }
-        let table = Table::new(arguments);
+        let table = Crontab::new(arguments);
         let old = table.read(system)?;
         let mut lines: Vec<String> = old.lines().map(str::to_owned).collect();
         if arguments.flag("env") {
@@ -106,18 +106,18 @@ fn back_up(text: &str) -> Result<PathBuf> {
 }
 
 /// A user's crontab, or a file of `/etc/cron.d`.
-struct Table {
+struct Crontab {
     user: Option<String>,
     file: Option<PathBuf>,
 }
 
-impl Table {
+impl Crontab {
     fn new(arguments: &Arguments) -> Self {
         let file = arguments.text("cron_file").map(|file| Path::new("/etc/cron.d").join(file));
         Self { user: arguments.text("user"), file }
     }
 
-    /// `crontab` for the user of the table.
+    /// Builds a `crontab` command for this table's user.
     fn command(&self, args: &[&str]) -> Command {
         let user = self.user.iter().flat_map(|user| ["-u", user]);
         Command::new("crontab").args(user).args(args)
@@ -178,8 +178,8 @@ impl Table {
     }
 }
 
-/// Sets the line after the comment with the job's name, or removes both. If the table has the same job without a name,
-/// it only gets the name.
+/// Sets the line after the comment with the job's name, or removes both. If an identical unnamed job exists,
+/// only adds the comment.
 fn set_job(lines: &mut Vec<String>, name: &str, job: Option<String>) {
     let comment = format!("{NAME_PREFIX}{name}");
     match (lines.iter().position(|line| *line == comment), job) {

@@ -1,40 +1,40 @@
-//! Files with the content of a database, compressed as their names tell.
+//! Writes and reads database dumps. The file extension selects the compression.
 
 use crate::error::Result;
 use crate::system::CHANGE_TIMEOUT;
 use crate::{Command, ModuleError, Output, System};
 use std::path::Path;
 
-/// Runs `"$@"` with its output in a file. The exit code is that of the first program that fails: file descriptor 3
-/// passes the code of `"$@"` around the pipe.
-const WRITE: &str = r#"file=$1 filter=$2
+/// Runs `"$@"` with its stdout redirected to a file through a filter. The exit code is that of the first program
+/// that fails: file descriptor 3 passes the code of `"$@"` around the pipe.
+const WRITE_SCRIPT: &str = r#"file=$1 filter=$2
 shift 2
 code=$({ { "$@"; echo $? >&3; } | $filter >"$file"; } 3>&1) || exit
 exit "$code""#;
 
 /// Runs `"$@"` with the content of a file as its input. File descriptor 3 passes the exit code of the filter around the
 /// pipe, and 4 is the standard output of the script.
-const READ: &str = r#"file=$1 filter=$2
+const READ_SCRIPT: &str = r#"file=$1 filter=$2
 shift 2
 exec 4>&1
 code=$({ { $filter <"$file"; echo $? >&3; } | "$@" >&4; } 3>&1) || exit
-# 141: the program has ended before the end of the file.
+# 141 (SIGPIPE): the program exited before it read the whole file.
 [ "$code" = 141 ] || exit "$code""#;
 
-/// Writes what a program prints to a file. An existing file is replaced only if the program succeeds.
+/// Writes a program's stdout to a file. An existing file is replaced only if the program succeeds.
 pub fn write_dump(program: &Command, path: &Path, system: &mut System) -> Result<Output> {
-    let draft = mesoform_files::create_beside(path, 0o600)
+    let temp_file = mesoform_files::create_beside(path, 0o600)
         .map_err(ModuleError::io("cannot write", path))?;
     let filter = compression(path).unwrap_or("cat");
-    let output = run(WRITE, draft.path(), filter, program, system)?;
-    system.replace(draft, path)?;
+    let output = run(WRITE_SCRIPT, temp_file.path(), filter, program, system)?;
+    system.replace(temp_file, path)?;
     Ok(output)
 }
 
 /// Passes the content of a file to the standard input of a program.
 pub fn read_dump(program: &Command, path: &Path, system: &System) -> Result<Output> {
     let filter = compression(path).map(|program| format!("{program} -dc"));
-    run(READ, path, filter.as_deref().unwrap_or("cat"), program, system)
+    run(READ_SCRIPT, path, filter.as_deref().unwrap_or("cat"), program, system)
 }
 
 /// The program that compresses files with this extension.

@@ -83,7 +83,7 @@ impl Module for Deb822Repository {
                     changed = true;
                 }
             }
-            // As in Ansible, the result names only the last one.
+            // As in Ansible, the result reports only the `.gpg` key file.
             let key = keys[1].display().to_string();
             let outcome = Outcome::new(changed).with("repo", None::<String>).with("dest", dest);
             return Ok(outcome.with("key_filename", key));
@@ -108,7 +108,7 @@ impl Module for Deb822Repository {
     }
 }
 
-/// The name in lower case, with `-` for all but letters and digits.
+/// Converts a name to a lower-case slug: other characters than letters and digits become `-`.
 fn file_name(name: &str) -> String {
     let plain = |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { '-' };
     let name: String = name.chars().map(plain).collect();

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 /// Answers to the questions that Debian packages ask during the installation.
 pub struct Debconf;
-/// What dpkg is to do with a package: `install`, `hold`, `deinstall` or `purge`.
+/// Sets a package's dpkg selection state: `install`, `hold`, `deinstall` or `purge`.
 pub struct DpkgSelections;
 
 impl Module for Debconf {
@@ -44,13 +44,13 @@ impl Module for Debconf {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let package = arguments.value("name");
-        let shown = system.query(&Command::new("debconf-show").args([&package]))?.text();
+        let stdout = system.query(&Command::new("debconf-show").args([&package]))?.text();
         // `* package/question: answer`; the star means that the question was asked.
         let answer = |line: &str| {
             let (question, answer) = line.trim_start_matches(['*', ' ']).split_once(':')?;
             Some((question.trim().to_owned(), Value::from(answer.trim())))
         };
-        let mut current: Map<String, Value> = shown.lines().filter_map(answer).collect();
+        let mut current: Map<String, Value> = stdout.lines().filter_map(answer).collect();
         let outcome = Outcome::new(false).with("msg", "");
         let Some(question) = arguments.text("question") else {
             return Ok(outcome.with("current", current));
@@ -61,7 +61,7 @@ impl Module for Debconf {
             Some(Value::Bool(truth)) => truth.to_string(),
             other => other.map(text_of).unwrap_or_default(),
         };
-        // Scripts of packages compare the answer with `true`.
+        // Maintainer scripts compare the answer with `true`.
         let value = if kind == "boolean" { value.to_lowercase() } else { value };
         let mut existing = current.get(&question).map(text_of);
         if kind == "password" {
@@ -94,7 +94,7 @@ fn is_same(kind: &str, existing: &str, wanted: &str) -> bool {
     }
 }
 
-/// The stored password, from a line like `package question password secret`. `None` without the package debconf-utils.
+/// The stored password, from a line like `package question password secret`. `None` if debconf-utils is missing.
 fn stored_password(package: &str, question: &str, system: &System) -> Result<Option<String>> {
     if system.which("debconf-get-selections").is_none() {
         return Ok(None);
@@ -124,8 +124,8 @@ impl Module for DpkgSelections {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let (name, wanted) = (arguments.value("name"), arguments.value("selection"));
-        let shown = system.query(&Command::new("dpkg").args(["--get-selections", &name]))?.text();
-        let Some(existing) = shown.split_whitespace().nth(1).map(str::to_owned) else {
+        let stdout = system.query(&Command::new("dpkg").args(["--get-selections", &name]))?.text();
+        let Some(existing) = stdout.split_whitespace().nth(1).map(str::to_owned) else {
             let message =
                 format!("Failed to find package '{name}' to perform selection '{wanted}'.");
             return Err(ModuleError::new(message));

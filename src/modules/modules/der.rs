@@ -20,17 +20,17 @@ pub const GENERALIZED_TIME: u8 = 0x18;
 pub const SEQUENCE: u8 = 0x30;
 pub const SET: u8 = 0x31;
 
-/// The tag that specifications write as `[number]`, for a value without inner values.
+/// The ASN.1 context-specific tag `[number]` for a primitive value.
 pub const fn primitive_tag(number: u8) -> u8 {
     0x80 | number
 }
 
-/// The tag that specifications write as `[number]`, for a value that contains other values.
+/// The ASN.1 context-specific tag `[number]` for a constructed value.
 pub const fn constructed_tag(number: u8) -> u8 {
     0xa0 | number
 }
 
-/// A value with its tag and length.
+/// Encodes a tag-length-value triple.
 pub fn value(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = content.len().to_be_bytes();
     let zeros = length.iter().take_while(|byte| **byte == 0).count();
@@ -51,13 +51,13 @@ pub fn sequence(parts: &[&[u8]]) -> Vec<u8> {
     value(SEQUENCE, &parts.concat())
 }
 
-/// A number that is not negative, from its bytes.
+/// Encodes a non-negative integer, given as big-endian bytes.
 pub fn integer(number: &[u8]) -> Vec<u8> {
     let zeros = number.iter().take_while(|byte| **byte == 0).count();
     let digits = &number[zeros..];
     // The highest bit is the sign.
-    let has_space = digits.first().is_some_and(|byte| *byte < 0x80);
-    let sign: &[u8] = if has_space { &[] } else { &[0] };
+    let is_sign_bit_clear = digits.first().is_some_and(|byte| *byte < 0x80);
+    let sign: &[u8] = if is_sign_bit_clear { &[] } else { &[0] };
     value(INTEGER, &[sign, digits].concat())
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Packages of Fedora, RHEL and their relatives.
+/// Packages of Fedora, RHEL and their derivatives.
 pub struct Dnf;
 
 impl Module for Dnf {
@@ -48,9 +48,9 @@ impl Module for Dnf {
             Argument::text("download_dir"),
             Argument::flag("best"),
             Argument::flag("cacheonly"),
-            // Without effect: dnf and yum wait until other processes release the lock.
+            // Ignored: dnf and yum wait until other processes release the lock.
             Argument::integer("lock_timeout").default("30"),
-            // Without effect: this module needs neither Python nor a back end.
+            // Ignored: this module needs neither Python nor a back end.
             Argument::text("use_backend").default("auto"),
             Argument::flag("install_repoquery").default("yes"),
             Argument::flag("auto_install_module_deps").default("yes"),
@@ -130,9 +130,9 @@ impl Module for Dnf {
                     named.iter().copied().filter(|name| name.starts_with('@')).collect();
                 for (verb, _) in change.into_iter().chain(update) {
                     if !changed && !groups.is_empty() {
-                        let trial = Command::new(program).args(["--assumeno"]).args(&options);
-                        let trial = trial.args([verb]).args(&groups).timeout(CHANGE_TIMEOUT);
-                        changed = dnf_list::has_changes(&system.query(&trial)?);
+                        let dry_run = Command::new(program).args(["--assumeno"]).args(&options);
+                        let dry_run = dry_run.args([verb]).args(&groups).timeout(CHANGE_TIMEOUT);
+                        changed = dnf_list::has_changes(&system.query(&dry_run)?);
                     }
                 }
                 if !changed && update.is_some() {
@@ -161,8 +161,8 @@ impl Module for Dnf {
     }
 }
 
-/// Downloads packages for `validate_certs: no`, and replaces their URLs by paths in the returned folder. An option of dnf
-/// would also accept all certificates of repositories.
+/// Downloads packages for `validate_certs: no`, and replaces their URLs by paths in the returned folder. dnf's own
+/// option would also disable certificate validation for repositories.
 fn download(names: &mut [String], system: &System) -> Result<TempDir> {
     let folder = private_folder()?;
     let urls = names.iter_mut().filter(|name| name.starts_with("https://"));
@@ -222,7 +222,7 @@ fn options(arguments: &Arguments) -> Vec<String> {
     options
 }
 
-/// The name of a package with its version. A file or URL has them in its name: `epel-release-6-8.noarch.rpm`.
+/// The package name and version. For a path or URL, extracts them from the file name: `epel-release-6-8.noarch.rpm`.
 fn package_of(name: &str) -> &str {
     let file = name.rsplit('/').next().unwrap_or(name);
     match (name.contains('/'), file.strip_suffix(".rpm")) {

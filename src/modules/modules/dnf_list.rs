@@ -5,15 +5,15 @@ use crate::system::CHANGE_TIMEOUT;
 use crate::{Command, Output, System};
 use serde_json::{Value, json};
 
-/// The packages that `what` stands for: `installed`, `available`, `updates`, or a name. For `repos`, the repositories.
-/// `command` calls the package manager with these arguments.
+/// Lists the packages that `query` selects: `installed`, `available`, `updates`, or a name. `repos` lists repositories.
+/// `command` builds a package manager command from arguments.
 pub fn list(
-    what: &str,
+    query: &str,
     is_yum: bool,
     command: &dyn Fn(&[&str]) -> Command,
     system: &System,
 ) -> Result<Vec<Value>> {
-    let words = match what {
+    let words = match query {
         "repos" | "repositories" => vec!["repolist"],
         "installed" if !is_yum => vec!["list", "--installed"],
         "available" if !is_yum => vec!["list", "--available"],
@@ -29,7 +29,7 @@ pub fn list(
     Ok(if words == ["repolist"] { repositories(&text) } else { packages(&text) })
 }
 
-/// Whether a call with `--assumeno` would change packages. For a group, dnf also asks if it only notes that the group is
+/// Whether a call with `--assumeno` would change packages. dnf also prompts when it would only mark a group as
 /// installed. The summary has lines such as `Install  3 Packages` or ` Installing:  3 packages`.
 pub fn has_changes(output: &Output) -> bool {
     let text = output.text() + &output.error_text();
@@ -38,12 +38,12 @@ pub fn has_changes(output: &Output) -> bool {
         matches!(&words[..], [verb, count, "Package" | "Packages" | "package" | "packages", ..]
             if !verb.starts_with("Skip") && count.parse::<u32>().is_ok())
     };
-    // Other errors need the real call.
+    // Other errors count as a change, since only a real run can tell.
     let is_complete = output.is_success() || text.contains("Operation aborted");
     !is_complete || text.lines().any(is_change)
 }
 
-/// Parses lines such as `nginx.x86_64  1:1.20.1-14.el9  @appstream`, with titles such as `Installed Packages` above them.
+/// Parses lines such as `nginx.x86_64  1:1.20.1-14.el9  @appstream`, under headings such as `Installed Packages`.
 fn packages(text: &str) -> Vec<Value> {
     let (mut found, mut state) = (Vec::new(), "available");
     let mut fields: Vec<&str> = Vec::new();
@@ -53,7 +53,7 @@ fn packages(text: &str) -> Vec<Value> {
             state = if first == "Installed" { "installed" } else { "available" };
             continue;
         }
-        // yum breaks long lines.
+        // yum wraps long lines.
         fields.extend(line.split_whitespace());
         if let [name, version, repository, ..] = fields[..] {
             found.extend(package(name, version, repository, state));
@@ -75,7 +75,7 @@ fn package(name: &str, version: &str, repository: &str, state: &str) -> Option<V
     }))
 }
 
-/// Parses lines such as `epel  Extra Packages`, with a title above them.
+/// Parses lines such as `epel  Extra Packages`, with a header line above them.
 fn repositories(text: &str) -> Vec<Value> {
     let lines = text.lines().filter(|line| !line.starts_with("repo id") && !line.contains(": "));
     let names = lines.filter_map(|line| line.split_whitespace().next());

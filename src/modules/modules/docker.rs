@@ -36,7 +36,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
         "stopped",
     ]),
     Argument::text("pull").one_of(&["always", "missing"]),
-    // Ansible's module could start several equal containers; this one cannot.
+    // Ansible's module could start several identical containers; this one cannot.
     Argument::text("count").one_of(&["1"]),
     Argument::flag("detach"),
     Argument::list("cap_add"),

@@ -9,7 +9,7 @@ use crate::{
 use serde_json::{Value, json};
 use std::fs;
 
-/// The containers of a project, with the program `docker compose`.
+/// Manages a Compose project by running `docker compose`.
 pub struct DockerCompose;
 
 const PROJECT_ARGUMENTS: &[Argument] = &[
@@ -37,20 +37,20 @@ const PROJECT_ARGUMENTS: &[Argument] = &[
     Argument::flag("wait"),
     Argument::integer("wait_timeout"),
     Argument::flag("assume_yes"),
-    // `always`, `never` and so on, or a flag of `docker_compose`.
+    // `always`, `never` and so on, or a boolean in the old module `docker_compose`.
     Argument::any("build"),
     Argument::any("pull"),
     // Only the old module `docker_compose` has these.
     Argument::flag("restarted"),
     Argument::flag("stopped"),
-    // Without effect: `docker compose up` has no such options.
+    // Ignored: `docker compose up` has no such options.
     Argument::flag("check_files_existing"),
     Argument::flag("hostname_check"),
     Argument::flag("ignore_build_events"),
     Argument::flag("nocache"),
 ];
 
-/// What `docker compose` prints for a container, network or volume that it changes. It prints `Recreate`, not `Recreating`.
+/// Statuses that `docker compose` prints for a changed container, network or volume (`Recreate`, not `Recreating`).
 const CHANGES: &[&str] =
     &["Creating", "Killing", "Recreate", "Removing", "Restarting", "Starting", "Stopping"];
 
@@ -119,7 +119,7 @@ impl Module for DockerCompose {
                 let is_stopped = |container: &Value| {
                     matches!(container["State"].as_str(), Some("created" | "exited"))
                 };
-                // `stop` names all containers, also those that were stopped before.
+                // `stop` reports all containers, even those that were already stopped.
                 if !project.containers()?.iter().all(is_stopped) {
                     outputs.push(project.run(&["stop".to_owned()])?);
                 }
@@ -146,7 +146,7 @@ struct Project<'a> {
 }
 
 impl Project<'_> {
-    /// Runs a command for the services of the task. Returns what it has printed about its changes.
+    /// Runs a command for the services of the task. Returns its stderr, which lists the changes.
     fn run(&self, command: &[String]) -> Result<String> {
         let timeout = self.arguments.integer("timeout");
         let timeout = timeout.map(|seconds| format!("--timeout={seconds}"));

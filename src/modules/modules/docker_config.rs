@@ -3,7 +3,7 @@
 use super::docker_engine::Engine;
 use super::docker_fields::{FIELDS, SETTING_ARGUMENTS, Section, UPDATABLE};
 use super::docker_values::{
-    Compare, has_extra, health_check, is_as_wanted, mount_object, parse_size, port_bindings,
+    Compare, has_extra, health_check, matches_wanted, mount_object, parse_size, port_bindings,
     with_protocol, with_text_values,
 };
 use crate::error::Result;
@@ -118,8 +118,8 @@ impl Config {
         if let Some(cpus) = arguments.text("cpus") {
             let cpus = cpus.parse::<f64>().ok().filter(|cpus| *cpus >= 0.0);
             let cpus = cpus.ok_or_else(|| ModuleError::new("cpus must be a number"))?;
-            let billionths = (cpus * 1e9).round() as i64;
-            self.add("cpus", Section::HostConfig, "NanoCpus", billionths.into(), Compare::Same);
+            let nano_cpus = (cpus * 1e9).round() as i64;
+            self.add("cpus", Section::HostConfig, "NanoCpus", nano_cpus.into(), Compare::Same);
         }
         if let Some(policy) = arguments.text("restart_policy") {
             let retries = arguments.integer("restart_retries").unwrap_or(0);
@@ -252,7 +252,7 @@ impl Config {
         Ok(())
     }
 
-    /// The modes for IPC, network and process ids. The engine stores other containers by their ids, and the default
+    /// The IPC, network and PID namespace modes. The engine stores container references as ids, and the default
     /// network as `bridge`.
     fn add_namespaces(&mut self, arguments: &Arguments, engine: &Engine) -> Result<()> {
         for (name, field) in
@@ -328,7 +328,7 @@ impl Config {
                 Value::Null if setting.field == "Healthcheck" => &no_check,
                 existing => existing,
             };
-            !is_as_wanted(&setting.value, existing, setting.compare)
+            !matches_wanted(&setting.value, existing, setting.compare)
                 || (setting.is_exact && has_extra(&setting.value, image_value, existing))
         };
         let different = self.0.iter().filter(differs).map(|setting| setting.field);
@@ -336,14 +336,14 @@ impl Config {
     }
 }
 
-/// How a task wants an argument to be compared, as its `comparisons` say: `ignore`, `strict` or `allow_more_present`.
+/// The comparison mode that `comparisons` sets for an argument: `ignore`, `strict` or `allow_more_present`.
 pub fn comparison(arguments: &Arguments, name: &str) -> Result<Option<String>> {
     let comparisons = arguments.map("comparisons").unwrap_or_default();
     let declared = SETTING_ARGUMENTS.iter().find(|argument| argument.name == name);
-    let is_meant = |given: &str| {
+    let is_name_or_alias = |given: &str| {
         given == name || declared.is_some_and(|argument| argument.aliases.contains(&given))
     };
-    let specific = comparisons.iter().find(|(given, _)| is_meant(given)).map(|(_, value)| value);
+    let specific = comparisons.iter().find(|(given, _)| is_name_or_alias(given)).map(|(_, value)| value);
     let word = specific.or_else(|| comparisons.get("*")).map(text_of);
     match word.as_deref() {
         None | Some("ignore" | "strict" | "allow_more_present") => Ok(word),

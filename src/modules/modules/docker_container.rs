@@ -1,14 +1,14 @@
 use super::docker_config::{Config, comparison};
 use super::docker_engine::{ENGINE_ARGUMENTS, Engine, escaped};
 use super::docker_fields::SETTING_ARGUMENTS;
-use super::docker_values::{Compare, is_as_wanted};
+use super::docker_values::{Compare, matches_wanted};
 use crate::error::Result;
 use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, Rule, System};
 use crate::{text_of, truth_of};
 use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
 
-/// A container of Docker, compared with the task's settings and replaced if one differs.
+/// Manages a Docker container. Recreates it if its settings differ from the task's.
 pub struct DockerContainer;
 
 const CONTAINER_ARGUMENTS: &[Argument] = &[
@@ -24,7 +24,7 @@ const CONTAINER_ARGUMENTS: &[Argument] = &[
     Argument::flag("paused"),
     Argument::flag("detach").default("yes"),
     Argument::flag("cleanup"),
-    // Without effect: with `detach: no`, the result always has the output.
+    // Ignored: with `detach: no`, the result always has the output.
     Argument::flag("output_logs"),
     Argument::flag("force_kill").aliases(&["forcekill"]),
     Argument::text("kill_signal"),
@@ -34,16 +34,16 @@ const CONTAINER_ARGUMENTS: &[Argument] = &[
     Argument::flag("purge_networks"),
     Argument::map("comparisons"),
     Argument::flag("ignore_image"),
-    // Without effect: settings are compared with the image that the container has.
+    // Ignored: settings are compared with the image that the container has.
     Argument::text("image_comparison").one_of(&["desired-image", "current-image"]),
-    // Without effect: labels of the image are always ignored.
+    // Ignored: labels of the image are always ignored.
     Argument::text("image_label_mismatch").one_of(&["ignore", "fail"]),
     Argument::text("image_name_mismatch").default("recreate").one_of(&["ignore", "recreate"]),
-    // Without effect: check mode predicts a download only if the image is missing.
+    // Ignored: check mode predicts a pull only if the image is missing.
     Argument::text("pull_check_mode_behavior").one_of(&["image_not_present", "always"]),
     Argument::new("removal_wait_timeout", ArgumentKind::Number).default("60"),
     Argument::new("healthy_wait_timeout", ArgumentKind::Number).default("300"),
-    // Without effect: `compatibility` restores the behavior of old versions.
+    // Ignored: `compatibility` restores the behavior of old versions.
     Argument::text("container_default_behavior").one_of(&["compatibility", "no_defaults"]),
     Argument::text("command_handling").one_of(&["compatibility", "correct"]),
 ];
@@ -108,10 +108,10 @@ impl Task<'_> {
         let mut is_new = existing.is_none();
         if let Some(existing) = &existing {
             let own_image = self.engine.image(&text_of(&existing["Image"]))?.unwrap_or_default();
-            let (fixed, updatable) = config.differences(existing, &own_image);
-            if !fixed.is_empty()
+            let (immutable, updatable) = config.differences(existing, &own_image);
+            if !immutable.is_empty()
                 || arguments.flag("recreate")
-                || self.has_other_image(existing, image.as_ref())?
+                || self.has_different_image(existing, image.as_ref())?
             {
                 self.remove(existing)?;
                 is_new = true;
@@ -136,7 +136,7 @@ impl Task<'_> {
         self.engine.container(name)
     }
 
-    /// The wanted image, downloaded if necessary. `None` if the task has none, or in check mode if it is missing.
+    /// The wanted image, pulled if necessary. `None` if the task has none, or in check mode if it is missing.
     fn ensure_image(&mut self) -> Result<Option<Value>> {
         let Some(name) = self.arguments.text("image") else { return Ok(None) };
         let existing = self.engine.image(&name)?;
@@ -170,8 +170,8 @@ impl Task<'_> {
         Ok(image)
     }
 
-    /// Whether the container runs another image than the task wants.
-    fn has_other_image(&self, existing: &Value, image: Option<&Value>) -> Result<bool> {
+    /// Whether the container runs a different image than the task specifies.
+    fn has_different_image(&self, existing: &Value, image: Option<&Value>) -> Result<bool> {
         let comparison = comparison(self.arguments, "image")?;
         if self.arguments.flag("ignore_image") || comparison.as_deref() == Some("ignore") {
             return Ok(false);
@@ -245,7 +245,7 @@ impl Task<'_> {
         let connected = &container["NetworkSettings"]["Networks"];
         for (network, endpoint) in networks {
             let existing = connected.get(network);
-            if existing.is_some_and(|existing| is_as_wanted(endpoint, existing, Compare::Contains))
+            if existing.is_some_and(|existing| matches_wanted(endpoint, existing, Compare::Contains))
             {
                 continue;
             }
@@ -281,9 +281,9 @@ impl Task<'_> {
         self.changed = true;
         let volumes = !self.arguments.flag("keep_volumes");
         self.engine.remove(&format!("/containers/{id}?v={volumes}"))?;
-        // The engine removes the container in the background, and its name cannot be used before.
-        let limit = self.arguments.seconds("removal_wait_timeout");
-        let is_gone = self.wait(&id, limit, Option::is_none)?;
+        // The engine removes the container in the background, and its name cannot be reused until then.
+        let timeout = self.arguments.seconds("removal_wait_timeout");
+        let is_gone = self.wait(&id, timeout, Option::is_none)?;
         if is_gone { Ok(()) } else { Err(ModuleError::new(format!("container {id} still exists"))) }
     }
 
@@ -300,16 +300,16 @@ impl Task<'_> {
         self.change("POST", &path, None).map(drop)
     }
 
-    /// Waits until `is_done` returns true for the container. Returns `false` after the time limit.
+    /// Waits until `is_done` returns true for the container. Returns `false` on timeout.
     fn wait(
         &self,
         id: &str,
-        limit: Duration,
+        timeout: Duration,
         is_done: impl Fn(&Option<Value>) -> bool,
     ) -> Result<bool> {
         let begin = Instant::now();
         while !self.is_check && !is_done(&self.engine.container(id)?) {
-            if begin.elapsed() >= limit {
+            if begin.elapsed() >= timeout {
                 return Ok(false);
             }
             std::thread::sleep(Duration::from_millis(250));
@@ -339,15 +339,15 @@ impl Task<'_> {
             self.change("POST", &format!("/containers/{id}/{action}"), None)?;
         }
         if state == "healthy" {
-            let limit = self.arguments.seconds("healthy_wait_timeout");
+            let timeout = self.arguments.seconds("healthy_wait_timeout");
             let is_healthy = |found: &Option<Value>| {
                 let health = found.as_ref().and_then(|found| found["State"].get("Health"));
                 // As in Ansible, a container without a health check is healthy.
                 health.is_none_or(|health| health["Status"] == "healthy")
             };
-            if !self.wait(&id, limit, is_healthy)? {
+            if !self.wait(&id, timeout, is_healthy)? {
                 let message =
-                    format!("Timeout of {} s: container {name} is not healthy", limit.as_secs());
+                    format!("Timeout of {} s: container {name} is not healthy", timeout.as_secs());
                 return Err(ModuleError::new(message));
             }
         }
@@ -355,7 +355,7 @@ impl Task<'_> {
         Ok(Outcome::new(self.changed).with("container", container))
     }
 
-    /// For `detach: no`: waits for the end of the container's command. Its exit code is the result.
+    /// For `detach: no`: waits for the container to exit. Its exit code is the result.
     fn wait_for_exit(mut self, container: &Value) -> Result<Outcome> {
         let id = text_of(&container["Id"]);
         let ended = self.change("POST", &format!("/containers/{id}/wait"), None)?;

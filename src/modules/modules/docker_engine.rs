@@ -21,7 +21,7 @@ pub const ENGINE_ARGUMENTS: &[Argument] = &[
     Argument::path("ca_path").aliases(&["ca_cert", "tls_ca_cert", "cacert_path"]),
     Argument::path("client_cert").aliases(&["tls_client_cert", "cert_path"]),
     Argument::path("client_key").aliases(&["tls_client_key", "key_path"]),
-    // Without effect: there is no debug mode, and the certificate must be for the host in `docker_host`.
+    // Ignored: there is no debug mode, and the certificate must be for the host in `docker_host`.
     Argument::flag("debug"),
     Argument::text("tls_hostname"),
 ];
@@ -35,7 +35,7 @@ pub fn docker_command(arguments: &Arguments) -> Command {
     }
 }
 
-/// The version in the task. `None`: the newest one that the engine has.
+/// The API version that the task requests. `None` means the engine's latest version.
 fn api_version(arguments: &Arguments) -> Option<String> {
     arguments.text("api_version").filter(|version| version != "auto")
 }
@@ -63,10 +63,10 @@ fn tls_options(arguments: &Arguments) -> Vec<String> {
     options
 }
 
-/// Minimum time limit for requests that change something. Those that transfer images take longest.
+/// Minimum timeout for mutating requests. It is sized for image pulls and pushes, which take longest.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1800);
 
-/// Escapes all characters except those of image names, which URLs may contain.
+/// The characters to percent-encode: all except those in image names, which are valid in URLs.
 const ESCAPED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'/').remove(b':').remove(b'.').remove(b'-').remove(b'_').remove(b'@');
 
@@ -85,7 +85,7 @@ pub fn name_and_tag(image: &str) -> (&str, &str) {
     }
 }
 
-/// The engine that a task names.
+/// A client for the Docker Engine API.
 pub struct Engine {
     request: Request,
     url: String,
@@ -122,13 +122,13 @@ impl Engine {
         method: &str,
         path: &str,
         body: Option<&Value>,
-        registry_login: Option<&str>,
+        registry_auth: Option<&str>,
     ) -> Result<(u16, Vec<u8>)> {
         let mut request = self.request.clone();
         request.method = method.to_owned();
         request.url = format!("{}{path}", self.url);
         if method != "GET" {
-            // The response to `/wait` arrives when the container ends. So it gets the time limit of commands, a week.
+            // The response to `/wait` arrives when the container exits, so it uses the command timeout (one week).
             let minimum = if path.ends_with("/wait") { CHANGE_TIMEOUT } else { TRANSFER_TIMEOUT };
             request.timeout = request.timeout.max(minimum);
         }
@@ -136,7 +136,7 @@ impl Engine {
             request.headers.push(("Content-Type".to_owned(), "application/json".to_owned()));
             request.body = Some(body.to_string().into_bytes());
         }
-        if let Some(login) = registry_login {
+        if let Some(login) = registry_auth {
             request.headers.push(("X-Registry-Auth".to_owned(), login.to_owned()));
         }
         let response = request.send().map_err(|error| {
@@ -162,7 +162,7 @@ impl Engine {
         self.parse(path, status, &response)
     }
 
-    /// Removes an object, which may disappear by itself at the same time.
+    /// Removes an object. Succeeds if it is already gone or being removed.
     pub fn remove(&self, path: &str) -> Result<()> {
         if self.check {
             return Ok(());
@@ -187,7 +187,7 @@ impl Engine {
         Err(ModuleError::new(format!("Error of the Docker daemon at {path}: {status}: {cause}")))
     }
 
-    /// The output of a container that has ended.
+    /// The stdout and stderr of a container that has exited.
     pub fn logs(&self, id: &str) -> Result<String> {
         let path = format!("/containers/{id}/logs?stdout=1&stderr=1");
         let (_, bytes) = self.call("GET", &path, None, None)?;
@@ -209,7 +209,7 @@ impl Engine {
         self.get(&format!("/images/{}/json", escaped(name)))
     }
 
-    /// Downloads an image, for this machine's platform or another one.
+    /// Pulls an image, for this machine's platform or another one.
     pub fn pull(&self, image: &str, platform: Option<&str>) -> Result<()> {
         let (name, tag) = name_and_tag(image);
         let platform = platform.map(|name| format!("&platform={}", escaped(name)));
@@ -219,20 +219,20 @@ impl Engine {
         self.transfer(&path, image).map(drop)
     }
 
-    /// Uploads an image. Returns whether the registry did not have all of it.
+    /// Pushes an image. Returns whether any layer was uploaded.
     pub fn push(&self, image: &str) -> Result<bool> {
         let (name, tag) = name_and_tag(image);
         let path = format!("/images/{}/push?tag={}", escaped(name), escaped(tag));
         Ok(self.check || self.transfer(&path, image)?.contains("\"Pushing\""))
     }
 
-    /// Downloads or uploads an image. Returns the progress that the engine reports, as lines of JSON with an error in
-    /// the last one.
+    /// Pulls or pushes an image. Returns the engine's progress messages, which are JSON lines. The engine reports a
+    /// failure in the last line.
     fn transfer(&self, path: &str, image: &str) -> Result<String> {
         if self.check {
             return Ok(String::new());
         }
-        let (status, body) = self.call("POST", path, None, Some(&self.registry_login(image)))?;
+        let (status, body) = self.call("POST", path, None, Some(&self.registry_auth(image)))?;
         self.parse(path, status, &body).map(drop)?;
         let text = String::from_utf8_lossy(&body);
         let mut lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
@@ -243,8 +243,8 @@ impl Engine {
         }
     }
 
-    /// The login that `docker login` has stored for the registry of an image, for the header `X-Registry-Auth`.
-    fn registry_login(&self, image: &str) -> String {
+    /// The credentials that `docker login` has stored for the registry of an image, for the header `X-Registry-Auth`.
+    fn registry_auth(&self, image: &str) -> String {
         let registry = match image.split_once('/') {
             Some((host, _)) if host.contains(['.', ':']) || host == "localhost" => {
                 registry_host(host)
@@ -278,8 +278,8 @@ fn registry_host(address: &str) -> &str {
     }
 }
 
-/// Joins the parts of an output. Each has a header of 8 bytes: the stream, three zeros, and the length. With a terminal
-/// there are no headers.
+/// Joins the frames of a multiplexed log stream. Each has an 8-byte header: the stream, three zeros, and the length.
+/// With a TTY, there are no headers.
 fn demultiplexed(bytes: &[u8]) -> String {
     let mut text = Vec::new();
     let mut rest = bytes;
@@ -327,10 +327,10 @@ mod tests {
             ("index.docker.io/library/nginx", "joe"),
             ("registry.example:5000/web", "amy"),
         ] {
-            let login = URL_SAFE.decode(engine.registry_login(image)).unwrap();
+            let login = URL_SAFE.decode(engine.registry_auth(image)).unwrap();
             let login: Value = serde_json::from_slice(&login).unwrap();
             assert_eq!(login["username"], user, "{image}");
         }
-        assert_eq!(engine.registry_login("other.example/web"), URL_SAFE.encode("{}"));
+        assert_eq!(engine.registry_auth("other.example/web"), URL_SAFE.encode("{}"));
     }
 }

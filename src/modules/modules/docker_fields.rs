@@ -36,7 +36,7 @@ pub const FIELDS: &[(&str, Section, &str, Compare)] = &[
     ("labels", Config, "Labels", Compare::Contains),
     ("mac_address", Config, "MacAddress", Compare::Same),
     ("memory_swappiness", HostConfig, "MemorySwappiness", Compare::Same),
-    // Despite its name, the argument turns the killer off.
+    // Despite its name, the argument disables the OOM killer.
     ("oom_killer", HostConfig, "OomKillDisable", Compare::Same),
     ("oom_score_adj", HostConfig, "OomScoreAdj", Compare::Same),
     ("pids_limit", HostConfig, "PidsLimit", Compare::Same),
@@ -46,7 +46,7 @@ pub const FIELDS: &[(&str, Section, &str, Compare)] = &[
     ("runtime", HostConfig, "Runtime", Compare::Same),
     ("security_opts", HostConfig, "SecurityOpt", Compare::Contains),
     ("stop_signal", Config, "StopSignal", Compare::Same),
-    // As in Ansible, another timeout is no reason to replace a container.
+    // As in Ansible, a different timeout does not recreate the container.
     ("stop_timeout", Config, "StopTimeout", Compare::Ignored),
     ("storage_opts", HostConfig, "StorageOpt", Compare::Contains),
     ("sysctls", HostConfig, "Sysctls", Compare::Contains),

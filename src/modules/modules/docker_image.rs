@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
-/// A Docker image, which is downloaded, built or loaded. Can also tag and push it.
+/// A Docker image, which is pulled, built or loaded. Can also tag and push it.
 pub struct DockerImage;
 
 const IMAGE_ARGUMENTS: &[Argument] = &[
@@ -37,7 +37,7 @@ const OLD_ARGUMENTS: &[Argument] = &[
     Argument::map("container_limits"),
     Argument::flag("nocache"),
     Argument::flag("rm").default("yes"),
-    // Without effect: `docker build` has no such option.
+    // Ignored: `docker build` has no such option.
     Argument::integer("http_timeout"),
     Argument::flag("force"),
 ];
@@ -83,7 +83,7 @@ impl Module for DockerImage {
             }
             image = engine.image(&name)?;
             let is_same = existing.is_some() && id(&existing) == id(&image);
-            // Check mode downloads nothing, so the image is always the same.
+            // Check mode pulls nothing, so the image is always the same.
             outcome.changed = !actions.is_empty() && (system.check || !is_same);
         }
         let mut pushed = name.clone();
@@ -111,7 +111,7 @@ impl Module for DockerImage {
     }
 }
 
-/// Downloads, builds or loads an image. Returns a description of this action, and its output. `None` if `source: local`
+/// Pulls, builds or loads an image. Returns a description of this action, and its output. `None` if `source: local`
 /// finds the image.
 fn fetch_image(
     name: &str,
@@ -130,7 +130,7 @@ fn fetch_image(
     };
     match source {
         "build" => {
-            let build = arguments.map("build").unwrap_or_else(|| old_build(arguments));
+            let build = arguments.map("build").unwrap_or_else(|| legacy_build_argument(arguments));
             let path = build.get("path").map(text_of).unwrap_or_default();
             let path = engine.local_path(&path);
             if !path.is_dir() {
@@ -145,7 +145,7 @@ fn fetch_image(
             Ok(Some((format!("Built image {name} from {}", path.display()), output)))
         }
         "load" => {
-            let path = arguments.need_path("load_path")?;
+            let path = arguments.required_path("load_path")?;
             if !path.is_file() {
                 let path = path.display();
                 let message =
@@ -171,7 +171,7 @@ fn fetch_image(
 }
 
 /// The argument `build`, made from [`OLD_ARGUMENTS`].
-fn old_build(arguments: &Arguments) -> Map<String, Value> {
+fn legacy_build_argument(arguments: &Arguments) -> Map<String, Value> {
     let names = [
         ("path", "path"),
         ("dockerfile", "dockerfile"),
@@ -249,7 +249,7 @@ const LOGIN_ARGUMENTS: &[Argument] = &[
         .aliases(&["registry", "url"]),
     Argument::text("username"),
     Argument::text("password"),
-    // Without effect: registries do not use it.
+    // Ignored: registries do not use it.
     Argument::text("email"),
     Argument::flag("reauthorize").aliases(&["reauth"]),
     Argument::text("state").default("present").one_of(&["present", "absent"]),
@@ -271,7 +271,7 @@ impl Module for DockerLogin {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let registry = arguments.value("registry_url");
-        let path = arguments.need_path("config_path")?;
+        let path = arguments.required_path("config_path")?;
         let stored = system.read(&path)?;
         let stored =
             stored.and_then(|bytes| serde_json::from_slice::<Map<String, Value>>(&bytes).ok());

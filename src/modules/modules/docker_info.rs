@@ -5,9 +5,9 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Module, Outcome, System, text_of};
 use serde_json::{Value, json};
 
-/// The engine's description of a container.
+/// Returns the `docker inspect` data of a container.
 pub struct DockerContainerInfo;
-/// The engine's descriptions of images: those that the task names, or all.
+/// Returns the `docker inspect` data of the given images, or of all images.
 pub struct DockerImageInfo;
 
 impl Module for DockerContainerInfo {

@@ -1,10 +1,10 @@
 use super::docker_engine::{ENGINE_ARGUMENTS, Engine, escaped};
-use super::docker_values::{Compare, is_as_wanted, with_text_values};
+use super::docker_values::{Compare, matches_wanted, with_text_values};
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, Outcome, System, text_of};
 use serde_json::{Map, Value, json};
 
-/// A network of Docker, replaced if a setting differs.
+/// Manages a Docker network. Recreates it if a setting differs.
 pub struct DockerNetwork;
 
 const NETWORK_ARGUMENTS: &[Argument] = &[
@@ -43,7 +43,7 @@ impl Module for DockerNetwork {
         let mut existing = engine.get(&path)?;
         let is_wanted = arguments.value("state") == "present";
         let wanted = creation_body(&name, arguments);
-        let is_same = |existing: &Value| is_as_wanted(&wanted, existing, Compare::Contains);
+        let is_same = |existing: &Value| matches_wanted(&wanted, existing, Compare::Contains);
         let mut connected = existing.as_ref().map(containers).unwrap_or_default();
         let mut outcome = Outcome::new(false);
         let is_kept =
@@ -143,7 +143,7 @@ fn disconnect(engine: &Engine, network: &str, container: &str) -> Result<()> {
     engine.change("POST", &format!("{network}/disconnect"), Some(&body)).map(drop)
 }
 
-/// A volume of Docker.
+/// Manages a Docker volume.
 pub struct DockerVolume;
 
 const VOLUME_ARGUMENTS: &[Argument] = &[
@@ -177,7 +177,7 @@ impl Module for DockerVolume {
         let driver = arguments.value("driver");
         let differs = |existing: &Value| {
             let wanted = json!({ "Driver": driver, "Options": options, "Labels": labels });
-            !is_as_wanted(&wanted, existing, Compare::Contains)
+            !matches_wanted(&wanted, existing, Compare::Contains)
         };
         let is_replaced = match arguments.value("recreate").as_str() {
             "always" => true,

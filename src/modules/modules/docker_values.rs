@@ -1,4 +1,4 @@
-//! Values of the Docker Engine's objects: how tasks write them, and how they are compared.
+//! Converts task arguments to Docker API values, and compares them with those of existing objects.
 
 use crate::error::Result;
 use crate::{ModuleError, text_of};
@@ -16,15 +16,15 @@ pub enum Compare {
 }
 
 /// Whether an object of the engine has the wanted value. An empty value equals one that the engine omits.
-pub fn is_as_wanted(wanted: &Value, existing: &Value, compare: Compare) -> bool {
+pub fn matches_wanted(wanted: &Value, existing: &Value, compare: Compare) -> bool {
     match (wanted, existing) {
         _ if compare == Compare::Ignored => true,
         (Value::Array(wanted), Value::Array(existing)) if compare == Compare::Contains => wanted
             .iter()
-            .all(|wanted| existing.iter().any(|item| is_as_wanted(wanted, item, compare))),
+            .all(|wanted| existing.iter().any(|item| matches_wanted(wanted, item, compare))),
         (Value::Object(wanted), Value::Object(existing)) => {
             let exists = |(name, value): (&String, &Value)| {
-                is_as_wanted(value, existing.get(name).unwrap_or(&Value::Null), compare)
+                matches_wanted(value, existing.get(name).unwrap_or(&Value::Null), compare)
             };
             let is_wanted =
                 |(name, value): (&String, &Value)| wanted.contains_key(name) || is_empty(value);
@@ -63,7 +63,7 @@ fn is_empty(value: &Value) -> bool {
     }
 }
 
-/// The map with its values as text, which the engine requires.
+/// Converts the map's values to strings, as the engine requires.
 pub fn with_text_values(map: Map<String, Value>) -> Map<String, Value> {
     let text = |value: &Value| match value {
         Value::Bool(truth) => truth.to_string(),
@@ -99,9 +99,9 @@ pub fn with_protocol(port: &str) -> String {
 pub fn port_bindings(text: &str, default_address: &str) -> Result<Vec<(String, Value)>> {
     let bad = || ModuleError::new(format!("Invalid port description \"{text}\""));
     let (ports, protocol) = text.rsplit_once('/').unwrap_or((text, "tcp"));
-    let (rest, inner) = ports.rsplit_once(':').unwrap_or(("", ports));
+    let (rest, container_ports) = ports.rsplit_once(':').unwrap_or(("", ports));
     // An IPv6 address is in brackets.
-    let (address, outer) = match rest.rsplit_once(':') {
+    let (address, host_ports) = match rest.rsplit_once(':') {
         Some((address, port)) if !rest.ends_with(']') => (address, port),
         _ if rest.contains(['.', '[']) => (rest, ""),
         _ => (default_address, rest),
@@ -111,19 +111,19 @@ pub fn port_bindings(text: &str, default_address: &str) -> Result<Vec<(String, V
         let ports: Vec<u16> = (first.parse().ok()?..=last.parse().ok()?).collect();
         (!ports.is_empty()).then_some(ports)
     };
-    let inner = range(inner).ok_or_else(bad)?;
-    let outer: Vec<String> = match outer {
-        "" => vec![String::new(); inner.len()],
-        outer => range(outer).ok_or_else(bad)?.iter().map(u16::to_string).collect(),
+    let container_ports = range(container_ports).ok_or_else(bad)?;
+    let host_ports: Vec<String> = match host_ports {
+        "" => vec![String::new(); container_ports.len()],
+        host_ports => range(host_ports).ok_or_else(bad)?.iter().map(u16::to_string).collect(),
     };
-    if inner.len() != outer.len() {
+    if container_ports.len() != host_ports.len() {
         return Err(ModuleError::new(format!("Port ranges don't match in length: \"{text}\"")));
     }
     let address = address.trim_matches(['[', ']']);
-    let binding = |(inner, outer): (&u16, &String)| {
-        (format!("{inner}/{protocol}"), json!({ "HostIp": address, "HostPort": outer }))
+    let binding = |(port, host_port): (&u16, &String)| {
+        (format!("{port}/{protocol}"), json!({ "HostIp": address, "HostPort": host_port }))
     };
-    Ok(inner.iter().zip(&outer).map(binding).collect())
+    Ok(container_ports.iter().zip(&host_ports).map(binding).collect())
 }
 
 /// The field `Healthcheck`. Without a test, the container has no health check, not even that of its image.
@@ -278,7 +278,7 @@ mod tests {
     #[test]
     fn values_are_compared_as_the_engine_stores_them() {
         let check =
-            |wanted: Value, existing: Value, compare| is_as_wanted(&wanted, &existing, compare);
+            |wanted: Value, existing: Value, compare| matches_wanted(&wanted, &existing, compare);
         assert!(check(json!([]), Value::Null, Compare::Same));
         assert!(!check(json!(["a"]), json!(["a", "b"]), Compare::Same));
         assert!(check(json!(["a"]), json!(["a", "b"]), Compare::Contains));

@@ -9,12 +9,12 @@ use crate::{
 use serde_json::Value;
 use std::time::{Duration, Instant};
 
-/// Runs a program in a pseudo-terminal, and answers its questions.
+/// Runs a program in a pseudo-terminal, and responds to its prompts.
 pub struct Expect;
 
-/// Some programs discard input that arrives between their question and the moment when they turn off the echo.
+/// Some programs discard input that arrives after their prompt but before they disable echo.
 const ANSWER_DELAY: Duration = Duration::from_millis(50);
-/// Questions are searched only in the last bytes of the output.
+/// Prompts are searched only in this many bytes at the end of the output.
 const SEARCHED_BYTES: usize = 8 * 1024;
 
 impl Module for Expect {
@@ -40,8 +40,8 @@ impl Module for Expect {
         let words = split_words(&line)?;
         let (program, rest) = words.split_first().ok_or_else(no_command)?;
         let responses = arguments.map("responses").unwrap_or_default();
-        let questions = responses.iter().map(|(text, answers)| Question::new(text, answers));
-        let mut questions = questions.collect::<Result<Vec<Question>>>()?;
+        let prompts = responses.iter().map(|(text, answers)| Prompt::new(text, answers));
+        let mut prompts = prompts.collect::<Result<Vec<Prompt>>>()?;
         let outcome = Outcome::new(false).with("cmd", line);
         if let Some(skipped) = result_without_run(&outcome, arguments, system)? {
             return Ok(skipped);
@@ -54,7 +54,7 @@ impl Module for Expect {
         let begin = jiff::Zoned::now();
         let mut process = system.start_in_terminal(&command, arguments.flag("echo"))?;
         let deadline = || system.deadline(timeout);
-        let (text, has_ended) = answer(&mut process, &mut questions, &deadline)?;
+        let (text, has_ended) = answer(&mut process, &mut prompts, &deadline)?;
         let code = if has_ended { process.finish(deadline()) } else { None };
         let outcome = Outcome { changed: true, ..outcome }.with_all(times_since(&begin));
         let stdout = text.into_bytes();
@@ -67,15 +67,15 @@ impl Module for Expect {
     }
 }
 
-struct Question {
-    /// As in the task.
+struct Prompt {
+    /// The regular expression as given in the task.
     text: String,
     pattern: Pattern,
     answers: Box<dyn Iterator<Item = String>>,
 }
 
-impl Question {
-    /// The answers of a list are used in turn, and a single one each time.
+impl Prompt {
+    /// A list of answers is used in order. A single answer is repeated for each match.
     fn new(text: &str, answers: &Value) -> Result<Self> {
         let line = |answer: &Value| format!("{}\n", text_of(answer).trim_end_matches('\n'));
         Ok(Self {
@@ -91,36 +91,36 @@ impl Question {
     }
 }
 
-/// Answers the questions of a program until it ends. Returns its output, and whether it has ended within the time limit,
-/// which begins again after each answer.
+/// Answers a program's prompts until it exits. Returns its output, and whether it exited before the timeout, which
+/// restarts after each answer.
 fn answer(
     process: &mut TerminalProcess,
-    questions: &mut [Question],
+    prompts: &mut [Prompt],
     deadline: &dyn Fn() -> Option<Instant>,
 ) -> Result<(String, bool)> {
     let (mut output, mut incomplete) = (String::new(), Vec::new());
-    // The position behind the last question with an answer.
+    // The offset just after the last answered prompt.
     let mut answered = 0;
-    let mut limit = deadline();
+    let mut current_deadline = deadline();
     loop {
         let unanswered = &output[answered..];
-        if let Some((question, length)) = find_question(questions, unanswered) {
-            let Some(answer) = question.answers.next() else {
-                let (question, output) = (&question.text, &unanswered[..length]);
+        if let Some((prompt, length)) = find_prompt(prompts, unanswered) {
+            let Some(answer) = prompt.answers.next() else {
+                let (prompt, output) = (&prompt.text, &unanswered[..length]);
                 return Err(ModuleError::new(format!(
-                    "No remaining responses for '{question}', output was '{output}'"
+                    "No remaining responses for '{prompt}', output was '{output}'"
                 )));
             };
             std::thread::sleep(ANSWER_DELAY);
             process.send(&answer);
             answered += length;
-            limit = deadline();
+            current_deadline = deadline();
             continue;
         }
-        match process.next_event(limit).map_err(ModuleError::io("cannot use", "a terminal"))? {
+        match process.next_event(current_deadline).map_err(ModuleError::io("cannot use", "a terminal"))? {
             TerminalEvent::Output(new) => {
                 incomplete.extend(new);
-                move_characters(&mut incomplete, &mut output);
+                drain_utf8(&mut incomplete, &mut output);
             }
             TerminalEvent::End => return Ok((output, true)),
             TerminalEvent::Timeout => return Ok((output, false)),
@@ -131,23 +131,23 @@ fn answer(
     }
 }
 
-/// The first question in a text, and the position of its end.
-fn find_question<'a>(
-    questions: &'a mut [Question],
+/// The first prompt in a text, and its end offset.
+fn find_prompt<'a>(
+    prompts: &'a mut [Prompt],
     text: &str,
-) -> Option<(&'a mut Question, usize)> {
+) -> Option<(&'a mut Prompt, usize)> {
     let begin = text.len().saturating_sub(SEARCHED_BYTES);
     let begin = (begin..text.len()).find(|at| text.is_char_boundary(*at))?;
-    let found = questions.iter_mut().filter_map(|question| {
-        let range = question.pattern.find_from(text, begin).filter(|range| !range.is_empty())?;
-        Some((question, range))
+    let found = prompts.iter_mut().filter_map(|prompt| {
+        let range = prompt.pattern.find_from(text, begin).filter(|range| !range.is_empty())?;
+        Some((prompt, range))
     });
-    let (question, range) = found.min_by_key(|(_, range)| range.start)?;
-    Some((question, range.end))
+    let (prompt, range) = found.min_by_key(|(_, range)| range.start)?;
+    Some((prompt, range.end))
 }
 
-/// Moves the complete characters at the beginning of `bytes` to `text`.
-fn move_characters(bytes: &mut Vec<u8>, text: &mut String) {
+/// Decodes `bytes` as UTF-8 and appends it to `text`. An incomplete trailing character stays in `bytes`.
+fn drain_utf8(bytes: &mut Vec<u8>, text: &mut String) {
     let length = match std::str::from_utf8(bytes) {
         // A character at the end is not complete yet.
         Err(error) if error.error_len().is_none() => error.valid_up_to(),

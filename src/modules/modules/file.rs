@@ -39,7 +39,7 @@ impl Module for File {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path_text = arguments.shown_path("path");
+        let path_text = arguments.display_path("path");
         apply(&path_text, arguments, system).map_err(|error| match error.field("dest") {
             Some(_) => error,
             None => error.with("path", path_text),
@@ -49,11 +49,11 @@ impl Module for File {
 
 /// Brings the path into the state that the task describes. `path_text`: the path for results and messages.
 fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-    // As in Ansible, no file has an empty path.
+    // As in Ansible, an empty path counts as already absent.
     if path_text.is_empty() && arguments.value("state") == "absent" {
         return Ok(Outcome::new(false).with("path", "").with("state", "absent"));
     }
-    let path = arguments.need_path("path")?;
+    let path = arguments.required_path("path")?;
     let before = system.lstat(&path)?;
     let state = arguments.text("state").unwrap_or_else(|| match &before {
         Some(file) => state_name(file).to_owned(),
@@ -68,7 +68,7 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
         return Err(ModuleError::new("src option requires state to be 'link' or 'hard'"));
     }
     let attributes = arguments.attributes()?;
-    // These change the link itself, whose target does not matter.
+    // These states act on a symlink itself, not on its target.
     match state.as_str() {
         "absent" => return remove(path_text, &path, before.as_ref(), system),
         "link" | "hard" => {
@@ -152,7 +152,7 @@ fn create_folder(
     Ok(changed)
 }
 
-/// Sets the attributes of everything below a folder. Links are not followed.
+/// Sets the attributes of a folder's contents recursively. Does not follow symlinks.
 fn set_attributes_below(
     folder: &Path,
     attributes: &Attributes,
@@ -173,7 +173,7 @@ fn set_attributes_below(
     Ok(changed)
 }
 
-/// The result of an access to a path. It is empty if another program has removed the path meanwhile.
+/// Replaces an error with the default value if another process has removed `path` in the meantime.
 fn unless_removed<T: Default>(result: Result<T>, path: &Path, system: &System) -> Result<T> {
     match result {
         Err(_) if system.lstat(path)?.is_none() => Ok(T::default()),
@@ -195,8 +195,8 @@ fn touch(
     Ok(system.set_attributes(path, attributes)? || changed || is_new)
 }
 
-/// Sets the times of a file as `access_time` and `modification_time` say. `default`, for tasks without these arguments,
-/// is `now` or `preserve`. Returns whether the times change.
+/// Sets a file's timestamps from `access_time` and `modification_time`. `default` (`now` or `preserve`) applies to an
+/// unset argument. Returns whether the timestamps change.
 fn set_times(path: &Path, default: &str, arguments: &Arguments, system: &System) -> Result<bool> {
     let existing = fs::metadata(path).ok();
     let wanted = |name: &str, existing: Option<SystemTime>| -> Result<TimeSpec> {

@@ -7,8 +7,8 @@ use std::path::Path;
 /// A file system on a device.
 pub struct Filesystem;
 
-/// The exit code of `blkid` for a device with traces of more than one file system.
-const SEVERAL_FOUND: i32 = 8;
+/// The exit code of `blkid` for a device with signatures of more than one file system.
+const BLKID_AMBIGUOUS: i32 = 8;
 
 /// A type, the program that creates it, its option to overwrite another file system, and its option for the UUID.
 const KINDS: &[(&str, &str, Option<&str>, Option<&str>)] = &[
@@ -49,7 +49,7 @@ impl Module for Filesystem {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path = arguments.need_path("dev")?;
+        let path = arguments.required_path("dev")?;
         let device = path.display().to_string();
         if !path.exists() {
             let message = format!("Device {device} not found.");
@@ -64,7 +64,7 @@ impl Module for Filesystem {
         };
         let output = probe("TYPE")?;
         let existing = match output.code {
-            SEVERAL_FOUND => "several file systems".to_owned(),
+            BLKID_AMBIGUOUS => "several file systems".to_owned(),
             _ => output.text().trim().to_owned(),
         };
         if arguments.value("state") == "absent" {
@@ -86,7 +86,7 @@ impl Module for Filesystem {
             if probe("UUID")?.text().trim() == uuid {
                 return Ok(Outcome::new(false));
             }
-            let command = uuid_change(&name, uuid, &device).ok_or_else(|| {
+            let command = set_uuid_command(&name, uuid, &device).ok_or_else(|| {
                 ModuleError::new(format!(
                     "this module cannot change the UUID of '{device}', which has the file system {name} already; use \
                      'command' with its program, such as 'swaplabel -U'"
@@ -105,11 +105,11 @@ impl Module for Filesystem {
             return Err(ModuleError::new(message).with("rc", 0).with("err", ""));
         }
         let kind = KINDS.iter().find(|(known, ..)| *known == name);
-        let Some((_, program, forced, uuid_option)) = kind else {
+        let Some((_, program, force_option, uuid_option)) = kind else {
             return Err(ModuleError::new(format!("the file system {name} is not supported")));
         };
         // For some types, another program sets the UUID afterwards.
-        let (own_option, change) = match (&uuid, uuid_option) {
+        let (uuid_args, change) = match (&uuid, uuid_option) {
             (Some(uuid), Some(option)) => {
                 let mut words = vec![*option, uuid.as_str()];
                 // Otherwise, `pvcreate` needs a file with the volume group that had this UUID.
@@ -117,7 +117,7 @@ impl Module for Filesystem {
                 (words, None)
             }
             (Some(uuid), None) => {
-                let change = uuid_change(&name, uuid, &device).ok_or_else(|| {
+                let change = set_uuid_command(&name, uuid, &device).ok_or_else(|| {
                     ModuleError::new(format!(
                         "module does not support UUID option for this filesystem ({name}) yet."
                     ))
@@ -127,7 +127,7 @@ impl Module for Filesystem {
             (None, _) => (Vec::new(), None),
         };
         let options = split_words(&arguments.text("opts").unwrap_or_default())?;
-        let command = Command::new(program).args(*forced).args(own_option).args(options);
+        let command = Command::new(program).args(*force_option).args(uuid_args).args(options);
         system.change(&command.args([&device]))?;
         if let Some(change) = change {
             system.change(&change)?;
@@ -136,8 +136,8 @@ impl Module for Filesystem {
     }
 }
 
-/// The command that gives an existing file system another UUID. `None`: this module does not know one.
-fn uuid_change(name: &str, uuid: &str, device: &str) -> Option<Command> {
+/// The command that gives an existing file system another UUID. `None` if unsupported for this type.
+fn set_uuid_command(name: &str, uuid: &str, device: &str) -> Option<Command> {
     match name {
         "ext2" | "ext3" | "ext4" | "ext4dev" => {
             Some(Command::new("tune2fs").args(["-U", uuid, device]))

@@ -36,7 +36,7 @@ impl Module for Find {
                 .aliases(&["checksum", "checksum_algo"]),
             Argument::flag("use_regex"),
             Argument::flag("read_whole_file"),
-            // Without effect: the text is always UTF-8.
+            // Ignored: the text is always UTF-8.
             Argument::text("encoding"),
             Argument::any("mode"),
             Argument::flag("exact_mode").default("yes"),
@@ -81,7 +81,7 @@ impl Module for Find {
                     let is_folder = match file.kind {
                         FileKind::Folder => true,
                         FileKind::Link(_) => {
-                            arguments.flag("follow") && leads_to_other_folder(&path)
+                            arguments.flag("follow") && links_to_non_ancestor_folder(&path)
                         }
                         _ => false,
                     };
@@ -114,8 +114,8 @@ impl Module for Find {
     }
 }
 
-/// Whether a link leads to a folder that is not above it. A search that follows a link to a folder above would not end.
-pub fn leads_to_other_folder(link: &Path) -> bool {
+/// Whether a symlink points to a folder that is not one of its ancestors. Following one to an ancestor would loop.
+pub fn links_to_non_ancestor_folder(link: &Path) -> bool {
     let id = |path: &Path| {
         let found = fs::metadata(path).ok()?;
         found.is_dir().then(|| file_id(&found))
@@ -135,7 +135,7 @@ struct Conditions {
     mode: Option<(Mode, bool)>,
     /// The minimum age in seconds or, if negative, the maximum.
     age: Option<i64>,
-    /// The time from which the age counts: `atime`, `ctime` or `mtime`.
+    /// The timestamp that determines the age: `atime`, `ctime` or `mtime`.
     age_stamp: String,
     /// The minimum size of files in bytes or, if negative, the maximum.
     size: Option<i64>,
@@ -215,7 +215,7 @@ impl Conditions {
             && self.contains.as_ref().is_none_or(contains_text)
     }
 
-    /// Seconds since the file's time stamp. In check mode, files of earlier tasks are new.
+    /// Seconds since the file's time stamp. In check mode, files that earlier tasks would create have age 0.
     fn age_of(&self, path: &Path, file: &FileState) -> i64 {
         let found = fs::symlink_metadata(path).ok().filter(|_| !file.is_predicted);
         let Some(found) = found else { return 0 };
@@ -251,7 +251,7 @@ fn result_entry(path: &Path, file: &FileState, arguments: &Arguments) -> Option<
     Some(Value::Object(fields))
 }
 
-/// The existing paths that match an absolute one with patterns, such as `/opt/app-*`.
+/// The existing paths that match an absolute glob, such as `/opt/app-*`.
 pub fn matching_paths(pattern: &Path, system: &System) -> Vec<PathBuf> {
     let mut found = vec![PathBuf::from("/")];
     for part in pattern.components().skip(1) {
@@ -277,7 +277,7 @@ pub fn matching_paths(pattern: &Path, system: &System) -> Vec<PathBuf> {
     found
 }
 
-/// A pattern for file names: of a shell or, with `use_regex`, a regular expression.
+/// A pattern for file names: a shell glob or, with `use_regex`, a regular expression.
 pub enum Glob {
     Regex(Pattern),
     /// An invalid pattern, which matches only the same text.

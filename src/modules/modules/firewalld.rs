@@ -102,8 +102,8 @@ impl Module for Firewalld {
         }
         if immediate && is_running {
             let timeout = arguments.integer("timeout").unwrap_or(0);
-            let running = Configuration::Running { timeout };
-            changed |= zone.set(&setting, is_wanted, running, system)?;
+            let runtime = Configuration::Runtime { timeout };
+            changed |= zone.set(&setting, is_wanted, runtime, system)?;
         }
         let mut message = match (permanent, immediate) {
             (true, true) => "Permanent and Non-Permanent(immediate) operation",
@@ -112,7 +112,7 @@ impl Module for Firewalld {
         }
         .to_owned();
         if changed {
-            message.push_str(&format!(", Changed {} to {state}", setting.shown));
+            message.push_str(&format!(", Changed {} to {state}", setting.description));
         }
         Ok(Outcome::new(changed).with("msg", message))
     }
@@ -125,11 +125,11 @@ struct Setting {
     /// The value of a switch in the task. True for all other settings.
     is_on: bool,
     /// The setting and its value, for the message of the result.
-    shown: String,
+    description: String,
 }
 
 impl Setting {
-    /// The setting that the task names. `None`: the task is about a whole zone.
+    /// The setting that the task names. `None` for an operation on a whole zone.
     fn new(arguments: &Arguments) -> Result<Option<Self>> {
         for &(name, option) in SETTINGS {
             if let Some(value) = arguments.text(name) {
@@ -137,14 +137,14 @@ impl Setting {
                     let message = "improper port format (missing protocol?)";
                     return Err(ModuleError::new(message));
                 }
-                let shown = format!("{name} {value}");
-                return Ok(Some(Self { option, value: Some(value), is_on: true, shown }));
+                let description = format!("{name} {value}");
+                return Ok(Some(Self { option, value: Some(value), is_on: true, description }));
             }
         }
         for &(name, option) in SWITCHES {
             if let Some(is_on) = arguments.optional_flag(name) {
-                let shown = format!("{name} {}", text_of(&is_on.into()));
-                return Ok(Some(Self { option, value: None, is_on, shown }));
+                let description = format!("{name} {}", text_of(&is_on.into()));
+                return Ok(Some(Self { option, value: None, is_on, description }));
             }
         }
         let Some(Value::Array(forwards)) = arguments.any("port_forward") else { return Ok(None) };
@@ -158,8 +158,8 @@ impl Setting {
         let names = ["port", "proto", "toport", "toaddr"];
         let fields: Vec<String> = names.iter().filter_map(field).collect();
         let value = fields.join(":");
-        let shown = format!("port_forward {value}");
-        Ok(Some(Self { option: "forward-port", value: Some(value), is_on: true, shown }))
+        let description = format!("port_forward {value}");
+        Ok(Some(Self { option: "forward-port", value: Some(value), is_on: true, description }))
     }
 
     /// An option of `firewall-cmd` such as `--add-port=80/tcp`. The verb is `query`, `add`, `change` or `remove`.
@@ -174,10 +174,10 @@ impl Setting {
 /// The two configurations of firewalld.
 #[derive(Clone, Copy)]
 enum Configuration {
-    /// In files. It applies after a reload or reboot.
+    /// The permanent configuration, which applies after a reload or reboot.
     Permanent,
-    /// In the kernel. firewalld removes a new setting after `timeout` seconds. 0: it stays until a reload or reboot.
-    Running { timeout: i64 },
+    /// The runtime configuration. A new setting expires after `timeout` seconds, or at the next reload if it is 0.
+    Runtime { timeout: i64 },
 }
 
 struct Zone {
@@ -188,7 +188,7 @@ struct Zone {
 }
 
 impl Zone {
-    /// A command for the zone. Without the daemon, another program changes the permanent configuration.
+    /// A command for the zone. Uses `firewall-offline-cmd` if the daemon is not running.
     fn command(&self, configuration: Configuration) -> Command {
         let permanent = matches!(configuration, Configuration::Permanent).then_some("--permanent");
         let zone = self.name.as_ref().map(|name| format!("--zone={name}"));
@@ -223,7 +223,7 @@ impl Zone {
             (false, _) => "remove",
         };
         let timeout = match configuration {
-            Configuration::Running { timeout } if is_wanted && timeout > 0 => {
+            Configuration::Runtime { timeout } if is_wanted && timeout > 0 => {
                 Some(format!("--timeout={timeout}"))
             }
             _ => None,

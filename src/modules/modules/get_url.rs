@@ -47,7 +47,7 @@ impl Module for GetUrl {
         let target = Target {
             path: if is_folder { given.join(name_in_url(&url)) } else { given },
             is_folder,
-            sum: expected_sum(arguments, system)?,
+            sum: expected_checksum(arguments, system)?,
         };
         let dest = target.path.display().to_string();
         let done = download(target, arguments, system);
@@ -63,13 +63,13 @@ struct Target {
     path: PathBuf,
     /// Whether `dest` is a folder, so that the server may choose the file name.
     is_folder: bool,
-    /// The expected checksum: the algorithm, and the hexadecimal digits.
+    /// The expected checksum: the algorithm and the hex digest.
     sum: Option<(String, String)>,
 }
 
 impl Target {
-    /// Whether a file has the expected checksum. Without one, no file has it.
-    fn has_sum(&self, path: &Path) -> bool {
+    /// Whether a file has the expected checksum. False if the task specifies none.
+    fn matches_checksum(&self, path: &Path) -> bool {
         let Some((algorithm, sum)) = &self.sum else { return false };
         matches!(checksum::of_file(algorithm, path), Some(Ok(found)) if found == *sum)
     }
@@ -82,7 +82,7 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
     let mut request = Request::new(arguments, system);
     let exists = system.stat(&target.path)?.is_some();
     if exists && !arguments.flag("force") {
-        if target.has_sum(&target.path) {
+        if target.matches_checksum(&target.path) {
             let changed = system.set_attributes(&target.path, &attributes)?;
             let message = match changed {
                 true => "file already exists but file attributes changed",
@@ -90,7 +90,7 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
             };
             return Ok(outcome(changed, &target.path).with("msg", message));
         }
-        // Not for a file with a wrong checksum and, as in Ansible, not if `dest` is a folder.
+        // No conditional request if the checksum is wrong or, as in Ansible, if `dest` is a folder.
         let time =
             modification_time(&target.path).filter(|_| target.sum.is_none() && !target.is_folder);
         request.headers.extend(time.map(|time| ("If-Modified-Since".to_owned(), time)));
@@ -105,8 +105,8 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
         }
         _ => ModuleError::io("cannot write", &target.path)(error),
     };
-    let draft = mesoform_files::create_beside(&target.path, 0o600).map_err(write_error)?;
-    let response = fetch(&request, &draft)?;
+    let temp_file = mesoform_files::create_beside(&target.path, 0o600).map_err(write_error)?;
+    let response = fetch(&request, &temp_file)?;
     if response.status == 304 {
         let changed = system.set_attributes(&target.path, &attributes)?;
         let outcome = outcome(changed, &target.path).with("status_code", 304);
@@ -115,8 +115,8 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
     if !(200..300).contains(&response.status) {
         return Err(status_error(&response));
     }
-    if let Some((algorithm, sum)) = target.sum.as_ref().filter(|_| !target.has_sum(draft.path())) {
-        let found = checksum::of_file(algorithm, draft.path()).and_then(std::io::Result::ok);
+    if let Some((algorithm, sum)) = target.sum.as_ref().filter(|_| !target.matches_checksum(temp_file.path())) {
+        let found = checksum::of_file(algorithm, temp_file.path()).and_then(std::io::Result::ok);
         return Err(ModuleError::new(format!(
             "The checksum for {} did not match {sum}; it was {}.",
             target.path.display(),
@@ -128,8 +128,8 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
         target.path.set_file_name(served_name(&response));
     }
     let sum = |name: &str, path: &Path| checksum::of_file(name, path).and_then(std::io::Result::ok);
-    let (new, old) = (sum("sha1", draft.path()), sum("sha1", &target.path));
-    let md5 = sum("md5", draft.path());
+    let (new, old) = (sum("sha1", temp_file.path()), sum("sha1", &target.path));
+    let md5 = sum("md5", temp_file.path());
     let mut outcome = outcome(new != old, &target.path);
     if outcome.changed {
         if arguments.flag("backup")
@@ -137,7 +137,7 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
         {
             outcome = outcome.with("backup_file", backup.display().to_string());
         }
-        system.replace(draft, &target.path)?;
+        system.replace(temp_file, &target.path)?;
     }
     outcome.changed |= system.set_attributes(&target.path, &attributes)?;
     let outcome = outcome.with("msg", format!("OK ({} bytes)", response.length));
@@ -176,16 +176,16 @@ fn status_error(response: &HttpResponse) -> ModuleError {
     ModuleError::new("Request failed").with("status_code", response.status).with("response", error)
 }
 
-fn fetch(request: &Request, draft: &NamedTempFile) -> Result<HttpResponse> {
-    let mut file = draft.as_file();
+fn fetch(request: &Request, temp_file: &NamedTempFile) -> Result<HttpResponse> {
+    let mut file = temp_file.as_file();
     let response = request.send_to(&mut |part| file.write_all(part))?;
-    file.sync_all().map_err(ModuleError::io("cannot write", draft.path()))?;
+    file.sync_all().map_err(ModuleError::io("cannot write", temp_file.path()))?;
     Ok(response)
 }
 
-/// The name that a server gives to a file.
+/// The file name from `Content-Disposition`, or else from the final URL.
 pub fn served_name(response: &HttpResponse) -> String {
-    attached_name(response).unwrap_or_else(|| name_in_url(&response.url))
+    content_disposition_name(response).unwrap_or_else(|| name_in_url(&response.url))
 }
 
 /// The last part of the path in a URL.
@@ -198,7 +198,7 @@ fn name_in_url(url: &str) -> String {
 }
 
 /// The file name in the header `Content-Disposition`, without folders.
-fn attached_name(response: &HttpResponse) -> Option<String> {
+fn content_disposition_name(response: &HttpResponse) -> Option<String> {
     let (_, value) = response
         .headers
         .iter()
@@ -208,8 +208,8 @@ fn attached_name(response: &HttpResponse) -> Option<String> {
     Some(name.to_string_lossy().into_owned())
 }
 
-/// The algorithm and the digits of the checksum in the task: `sha256:DIGITS`, or `sha256:URL` of a file with checksums.
-fn expected_sum(arguments: &Arguments, system: &System) -> Result<Option<(String, String)>> {
+/// The algorithm and hex digest of the checksum in the task: `sha256:DIGITS`, or `sha256:URL` of a file with checksums.
+fn expected_checksum(arguments: &Arguments, system: &System) -> Result<Option<(String, String)>> {
     let mut text = arguments.value("checksum");
     if let Some(sum) = arguments.text("sha256sum").filter(|sum| !sum.is_empty()) {
         text = format!("sha256:{sum}");
@@ -235,15 +235,15 @@ fn expected_sum(arguments: &Arguments, system: &System) -> Result<Option<(String
         }
         let name = name_in_url(&arguments.value("url"));
         let text = String::from_utf8_lossy(&response.body).into_owned();
-        sum = listed_sum(&text, &name).ok_or_else(|| {
+        sum = find_checksum(&text, &name).ok_or_else(|| {
             ModuleError::new(format!("Unable to find a checksum for file '{name}' in '{sum}'"))
         })?;
     }
     Ok(Some((algorithm.to_owned(), sum.to_lowercase())))
 }
 
-/// The sum of a file in a list from `sha256sum`, also with the option `--tag`. The sum can also be the whole text.
-fn listed_sum(text: &str, name: &str) -> Option<String> {
+/// Finds a file's checksum in the output of `sha256sum` (with or without `--tag`). Also accepts a bare checksum.
+fn find_checksum(text: &str, name: &str) -> Option<String> {
     let listed = text.lines().find_map(|line| {
         let (file, sum) = match line.split_once(" = ") {
             Some((file, sum)) => (file.split_once(" (")?.1.strip_suffix(')')?, sum),
@@ -256,7 +256,7 @@ fn listed_sum(text: &str, name: &str) -> Option<String> {
     listed.or_else(|| (!only.contains(char::is_whitespace)).then(|| only.to_owned()))
 }
 
-/// When a file was last changed, in the format of HTTP headers.
+/// A file's modification time, as an HTTP date.
 fn modification_time(path: &Path) -> Option<String> {
     let time = jiff::Timestamp::try_from(fs::metadata(path).ok()?.modified().ok()?).ok()?;
     Some(time.strftime("%a, %d %b %Y %H:%M:%S GMT").to_string())
@@ -264,11 +264,11 @@ fn modification_time(path: &Path) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::{listed_sum, name_in_url};
+    use super::{find_checksum, name_in_url};
 
     #[test]
     fn sums_are_found_by_the_name_of_the_file() {
-        let found = |text| listed_sum(text, "a.tgz");
+        let found = |text| find_checksum(text, "a.tgz");
         assert_eq!(found("1f  b.tgz\n2f *./a.tgz\n").as_deref(), Some("2f"));
         assert_eq!(found("SHA256 (a.tgz) = 3f\n").as_deref(), Some("3f"));
         assert_eq!(found("4f\n").as_deref(), Some("4f"));

@@ -2,7 +2,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use serde_json::{Map, Value, json};
 
-/// Entries of the system's databases, as facts.
+/// Returns entries of an NSS database such as `passwd` as facts.
 pub struct Getent;
 
 impl Module for Getent {

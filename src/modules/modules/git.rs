@@ -101,14 +101,14 @@ impl Module for Git {
         changed |= write_archive(&checkout, arguments, system)?;
         let after = checkout.head(system)?;
         if system.diff && after != before {
-            outcome = outcome.with("diff", difference(&checkout, &before, &after, system)?);
+            outcome = outcome.with("diff", commit_diff(&checkout, &before, &after, system)?);
         }
         Ok(Outcome { changed: changed || after != before, ..outcome }.with("after", after))
     }
 }
 
-/// The difference of two commits or, if it is large, the names of the changed files.
-fn difference(checkout: &Checkout, before: &str, after: &str, system: &System) -> Result<Value> {
+/// The diff between two commits or, if it is large, the names of the changed files.
+fn commit_diff(checkout: &Checkout, before: &str, after: &str, system: &System) -> Result<Value> {
     let mut text = checkout.query(&["diff", before, after], system)?;
     if text.len() > MAX_DIFF {
         text = checkout.query(&["diff", "--stat", before, after], system)?;
@@ -147,8 +147,7 @@ fn verify_commit(checkout: &Checkout, arguments: &Arguments, system: &System) ->
     Ok(())
 }
 
-/// The fingerprints of the key of a signature and, if this is a subkey, of its primary key. `status`: what GnuPG
-/// reports.
+/// The fingerprints of the signing key and, if it is a subkey, of its primary key. `status` is GnuPG's status output.
 fn signing_keys(status: &str) -> Vec<String> {
     let valid = status.lines().find_map(|line| line.strip_prefix("[GNUPG:] VALIDSIG "));
     let fields: Vec<&str> = valid.unwrap_or_default().split_whitespace().collect();
@@ -168,13 +167,13 @@ fn write_archive(checkout: &Checkout, arguments: &Arguments, system: &mut System
     let format = format.ok_or_else(|| {
         ModuleError::new(format!("the archive {name} must end with .zip, .tar, .tar.gz or .tgz"))
     })?;
-    // git writes to a file, since an output that is kept in memory has a size limit.
-    let draft = match system.check {
+    // git writes to a file, since captured stdout has a size limit.
+    let temp_file = match system.check {
         true => NamedTempFile::new(),
         false => mesoform_files::create_beside(&path, 0o600),
     };
-    let draft = draft.map_err(ModuleError::io("cannot write", &path))?;
-    let options = [format!("--format={format}"), format!("--output={}", draft.path().display())];
+    let temp_file = temp_file.map_err(ModuleError::io("cannot write", &path))?;
+    let options = [format!("--format={format}"), format!("--output={}", temp_file.path().display())];
     let command = checkout.command_in_folder(&["archive"]).args(options).args(prefix);
     let output = system.query(&command.args(["HEAD"]))?;
     if !output.is_success() {
@@ -182,12 +181,12 @@ fn write_archive(checkout: &Checkout, arguments: &Arguments, system: &mut System
         return Err(ModuleError::new(format!("Failed to perform archive operation: {cause}")));
     }
     let sum = |path: &Path| checksum::of_file("sha1", path).and_then(std::io::Result::ok);
-    let changed = sum(draft.path()) != sum(&path);
+    let changed = sum(temp_file.path()) != sum(&path);
     match (changed, system.check) {
         (false, _) => {}
         // In check mode, this only tells later tasks that the file would exist.
         (true, true) => drop(system.write(&path, b"", &Attributes::default())?),
-        (true, false) => system.replace(draft, &path)?,
+        (true, false) => system.replace(temp_file, &path)?,
     }
     Ok(changed)
 }

@@ -7,7 +7,7 @@ use crate::{Arguments, Command, ModuleError, System};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// A folder with a version of a repository.
+/// A local clone of a repository, and the version that it should be at.
 pub struct Checkout {
     program: String,
     folder: String,
@@ -26,13 +26,13 @@ pub struct Checkout {
     umask: Option<String>,
 }
 
-/// What the remote repository has for the version of a task.
+/// The task's `version`, resolved against the remote repository.
 pub struct RemoteVersion {
-    /// `None` if it has no such branch or tag.
+    /// `None` if the remote has no such branch or tag.
     pub hash: Option<String>,
     /// Such as `refs/heads/main`. `None` for `HEAD` and for commits.
     reference: Option<String>,
-    /// The names of all its branches. Empty for a full hash.
+    /// The names of all remote branches. Empty for a full hash.
     branches: BTreeSet<String>,
 }
 
@@ -79,7 +79,7 @@ impl Checkout {
         self.query(&["rev-parse", "HEAD"], system)
     }
 
-    /// Asks the remote repository for the version of the task. A full hash stands for itself.
+    /// Resolves the task's version with `git ls-remote`. A full hash needs no lookup.
     pub fn remote_version(&self, system: &System) -> Result<RemoteVersion> {
         let version = &self.version;
         if version.len() == 40 && is_hash(version) {
@@ -127,13 +127,13 @@ impl Checkout {
         Ok(url != *repo)
     }
 
-    /// Creates the folder.
+    /// Clones the repository and checks out the version.
     pub fn create(&self, arguments: &Arguments, system: &mut System) -> Result<()> {
         let parent = Path::new(&self.folder).parent().unwrap_or(Path::new("/"));
         system.make_folders(parent, &Attributes::default())?;
         // `--branch` accepts neither hashes nor references that only `refspec` fetches.
         let is_hash = is_hash(&self.version);
-        let is_cloned = self.version == "HEAD"
+        let clone_selects_version = self.version == "HEAD"
             || (!is_hash
                 && (self.refspec.is_none() || self.remote_version(system)?.reference.is_some()));
         let mut command = self.command().args(["clone"]);
@@ -142,7 +142,7 @@ impl Checkout {
             false => command.args(["--origin", &self.remote]),
         };
         command = command.args(self.depth.iter().filter(|_| !is_hash));
-        if self.version != "HEAD" && is_cloned && !self.is_bare {
+        if self.version != "HEAD" && clone_selects_version && !self.is_bare {
             command = command.args(["--branch", &self.version]);
         }
         command = command.args(arguments.flag("single_branch").then_some("--single-branch"));
@@ -155,13 +155,13 @@ impl Checkout {
         let command = command.args(["--", &self.repo, &self.folder]);
         system.change(&command.umask(self.umask.as_deref()))?;
         if self.is_bare {
-            // Old versions of git name the remote repository of a bare one always `origin`.
+            // Old versions of git always name the remote of a bare clone `origin`.
             self.set_url(system)?;
         }
         if self.refspec.is_some() {
             self.fetch(None, system)?;
         }
-        if !is_cloned && !self.is_bare {
+        if !clone_selects_version && !self.is_bare {
             self.change(&["checkout", "--force", &self.version], system)?;
         }
         self.update_submodules(arguments, system)
@@ -213,15 +213,15 @@ impl Checkout {
         Ok(default.split_once('/').map(|(_, branch)| branch.to_owned()))
     }
 
-    /// Fetches references such as `+refs/tags/v1:refs/tags/v1`, in addition to those in the configuration. After a clone
-    /// with `depth` or `single_branch`, it has only one branch.
+    /// Fetches a refspec such as `+refs/tags/v1:refs/tags/v1` in addition to the configured ones, which cover only one
+    /// branch after a clone with `depth` or `single_branch`.
     fn fetch(&self, spec: Option<String>, system: &System) -> Result<()> {
         let remote = &self.remote;
         let spec = if self.is_bare { Some("+refs/heads/*:refs/heads/*".to_owned()) } else { spec };
         let specs = spec.iter().chain(&self.refspec);
         let options: Vec<String> =
             specs.map(|spec| format!("remote.{remote}.fetch={spec}")).collect();
-        // A commit may be older than the limit.
+        // A shallow fetch may not reach a commit that is given by hash.
         let depth = self.depth.as_deref().filter(|_| !is_hash(&self.version));
         let mut args: Vec<&str> = options.iter().flat_map(|option| ["-c", option]).collect();
         args.extend(["fetch", "--force"]);
@@ -231,8 +231,8 @@ impl Checkout {
     }
 
     fn update_submodules(&self, arguments: &Arguments, system: &System) -> Result<()> {
-        let has_any = Path::new(&self.folder).join(".gitmodules").exists();
-        if !has_any || !arguments.flag("recursive") || self.is_bare {
+        let has_submodules = Path::new(&self.folder).join(".gitmodules").exists();
+        if !has_submodules || !arguments.flag("recursive") || self.is_bare {
             return Ok(());
         }
         let mut args = vec!["submodule", "update", "--init", "--recursive"];
@@ -241,7 +241,7 @@ impl Checkout {
     }
 }
 
-/// Whether a version is the hash of a commit, which can be shortened.
+/// Whether a version is a commit hash, possibly abbreviated.
 fn is_hash(version: &str) -> bool {
     version.len() >= 7 && version.bytes().all(|b| b.is_ascii_hexdigit())
 }

@@ -38,8 +38,8 @@ impl Module for Group {
         };
         let existing = find(system);
         let command = match (state.as_str(), existing) {
-            ("absent", Some(_)) => Some(removal(&name, arguments, system)),
-            ("present", None) => Some(addition(&name, arguments, system)),
+            ("absent", Some(_)) => Some(delete_command(&name, arguments, system)),
+            ("present", None) => Some(create_command(&name, arguments, system)),
             ("present", Some(existing)) => {
                 let gid = arguments.text("gid").filter(|gid| *gid != existing.to_string());
                 let shared = arguments.flag("non_unique").then_some("-o");
@@ -63,7 +63,7 @@ impl Module for Group {
     }
 }
 
-/// Refuses arguments that the programs for local groups do not know, and ids that another group has.
+/// For `local`: rejects arguments that libuser does not support, and a GID that belongs to another group.
 fn check_local(name: &str, arguments: &Arguments) -> Result<()> {
     if let Some(limit) = ["gid_min", "gid_max"].iter().find(|limit| arguments.has(limit)) {
         return Err(ModuleError::new(format!("'{limit}' can not be used with 'local'")));
@@ -78,8 +78,8 @@ fn check_local(name: &str, arguments: &Arguments) -> Result<()> {
     }
 }
 
-/// A program of the shadow package or, with `local`, the one of libuser: `lgroupadd` for `groupadd`. If libuser is not
-/// installed, the other one changes `/etc/group`, too, but refuses names of a directory service.
+/// A shadow-utils command or, with `local`, its libuser equivalent (`lgroupadd` for `groupadd`). Without libuser, falls
+/// back to shadow-utils, which also edits `/etc/group` but rejects names that exist in a directory service.
 fn program(name: &str, arguments: &Arguments, system: &System) -> Command {
     let local_name = format!("l{name}");
     let is_local = arguments.flag("local") && system.which(&local_name).is_some();
@@ -87,7 +87,7 @@ fn program(name: &str, arguments: &Arguments, system: &System) -> Command {
 }
 
 /// The command that deletes the group.
-fn removal(name: &str, arguments: &Arguments, system: &System) -> Command {
+fn delete_command(name: &str, arguments: &Arguments, system: &System) -> Command {
     match system.which("groupdel") {
         Some(_) => {
             let force = arguments.flag("force").then_some("-f");
@@ -98,18 +98,18 @@ fn removal(name: &str, arguments: &Arguments, system: &System) -> Command {
 }
 
 /// The command that creates the group: `groupadd` of the shadow package, or `addgroup` of BusyBox.
-fn addition(name: &str, arguments: &Arguments, system: &System) -> Command {
+fn create_command(name: &str, arguments: &Arguments, system: &System) -> Command {
     let gid = arguments.text("gid");
-    let number = gid.iter().flat_map(|gid| ["-g", gid]);
+    let gid_args = gid.iter().flat_map(|gid| ["-g", gid]);
     if system.which("groupadd").is_none() {
         let system_option = arguments.flag("system").then_some("-S");
-        return Command::new("addgroup").args(number).args(system_option).args([name]);
+        return Command::new("addgroup").args(gid_args).args(system_option).args([name]);
     }
     let limits = ["GID_MIN", "GID_MAX"].into_iter().filter_map(|limit| {
         arguments.text(&limit.to_lowercase()).map(|value| format!("{limit}={value}"))
     });
     program("groupadd", arguments, system)
-        .args(number)
+        .args(gid_args)
         .args(arguments.flag("non_unique").then_some("-o"))
         .args(arguments.flag("system").then_some("-r"))
         .args(limits.flat_map(|limit| ["-K".to_owned(), limit]))

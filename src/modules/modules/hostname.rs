@@ -4,10 +4,10 @@ use crate::{Argument, Arguments, Diff, Module, ModuleError, Outcome, System};
 use serde_json::json;
 use std::path::Path;
 
-/// The host name of the machine. It changes immediately, and stays after a reboot.
+/// The host name of the machine. The change is immediate and persists across reboots.
 pub struct Hostname;
 
-/// The limit of the kernel.
+/// The kernel's `HOST_NAME_MAX`.
 const MAX_NAME: usize = 64;
 
 impl Module for Hostname {
@@ -18,7 +18,7 @@ impl Module for Hostname {
     fn arguments(&self) -> &'static [&'static [Argument]] {
         const ALL: &[&[Argument]] = &[&[
             Argument::text("name").required(),
-            // Without effect: it selects the method of an operating system.
+            // Ignored: Ansible uses it to select an OS-specific strategy.
             Argument::text("use"),
         ]];
         ALL

@@ -41,15 +41,15 @@ impl Module for Htpasswd {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path = arguments.need_path("path")?;
-        let (shown, name) = (path.display().to_string(), arguments.value("name"));
+        let path = arguments.required_path("path")?;
+        let (path_text, name) = (path.display().to_string(), arguments.value("name"));
         let is_present = arguments.value("state") == "present";
         let old = system.read_text(&path)?;
         if old.is_none() && !is_present {
-            return Ok(Outcome::new(false).with("msg", format!("{shown} not present")));
+            return Ok(Outcome::new(false).with("msg", format!("{path_text} not present")));
         }
         if old.is_none() && !arguments.flag("create") {
-            return Err(ModuleError::new(format!("Destination {shown} does not exist")));
+            return Err(ModuleError::new(format!("Destination {path_text} does not exist")));
         }
         let text = old.as_deref().unwrap_or_default();
         let is_entry = |line: &&str| line.split_once(':').is_some_and(|(known, _)| known == name);
@@ -68,7 +68,7 @@ impl Module for Htpasswd {
                 }
                 match old.is_some() {
                     true => format!("Add/update {name}"),
-                    false => format!("Created {shown} and added {name}"),
+                    false => format!("Created {path_text} and added {name}"),
                 }
             }
             (false, Some(_)) => {
@@ -131,7 +131,7 @@ fn sha1_hash(password: &str) -> String {
 fn random_salt(length: usize) -> Result<String> {
     let mut bytes = vec![0; length];
     let filled = SystemRandom::new().fill(&mut bytes);
-    filled.map_err(|_| ModuleError::new("the system has no random numbers"))?;
+    filled.map_err(|_| ModuleError::new("the system's random number generator failed"))?;
     Ok(bytes.iter().map(|byte| char::from(DIGITS[usize::from(byte % 64)])).collect())
 }
 

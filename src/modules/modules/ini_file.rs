@@ -43,7 +43,7 @@ impl Module for IniFile {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let mut path = arguments.need_path("path")?;
+        let mut path = arguments.required_path("path")?;
         if arguments.flag("follow") {
             path = system.real_path(&path)?;
         }
@@ -79,14 +79,14 @@ struct Setting {
     /// Options and values that the section must have. They select one of several sections with the same name.
     section_values: Vec<(String, String)>,
     option: Option<String>,
-    /// Several values are several lines. `None`: a line without `=` and value.
+    /// One line per value. `None` is a bare option without `=`.
     values: Vec<Option<String>>,
     equals: &'static str,
     is_present: bool,
     /// Whether other values of the option are removed.
     is_exclusive: bool,
     ignores_spaces: bool,
-    /// Whether a comment with the option is replaced by the option.
+    /// Whether a commented-out line for the option may be replaced.
     replaces_comments: bool,
 }
 
@@ -117,7 +117,7 @@ impl Setting {
         })
     }
 
-    /// The text with the setting, and Ansible's message. `None` if the text is as wanted.
+    /// Returns the edited text and Ansible's message, or `None` if nothing changes.
     fn edited(&self, text: &str) -> Option<(String, &'static str)> {
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
         if lines.is_empty() {
@@ -220,7 +220,7 @@ impl Setting {
             *is_done = true;
         }
         if self.is_exclusive {
-            // A comment with the name alone is an explanation, and not a setting that was turned off.
+            // A comment with only the name is documentation, not a commented-out setting.
             let sets_option = |line: &str| {
                 let found = self.parse_line(option, line);
                 found.is_some_and(|(is_active, value)| is_active || value.is_some())

@@ -68,7 +68,7 @@ impl Module for Iptables {
                 Argument::text("policy").one_of(POLICIES),
                 Argument::text("wait"),
                 Argument::flag("chain_management"),
-                // Without effect: the names of addresses are never looked up.
+                // Ignored: addresses are never resolved to names.
                 Argument::flag("numeric"),
             ],
             RULE_ARGUMENTS,
@@ -124,7 +124,7 @@ impl Filter<'_> {
         command.args(self.arguments.text("chain"))
     }
 
-    /// Makes the change of the task. Returns whether there was one.
+    /// Applies the task. Returns whether anything changed.
     fn apply(&self, system: &System) -> Result<bool> {
         let arguments = self.arguments;
         if arguments.flag("flush") {
@@ -132,8 +132,8 @@ impl Filter<'_> {
             return Ok(true);
         }
         if let Some(policy) = arguments.text("policy") {
-            let shown = system.query(&self.command("-L").args(["-n"]))?.text();
-            let is_same = shown.lines().next().is_some_and(|line| {
+            let listing = system.query(&self.command("-L").args(["-n"]))?.text();
+            let is_same = listing.lines().next().is_some_and(|line| {
                 line.split_once("(policy ").is_some_and(|(_, rest)| rest.starts_with(&policy))
             });
             if !is_same {
@@ -213,7 +213,7 @@ fn rule_options(arguments: &Arguments, jump: Option<String>, is_ipv6: bool) -> V
     rule.add("--log-prefix", text("log_prefix"));
     rule.add("--log-level", text("log_level"));
     rule.add("--to-destination", text("to_destination"));
-    rule.add_with("multiport", "--dports", list("destination_ports"));
+    rule.add_with_extension("multiport", "--dports", list("destination_ports"));
     rule.add("--to-source", text("to_source"));
     rule.add("-g", text("goto"));
     rule.add("-i", text("in_interface"));
@@ -237,7 +237,7 @@ fn rule_options(arguments: &Arguments, jump: Option<String>, is_ipv6: bool) -> V
     match (has_match("conntrack"), has_match("state")) {
         (true, _) => rule.add("--ctstate", list("ctstate")),
         (_, true) => rule.add("--state", list("ctstate")),
-        _ => rule.add_with("conntrack", "--ctstate", list("ctstate")),
+        _ => rule.add_with_extension("conntrack", "--ctstate", list("ctstate")),
     }
     if (arguments.has("src_range") || arguments.has("dst_range")) && !has_match("iprange") {
         rule.add("-m", Some("iprange".to_owned()));
@@ -254,12 +254,12 @@ fn rule_options(arguments: &Arguments, jump: Option<String>, is_ipv6: bool) -> V
     }
     rule.add("--limit", text("limit"));
     rule.add("--limit-burst", text("limit_burst"));
-    rule.add_with("owner", "--uid-owner", text("uid_owner"));
-    rule.add_with("owner", "--gid-owner", text("gid_owner"));
+    rule.add_with_extension("owner", "--uid-owner", text("uid_owner"));
+    rule.add_with_extension("owner", "--gid-owner", text("gid_owner"));
     rule.add("-j", rejects_by_default.then(|| "REJECT".to_owned()));
     rule.add("--reject-with", text("reject_with"));
     rule.add(if is_ipv6 { "--icmpv6-type" } else { "--icmp-type" }, text("icmp_type"));
-    rule.add_with("comment", "--comment", text("comment"));
+    rule.add_with_extension("comment", "--comment", text("comment"));
     rule.0
 }
 
@@ -277,8 +277,8 @@ impl Options {
         }
     }
 
-    /// Adds an option of an extension, and the extension.
-    fn add_with(&mut self, extension: &str, option: &str, value: Option<String>) {
+    /// Adds `-m extension`, followed by the option with its value.
+    fn add_with_extension(&mut self, extension: &str, option: &str, value: Option<String>) {
         self.add("-m", value.as_ref().map(|_| extension.to_owned()));
         self.add(option, value);
     }

@@ -1,4 +1,4 @@
-//! What the modules for keys and certificates have in common: each task creates, changes or removes one file.
+//! Shared code of the modules for keys and certificates. Each task creates, changes or removes one file.
 
 use super::openssl_keys::PrivateKey;
 use crate::error::Result;
@@ -16,7 +16,7 @@ pub const KEY_FILE_ARGUMENTS: &[Argument] = &[
     CRYPTO_BACKEND,
 ];
 
-/// Without effect: the program `openssl` always does the work.
+/// Ignored: the program `openssl` always does the work.
 pub const CRYPTO_BACKEND: Argument = Argument::text("select_crypto_backend").one_of(&[
     "auto",
     "cryptography",
@@ -28,7 +28,7 @@ pub const CRYPTO_BACKEND: Argument = Argument::text("select_crypto_backend").one
 pub const REGENERATE: &[&str] =
     &["always", "fail", "full_idempotence", "never", "partial_idempotence"];
 
-/// When a task replaces an existing private key.
+/// The policy for regenerating an existing private key.
 pub struct Regenerate(String);
 
 impl Regenerate {
@@ -44,8 +44,8 @@ impl Regenerate {
         self.0 == "always"
     }
 
-    /// Whether the task replaces a key that differs from its description. With `fail`, the difference is an error, and
-    /// `message` names it.
+    /// Whether the task replaces a key that differs from its description. With `regenerate: fail`, returns an error
+    /// that contains `message`.
     pub fn replaces_different(&self, message: &str) -> Result<bool> {
         match self.0.as_str() {
             "never" => Ok(false),
@@ -56,7 +56,7 @@ impl Regenerate {
         }
     }
 
-    /// Fails unless the task replaces files that have no readable key.
+    /// Fails unless the policy allows replacing an unreadable key.
     pub fn check_replaces_unreadable(&self, message: &str) -> Result<()> {
         match self.0.as_str() {
             "always" | "full_idempotence" => Ok(()),
@@ -65,9 +65,9 @@ impl Regenerate {
     }
 }
 
-fn refusal(message: &str, remedies: &str) -> ModuleError {
+fn refusal(message: &str, allowed_values: &str) -> ModuleError {
     ModuleError::new(format!(
-        "{message} Will not proceed. To force regeneration, set 'regenerate' to {remedies}, or 'force' to true."
+        "{message} Will not proceed. To force regeneration, set 'regenerate' to {allowed_values}, or 'force' to true."
     ))
 }
 
@@ -80,7 +80,7 @@ pub fn update_key_file(
     arguments: &Arguments,
     system: &mut System,
 ) -> Result<Outcome> {
-    let path = arguments.need_path("path")?;
+    let path = arguments.required_path("path")?;
     let written = match &new {
         Some(content) => {
             let backup = arguments.flag("backup");
@@ -105,7 +105,7 @@ pub fn update_key_file(
 
 /// Removes the file of a task.
 pub fn remove_key_file(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-    let path = arguments.need_path("path")?;
+    let path = arguments.required_path("path")?;
     let backup = match arguments.flag("backup") {
         true => system.back_up(&path)?,
         false => None,
@@ -118,7 +118,7 @@ pub fn remove_key_file(arguments: &Arguments, system: &mut System) -> Result<Out
     })
 }
 
-/// Removes a file, but no folder. Returns whether it existed.
+/// Removes a file, and fails for a folder. Returns whether the file existed.
 pub fn remove_file(path: &Path, system: &mut System) -> Result<bool> {
     match system.lstat(path)? {
         None => Ok(false),
@@ -129,11 +129,11 @@ pub fn remove_file(path: &Path, system: &mut System) -> Result<bool> {
     }
 }
 
-/// The value of `{name}_content`, or the content of the file `{name}_path`. `None` if the task sets neither. `what`: the
-/// content in words, for messages.
+/// The value of `{name}_content`, or the content of the file `{name}_path`. `None` if the task sets neither.
+/// `description` names the content in error messages.
 pub fn input(
     name: &str,
-    what: &str,
+    description: &str,
     arguments: &Arguments,
     system: &System,
 ) -> Result<Option<Vec<u8>>> {
@@ -142,20 +142,20 @@ pub fn input(
     }
     let Some(path) = arguments.path(&format!("{name}_path")) else { return Ok(None) };
     let content = system.read(&path)?;
-    let missing = || ModuleError::new(format!("The {what} file {} does not exist", path.display()));
+    let missing = || ModuleError::new(format!("The {description} file {} does not exist", path.display()));
     content.map(Some).ok_or_else(missing)
 }
 
 /// The private key in `{name}_content` or `{name}_path`, with the passphrase `{name}_passphrase`.
 pub fn input_key(
     name: &str,
-    what: &str,
+    description: &str,
     arguments: &Arguments,
     system: &System,
 ) -> Result<PrivateKey> {
-    let pem = input(name, what, arguments, system)?;
+    let pem = input(name, description, arguments, system)?;
     let pem = pem.ok_or_else(|| ModuleError::Missing { names: format!("{name}_path") })?;
     let passphrase = arguments.text(&format!("{name}_passphrase"));
-    let invalid = || ModuleError::new(format!("The {what} is invalid, or has another passphrase"));
+    let invalid = || ModuleError::new(format!("The {description} is invalid, or has another passphrase"));
     PrivateKey::read(pem, passphrase, system)?.ok_or_else(invalid)
 }

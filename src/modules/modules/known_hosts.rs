@@ -27,7 +27,7 @@ impl Module for KnownHosts {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let host = arguments.value("name").to_lowercase();
-        let path = arguments.need_path("path")?;
+        let path = arguments.required_path("path")?;
         let key = arguments.text("key").filter(|key| !key.trim().is_empty());
         let is_present = arguments.value("state") == "present";
         if is_present && key.is_none() {
@@ -75,8 +75,8 @@ impl Module for KnownHosts {
     }
 }
 
-/// The file without the keys of the host that the task replaces: other keys of the same types as the new ones. For
-/// `state: absent`, it is the file without the keys that the task names or, if it names none, without all of the host.
+/// Removes the host's keys that a wanted key of the same type replaces. For `state: absent`, removes the given keys,
+/// or all of the host's keys if none are given.
 fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: bool) -> String {
     let is_outdated = |line: &str| {
         let Some(existing) = Entry::parse(line.trim()).filter(|entry| entry.is_for(host)) else {
@@ -104,7 +104,7 @@ impl Entry {
     fn parse(line: &str) -> Option<Self> {
         let mut words = line.split_whitespace().map(str::to_owned);
         let (hosts, kind, key) = (words.next()?, words.next()?, words.next()?);
-        // Lines with marks such as `@revoked` are not for the module.
+        // The module ignores lines with markers such as `@revoked`.
         (!hosts.starts_with(['#', '@'])).then_some(Self { hosts, kind, key })
     }
 
@@ -133,7 +133,7 @@ fn is_hash_of(text: &str, host: &str) -> bool {
 fn hashed_host(host: &str) -> Result<String> {
     let mut salt = [0; 20];
     let filled = SystemRandom::new().fill(&mut salt);
-    filled.map_err(|_| ModuleError::new("the system has no random numbers"))?;
+    filled.map_err(|_| ModuleError::new("the system's random number generator failed"))?;
     let key = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, &salt);
     let hash = hmac::sign(&key, host.as_bytes());
     Ok(format!("|1|{}|{}", STANDARD.encode(salt), STANDARD.encode(hash)))

@@ -166,7 +166,7 @@ fn edit(
         return Ok("line replaced");
     }
     // Finds the line next to which a new one is inserted.
-    let neighbour = match (after.as_deref(), before.as_deref()) {
+    let anchor = match (after.as_deref(), before.as_deref()) {
         (Some(text), _) if text != "EOF" && text != "BOF" => Some(Pattern::new(text)?),
         (_, Some(text)) if text != "BOF" => Some(Pattern::new(text)?),
         _ => None,
@@ -184,7 +184,7 @@ fn edit(
         return Ok("");
     }
     let mut position = None;
-    if let Some(pattern) = &neighbour {
+    if let Some(pattern) = &anchor {
         for (at, _) in lines.iter().enumerate().filter(|(_, existing)| pattern.is_match(existing)) {
             position = Some(if after.is_some() { at + 1 } else { at });
             if uses_first_match {
@@ -230,7 +230,7 @@ fn remove_lines(
     Ok(outcome(written, &message).with("found", found))
 }
 
-/// The result. Its field for the backup has another name than those of similar modules, and is always there.
+/// Builds the result. Unlike similar modules, this one always returns `backup` instead of `backup_file`.
 fn outcome(written: Written, message: &str) -> Outcome {
     let mut outcome = text_file::outcome(written, message);
     let backup = outcome.fields.remove("backup_file").unwrap_or_else(|| "".into());

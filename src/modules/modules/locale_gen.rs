@@ -3,11 +3,11 @@ use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::path::Path;
 
-/// The locales of Debian and its relatives.
+/// The locales of Debian and its derivatives.
 pub struct LocaleGen;
 
-/// The list from which `locale-gen` compiles.
-const LIST: &str = "/etc/locale.gen";
+/// The list of locales that `locale-gen` compiles.
+const LOCALE_LIST: &str = "/etc/locale.gen";
 /// The list of all locales that the host can have.
 const SUPPORTED: &str = "/usr/share/i18n/SUPPORTED";
 
@@ -27,8 +27,8 @@ impl Module for LocaleGen {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let names = arguments.list("name");
         let is_wanted = arguments.value("state") == "present";
-        let Some(old) = system.read_text(Path::new(LIST))? else {
-            let message = format!("{LIST} does not exist. Is the package \"locales\" installed?");
+        let Some(old) = system.read_text(Path::new(LOCALE_LIST))? else {
+            let message = format!("{LOCALE_LIST} does not exist. Is the package \"locales\" installed?");
             return Err(ModuleError::new(message));
         };
         let supported = std::fs::read_to_string(SUPPORTED).unwrap_or_default();
@@ -50,7 +50,7 @@ impl Module for LocaleGen {
             return Ok(outcome);
         }
         let new = names.iter().fold(old, |text, name| edited(&text, &supported, name, is_wanted));
-        let written = system.write(Path::new(LIST), new.as_bytes(), &Attributes::default())?;
+        let written = system.write(Path::new(LOCALE_LIST), new.as_bytes(), &Attributes::default())?;
         system.change(&Command::new("locale-gen"))?;
         Ok(Outcome { changed: true, ..outcome }.with_diff(written.diff))
     }
@@ -67,14 +67,14 @@ fn normalized(name: &str) -> String {
     }
 }
 
-/// Finds the line for a locale, which can be a comment. Returns it without `#`.
+/// Finds the line for a locale, which may be commented out. Returns it without `#`.
 fn find_locale<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     let entries = text.lines().map(|line| line.trim_start_matches(['#', ' ']).trim());
     let mut entries = entries.filter(|entry| entry.split_whitespace().count() == 2);
     entries.find(|entry| normalized(entry) == normalized(name))
 }
 
-/// Activates the line for a locale, or makes it a comment. `supported`: the list from which a missing line is copied.
+/// Uncomments or comments out the line for a locale. `supported`: the list from which a missing line is copied.
 fn edited(text: &str, supported: &str, name: &str, is_wanted: bool) -> String {
     let Some(wanted) = find_locale(text, name).or_else(|| find_locale(supported, name)) else {
         return text.to_owned();

@@ -128,10 +128,10 @@ impl Module for Lvol {
 /// `10g`, `+5g`, or `50%VG`.
 #[derive(Debug, PartialEq)]
 struct Size {
-    /// `+` and `-` change the present size.
+    /// `+` and `-` make the size relative to the current one.
     operator: Option<char>,
     number: f64,
-    /// A unit of `lvcreate --size`, or `%` with what it is a part of.
+    /// A unit of `lvcreate --size`, or a percentage such as `%VG`.
     unit: String,
 }
 
@@ -143,23 +143,23 @@ impl Size {
         let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
         let (number, unit) = rest.split_at(end);
         let unit = if unit.is_empty() { "m" } else { unit };
-        let is_part = matches!(unit, "%VG" | "%PVS" | "%FREE" | "%ORIGIN");
+        let is_percentage = matches!(unit, "%VG" | "%PVS" | "%FREE" | "%ORIGIN");
         let is_size = unit.len() == 1 && "bBsSkKmMgGtTpPeE".contains(unit);
         let number = number.parse().map_err(|_| bad())?;
-        match is_part || is_size {
+        match is_percentage || is_size {
             true => Ok(Self { operator, number, unit: unit.to_owned() }),
             false => Err(bad()),
         }
     }
 
-    fn is_part(&self) -> bool {
+    fn is_percentage(&self) -> bool {
         self.unit.starts_with('%')
     }
 
     /// The options of `lvcreate` and `lvextend`.
     fn options(&self) -> [String; 2] {
         let operator = self.operator.map(String::from).unwrap_or_default();
-        let option = if self.is_part() { "-l" } else { "-L" };
+        let option = if self.is_percentage() { "-l" } else { "-L" };
         [option.to_owned(), format!("{operator}{}{}", self.number, self.unit)]
     }
 
@@ -249,22 +249,22 @@ fn resize_volume(
     arguments: &Arguments,
     system: &System,
 ) -> Result<bool> {
-    let part = match size.unit.as_str() {
+    let percentage_base = match size.unit.as_str() {
         "%FREE" => Some(sizes.free),
         "%VG" | "%PVS" => Some(sizes.group),
         "%ORIGIN" => Some(sizes.origin),
         _ => None,
     };
-    let given = part.map_or_else(|| size.mebibytes(), |whole| whole * size.number / 100.0);
+    let given = percentage_base.map_or_else(|| size.mebibytes(), |whole| whole * size.number / 100.0);
     let wanted = match size.operator {
         Some('+') => sizes.current + given,
         Some(_) => sizes.current - given,
-        // Without an operator, a part of the free space is added to the volume.
+        // Without an operator, a percentage of the free space is added to the volume.
         None if size.unit == "%FREE" => sizes.current + given,
         None => given,
     };
     let extent = sizes.extent.max(f64::MIN_POSITIVE);
-    let wanted = match size.is_part() {
+    let wanted = match size.is_percentage() {
         true => (wanted / extent).floor() * extent,
         false => (wanted / extent).ceil() * extent,
     };

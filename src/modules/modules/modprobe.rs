@@ -62,7 +62,7 @@ fn persist(name: &str, arguments: &Arguments, system: &mut System) -> Result<boo
 }
 
 /// Sets the values of `key`, such as `options dummy`, in the files of a folder. `None`: no line has the key. As in
-/// Ansible, lines with other values become comments, and the new line is in the file `NAME.conf`.
+/// Ansible, lines with other values are commented out, and the new line is in the file `NAME.conf`.
 fn set_line(
     folder: &Path,
     name: &str,
@@ -76,7 +76,7 @@ fn set_line(
         None => Vec::new(),
     };
     for path in paths {
-        // A link to `/dev/null` turns off a file of a package.
+        // A symlink to `/dev/null` masks a file from a package.
         let is_file = system.stat(&path)?.is_some_and(|file| file.kind == FileKind::File);
         if is_file && path.extension().is_some_and(|extension| extension == "conf") {
             let text = system.read_text(&path)?.unwrap_or_default();
@@ -116,7 +116,7 @@ fn values<'l>(key: &str, line: &'l str) -> Option<BTreeSet<&'l str>> {
     has_key.then(|| words.collect())
 }
 
-/// Whether the kernel contains the module, which modprobe then need not load.
+/// Whether the module is built into the kernel.
 fn is_built_in(listed_name: &str) -> bool {
     let release = std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let list = format!("/lib/modules/{}/modules.builtin", release.trim());

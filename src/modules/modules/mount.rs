@@ -64,7 +64,7 @@ impl Module for Mount {
     }
 }
 
-/// Hides a text in the fields of a result as Ansible does.
+/// Redacts a secret in the fields of a result, as Ansible does.
 fn without_secret(mut fields: Map<String, Value>, secret: &str) -> Map<String, Value> {
     for field in fields.values_mut() {
         match field {
@@ -88,25 +88,25 @@ impl Mount {
             mount_point
         };
         let entry = Entry::new(&mount_point, arguments);
-        let table =
-            Table { path: arguments.need_path("fstab")?, keeps_backup: arguments.flag("backup") };
+        let fstab =
+            Fstab { path: arguments.required_path("fstab")?, keeps_backup: arguments.flag("backup") };
         let state = arguments.value("state");
         let is_wanted = matches!(state.as_str(), "present" | "mounted");
         let (changed, backup) = match state.as_str() {
-            "present" | "absent_from_fstab" => table.update(&entry, is_wanted, system)?,
-            "mounted" => add_and_mount(&entry, &table, system)?,
+            "present" | "absent_from_fstab" => fstab.update(&entry, is_wanted, system)?,
+            "mounted" => add_and_mount(&entry, &fstab, system)?,
             "ephemeral" => (mount_ephemeral(&entry, system)?, None),
             "remounted" => {
                 match arguments.value("opts").as_str() {
-                    "defaults" => table.apply(&mount_point, system)?,
+                    "defaults" => fstab.apply(&mount_point, system)?,
                     options => remount(Command::new("mount"), &mount_point, options, system)?,
                 }
                 (true, None)
             }
             // `absent` or `unmounted`.
             state => {
-                let (is_table_changed, backup) = match state {
-                    "absent" => table.update(&entry, is_wanted, system)?,
+                let (is_fstab_changed, backup) = match state {
+                    "absent" => fstab.update(&entry, is_wanted, system)?,
                     _ => (false, None),
                 };
                 let is_mounted = mounted_source(&mount_point).is_some();
@@ -117,7 +117,7 @@ impl Mount {
                 let is_removed = state == "absent"
                     && !system.check
                     && std::fs::remove_dir(Path::new(&mount_point)).is_ok();
-                (is_table_changed || is_mounted || is_removed, backup)
+                (is_fstab_changed || is_mounted || is_removed, backup)
             }
         };
         let given = |name: &str| arguments.text(name).map(|value| (name.to_owned(), value.into()));
@@ -135,7 +135,7 @@ impl Mount {
 }
 
 fn expanded_path(arguments: &Arguments) -> Result<String> {
-    Ok(arguments.need_path("path")?.display().to_string())
+    Ok(arguments.required_path("path")?.display().to_string())
 }
 
 /// A line of `/etc/fstab`.
@@ -170,7 +170,7 @@ impl Entry {
         all.map(|field| escaped(field))
     }
 
-    /// Whether a line is for the same mount point. Several swap spaces have the same one.
+    /// Whether a line is for the same mount point. Swap entries share a mount point, so their source must match too.
     fn is_for(&self, line: &str) -> bool {
         let fields: Vec<&str> = line.split_whitespace().collect();
         let [source, mount_point, kind, ..] = fields[..] else { return false };
@@ -200,16 +200,16 @@ fn unescaped(text: &str) -> String {
 }
 
 /// The file `/etc/fstab`, or the one that the task names.
-struct Table {
+struct Fstab {
     path: std::path::PathBuf,
     keeps_backup: bool,
 }
 
-impl Table {
+impl Fstab {
     /// A call of `mount` that reads this table.
     fn mount_command(&self) -> Command {
-        let is_usual = self.path == Path::new("/etc/fstab");
-        let option = (!is_usual).then(|| ["-T".to_owned(), self.path.display().to_string()]);
+        let is_default_path = self.path == Path::new("/etc/fstab");
+        let option = (!is_default_path).then(|| ["-T".to_owned(), self.path.display().to_string()]);
         Command::new("mount").args(option.into_iter().flatten())
     }
 
@@ -269,8 +269,8 @@ fn mounted_source(mount_point: &str) -> Option<String> {
         .map(|(source, _)| source)
 }
 
-/// Changes the options of a mounted file system. `defaults` stands for the options in the table that `mount` reads or,
-/// if the mount point is not in it, for the present ones.
+/// Changes the options of a mounted file system. `defaults` means the options in fstab or, if the mount point has no
+/// entry there, the current options.
 fn remount(mount: Command, mount_point: &str, options: &str, system: &System) -> Result<()> {
     let options = match options {
         "defaults" => "remount".to_owned(),
@@ -282,26 +282,26 @@ fn remount(mount: Command, mount_point: &str, options: &str, system: &System) ->
 /// Adds the entry to `/etc/fstab`, and mounts it. Returns whether something has changed, and the backup of the file.
 fn add_and_mount(
     entry: &Entry,
-    table: &Table,
+    fstab: &Fstab,
     system: &mut System,
 ) -> Result<(bool, Option<String>)> {
-    let old = system.read(&table.path)?;
+    let old = system.read(&fstab.path)?;
     let is_wanted = true;
-    let (is_table_changed, backup) = table.update(entry, is_wanted, system)?;
+    let (is_fstab_changed, backup) = fstab.update(entry, is_wanted, system)?;
     let is_folder_new =
         system.make_folders(Path::new(&entry.mount_point), &Attributes::default())?;
     let is_mounted = mounted_source(&entry.mount_point).is_some();
     let done = match is_mounted {
-        false => system.change(&table.mount_command().args([&entry.mount_point])).map(drop),
-        true if is_table_changed => table.apply(&entry.mount_point, system),
+        false => system.change(&fstab.mount_command().args([&entry.mount_point])).map(drop),
+        true if is_fstab_changed => fstab.apply(&entry.mount_point, system),
         true => Ok(()),
     };
     if let (Err(_), Some(old)) = (&done, old) {
         // A file system that cannot be mounted would stop the next boot.
-        system.write(&table.path, &old, &Attributes::default())?;
+        system.write(&fstab.path, &old, &Attributes::default())?;
     }
     done?;
-    Ok((is_table_changed || is_folder_new || !is_mounted, backup))
+    Ok((is_fstab_changed || is_folder_new || !is_mounted, backup))
 }
 
 /// Mounts the file system without an entry in `/etc/fstab`. As in Ansible, this always counts as a change.

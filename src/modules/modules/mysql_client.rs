@@ -19,16 +19,16 @@ pub const LOGIN_ARGUMENTS: &[Argument] = &[
     Argument::path("client_key").aliases(&["ssl_key"]),
 ];
 
-/// Without `ANSI_QUOTES` and `NO_BACKSLASH_ESCAPES`, which would change the meaning of quoted texts.
+/// Without `ANSI_QUOTES` and `NO_BACKSLASH_ESCAPES`, which would change the meaning of string literals.
 const SQL_MODE: &str = "SET SESSION sql_mode = 'STRICT_ALL_TABLES';\n";
 
 /// Asks for the version of the server, and whether it has the plugin `mysql_native_password`.
 const SERVER_QUERY: &str = "SELECT VERSION(), (SELECT COUNT(*) FROM information_schema.PLUGINS WHERE \
      PLUGIN_NAME = 'mysql_native_password' AND PLUGIN_STATUS = 'ACTIVE')";
 
-/// A server that accepts the login of a task.
+/// A client whose credentials the server has accepted.
 pub struct Client {
-    /// The home of the client programs. Its `.my.cnf` has the login, so that no process list shows the password.
+    /// `HOME` for the client programs. Its `.my.cnf` holds the credentials, to keep the password out of `ps`.
     home: TempDir,
     timeout: i64,
     /// Statements at the beginning of each connection.
@@ -54,9 +54,9 @@ impl Client {
         let options = option_file(arguments, user.as_deref(), password.as_deref());
         let connected = Self::log_in(arguments, &options, setup, system);
         connected.map_err(|error| match error.to_string() {
-            // Errors of statements have the number of a line.
+            // Unlike connection errors, SQL errors contain a line number.
             cause if cause.starts_with("ERROR ") && !cause.contains(" at line ") => {
-                let file = arguments.shown_path("config_file");
+                let file = arguments.display_path("config_file");
                 ModuleError::new(format!(
                     "unable to connect to database, check login_user and login_password are correct or {file} has the \
                      credentials: {cause}"
@@ -107,7 +107,7 @@ impl Client {
         Ok(client)
     }
 
-    /// Whether the server has at least one of these versions, depending on its kind.
+    /// Whether the server version is at least `mysql` or, for MariaDB, `mariadb`.
     pub fn is_at_least(&self, mysql: (u32, u32), mariadb: (u32, u32)) -> bool {
         self.version >= if self.is_mariadb { mariadb } else { mysql }
     }
@@ -117,7 +117,7 @@ impl Client {
         self.is_at_least((5, 7), (10, 2))
     }
 
-    /// A client program that logs in, by its names for MariaDB and MySQL.
+    /// Builds a command for a client program, with the credentials. `mariadb` and `mysql` are its alternative names.
     pub fn program(&self, mariadb: &str, mysql: &str, system: &System) -> Command {
         // New versions of MariaDB warn about the old names.
         let path = [mariadb, mysql].into_iter().find_map(|name| system.which(name));
@@ -198,7 +198,7 @@ fn option_file(arguments: &Arguments, user: Option<&str>, password: Option<&str>
     lines.join("\n")
 }
 
-/// A value in an option file.
+/// Quotes a value for an option file.
 fn quoted_option(value: &str) -> String {
     let mut text = String::from("\"");
     for c in value.chars() {
@@ -213,14 +213,14 @@ fn quoted_option(value: &str) -> String {
     text + "\""
 }
 
-/// The message of a client program. The program also prints the failed statement, and the server the part of it behind
-/// `near`. Both may have a password.
+/// Extracts the error message from a client's stderr. Omits the echoed statement and the excerpt after `near`, since
+/// both may contain a password.
 fn cause(stderr: &str) -> String {
     let message = stderr.lines().find(|line| line.starts_with("ERROR ")).unwrap_or(stderr);
     message.split(" near '").next().unwrap_or_default().trim().to_owned()
 }
 
-/// A value as the option `--batch` prints it.
+/// Unescapes a value in the output of `--batch`.
 fn unescaped(value: &str) -> String {
     let mut text = String::new();
     let mut chars = value.chars();
@@ -236,7 +236,7 @@ fn unescaped(value: &str) -> String {
     text
 }
 
-/// A text in a statement.
+/// Quotes a string as an SQL literal.
 pub fn quoted(text: &str) -> String {
     let mut literal = String::from("'");
     for c in text.chars() {
@@ -252,7 +252,7 @@ pub fn quoted(text: &str) -> String {
     literal + "'"
 }
 
-/// The name of a database, table or variable in a statement.
+/// Quotes the name of a database, table or variable as an SQL identifier.
 pub fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
@@ -262,7 +262,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_keep_their_meaning() {
+    fn strings_are_quoted_and_unescaped() {
         assert_eq!(quoted("it's a\\b\n"), r"'it\'s a\\b\n'");
         assert_eq!(identifier("a`b"), "`a``b`");
         assert_eq!(unescaped(r"a\tb\\n\0"), "a\tb\\n\0");

@@ -26,7 +26,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::flag("sql_log_bin").default("yes"),
     Argument::flag("check_implicit_admin"),
     Argument::flag("config_overrides_defaults"),
-    // Without effect: no shell reads the password, and the errors of all programs are found.
+    // Ignored: the password never passes through a shell, and a failure anywhere in the pipeline is detected.
     Argument::flag("pipefail"),
     Argument::flag("unsafe_login_password"),
     Argument::flag("use_shell"),
@@ -80,7 +80,7 @@ impl Module for MysqlDb {
         let client = Client::new(arguments, setup, system)?;
         let (existing, missing) = match is_all {
             true => (Vec::new(), Vec::new()),
-            false => divide_by_existence(&names, &client, system)?,
+            false => partition_by_existence(&names, &client, system)?,
         };
         let mut statements: Vec<String> = match state.as_str() {
             "absent" => {
@@ -117,8 +117,8 @@ impl Module for MysqlDb {
     }
 }
 
-/// Divides the names of databases into those that exist and the others.
-fn divide_by_existence(
+/// Partitions database names into existing and missing ones.
+fn partition_by_existence(
     names: &[String],
     client: &Client,
     system: &System,

@@ -2,7 +2,7 @@
 
 use super::mysql_client::{Client, quoted};
 use crate::error::Result;
-use crate::password_hash::sha256_digits;
+use crate::password_hash::sha256_crypt_digest;
 use crate::{Arguments, ModuleError};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
@@ -57,7 +57,7 @@ impl Authentication {
                     return Err(ModuleError::new("salt must be 20 characters long"));
                 }
                 // `005` means 5000 rounds.
-                let digits = sha256_digits(&password, salt.as_bytes(), 5000);
+                let digits = sha256_crypt_digest(&password, salt.as_bytes(), 5000);
                 Secret::Hash(format!("$A$005${salt}{digits}"))
             }
             (Secret::Text(password), _) if plugin == NATIVE => Secret::Hash(native_hash(&password)),
@@ -125,7 +125,7 @@ fn native_hash(password: &str) -> String {
 }
 
 /// Whether a text is the SHA-256 hash of a password. It begins with `$5$`, or with `$A$005$`, in which `005` is the
-/// number of rounds: thousands, in hexadecimal. The salt and the digits follow.
+/// number of rounds in thousands, in hex. The salt and the digest follow.
 fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
     let (rounds, rest) = match (hash.strip_prefix("$A$"), hash.strip_prefix("$5$")) {
         (Some(rest), _) => {
@@ -138,7 +138,7 @@ fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
         (None, None) => return false,
     };
     let Some((salt, digits)) = rest.split_at_checked(SALT_LENGTH) else { return false };
-    digits.trim_start_matches('$') == sha256_digits(password, salt.as_bytes(), rounds)
+    digits.trim_start_matches('$') == sha256_crypt_digest(password, salt.as_bytes(), rounds)
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Privileges of MySQL accounts: the argument `priv`, the answer to `SHOW GRANTS`, and the statements that change them.
+//! Privileges of MySQL accounts: the argument `priv`, the output of `SHOW GRANTS`, and the statements that change them.
 
 use super::mysql_client::identifier;
 use crate::error::Result;
@@ -6,8 +6,8 @@ use crate::{ModuleError, text_of};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The privileges for each object, which is named as in statements: `*.*` or `` `shop`.* ``. `GRANT` is the right to
-/// pass the others on. `USAGE` means no privilege, and is left out.
+/// The privileges for each object, which is named as in statements: `*.*` or `` `shop`.* ``. `GRANT` stands for
+/// `GRANT OPTION`. `USAGE` means no privilege, and is omitted.
 pub type Privileges = BTreeMap<String, BTreeSet<String>>;
 
 /// How a task changes the privileges of an account.
@@ -15,7 +15,7 @@ pub type Privileges = BTreeMap<String, BTreeSet<String>>;
 pub enum PrivilegeMode {
     /// The account has the wanted privileges and no others.
     Replace,
-    /// The account has the wanted privileges besides its others.
+    /// The account has the wanted privileges in addition to its existing ones.
     Append,
     /// The account has none of the wanted privileges.
     Subtract,
@@ -44,7 +44,7 @@ pub fn parse_privileges(value: &Value) -> Result<Privileges> {
     let mut privileges = Privileges::new();
     for (object, list) in entries {
         let parsed = parse_list(&list);
-        // The names become part of SQL statements, and must not add others.
+        // Prevents SQL injection: the names are inserted into statements unquoted.
         let is_name = |c: char| c.is_ascii_alphabetic() || c == ' ' || c == '_';
         let is_valid =
             |name: &String| name.split('(').next().unwrap_or_default().chars().all(is_name);
@@ -62,7 +62,7 @@ fn invalid(text: &str) -> ModuleError {
     ))
 }
 
-/// `` `db`.* `` for `db.*`, and `` FUNCTION `db`.`f` `` for `FUNCTION db.f`.
+/// Quotes an object name: `db.*` becomes `` `db`.* ``, and `FUNCTION db.f` becomes `` FUNCTION `db`.`f` ``.
 fn parse_object(text: &str) -> String {
     let (kind, name) = match text.split_once(' ') {
         Some(("FUNCTION", name)) => ("FUNCTION ", name),
@@ -103,7 +103,7 @@ fn parse_list(text: &str) -> BTreeSet<String> {
             name => name,
         };
         let Some(columns) = columns else { return name };
-        // The servers ignore the case of columns.
+        // The servers ignore the case of column names.
         let column = |column: &str| identifier(column.trim().trim_matches('`')).to_lowercase();
         let columns: BTreeSet<String> =
             columns.trim().trim_end_matches(')').split(',').map(column).collect();
@@ -112,7 +112,7 @@ fn parse_list(text: &str) -> BTreeSet<String> {
     parts.map(normal).filter(|name| !name.is_empty() && name != "USAGE").collect()
 }
 
-/// Parses the answer to `SHOW GRANTS`. Roles are left out.
+/// Parses the output of `SHOW GRANTS`. Roles are left out.
 pub fn parse_grants<'a>(lines: impl IntoIterator<Item = &'a str>) -> Privileges {
     let mut privileges = Privileges::new();
     for line in lines {
@@ -141,9 +141,9 @@ pub fn has_list_for_all(current: &Privileges, wanted: &Privileges) -> bool {
     wanted.iter().any(|(object, wants)| has_all(wants) && is_list(object))
 }
 
-/// Replaces complete lists of privileges by `ALL`. `known` is the answer to `SHOW PRIVILEGES`: names, and the kinds of
+/// Replaces complete lists of privileges by `ALL`. `known` is the output of `SHOW PRIVILEGES`: names, and the kinds of
 /// their objects.
-pub fn shorten_lists(privileges: &mut Privileges, known: &[Vec<String>]) {
+pub fn collapse_to_all(privileges: &mut Privileges, known: &[Vec<String>]) {
     for (object, has) in privileges {
         let is_routine = object.starts_with("FUNCTION ") || object.starts_with("PROCEDURE ");
         let names = |row: &Vec<String>| match &row[..] {
@@ -224,7 +224,7 @@ pub fn privilege_changes(
         }
         if !revoke.is_empty() {
             revocations.push(format!("REVOKE {} ON {object} FROM {account}", list(&revoke)));
-            // Grants them again, since the revoked privileges can include them: `ALL`, or another name of the same one.
+            // Grants them again, since the `REVOKE` may cover them, through `ALL` or a synonym.
             revocations.extend(grant);
         }
     }
@@ -256,7 +256,7 @@ mod tests {
     const ACCOUNT: &str = "'bob'@'%'";
     const IS_ROOT: bool = false;
 
-    /// Answers of MariaDB 10.11 to `SHOW GRANTS`.
+    /// The output of `SHOW GRANTS` on MariaDB 10.11.
     const GRANTS: &[&str] = &[
         "GRANT USAGE ON *.* TO `bob`@`%` IDENTIFIED BY PASSWORD '*EE0D72C1085C46C5278932678FBE2C6A782821B4'",
         "GRANT `reader` TO `bob`@`%`",
@@ -320,7 +320,7 @@ mod tests {
         assert_eq!(has, wanted);
     }
 
-    /// The answers have the form of MySQL 8, with fewer privileges.
+    /// The output has the format of MySQL 8, with fewer privileges.
     #[test]
     fn a_complete_list_of_privileges_is_all() {
         let known = [
@@ -347,7 +347,7 @@ mod tests {
             let wanted = json!({ "*.*": "ALL,GRANT", "FUNCTION shop.f": "ALL" });
             let wanted = parse_privileges(&wanted).unwrap();
             assert!(has_list_for_all(&current, &wanted));
-            shorten_lists(&mut current, &known);
+            collapse_to_all(&mut current, &known);
             privilege_changes(&current, &wanted, PrivilegeMode::Replace, ACCOUNT, IS_ROOT)
         };
         assert_eq!(changes("AUDIT_ADMIN,XA_RECOVER_ADMIN"), [""; 0]);
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn other_texts_than_privileges_are_refused() {
+    fn invalid_privilege_strings_are_rejected() {
         for value in ["shop.*", "shop.*:SELECT; DROP DATABASE shop"] {
             assert!(parse_privileges(&json!(value)).is_err(), "{value}");
         }

@@ -2,7 +2,7 @@ use super::mysql_client::{Client, LOGIN_ARGUMENTS, identifier, quoted};
 use super::mysql_password::Authentication;
 use super::mysql_privileges::{
     PrivilegeMode, Privileges, has_list_for_all, parse_grants, parse_privileges, privilege_changes,
-    shorten_lists,
+    collapse_to_all,
 };
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
@@ -37,7 +37,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::flag("sql_log_bin").default("yes"),
     Argument::flag("force_context"),
     Argument::flag("check_implicit_admin"),
-    // Without effect: the servers ignore the case of columns.
+    // Ignored: the servers ignore the case of column names.
     Argument::flag("column_case_sensitive"),
 ];
 
@@ -110,14 +110,14 @@ impl Module for MysqlUser {
         // These statements run last and in one connection: they may change the account with which the task logs in.
         client.change(&statements, system)?;
         let changed = !done.is_empty();
-        let has_new_password = done.contains(&NEW_PASSWORD);
+        let has_new_password = done.contains(&PASSWORD_UPDATED);
         let message = done.pop().unwrap_or("User unchanged");
         let outcome = outcome.with("msg", message).with("password_changed", has_new_password);
         Ok(Outcome { changed, ..outcome })
     }
 }
 
-const NEW_PASSWORD: &str = "Password updated";
+const PASSWORD_UPDATED: &str = "Password updated";
 
 /// Statements for the beginning of each connection.
 fn setup_statements(arguments: &Arguments) -> String {
@@ -164,7 +164,7 @@ fn hash_column(client: &Client) -> &'static str {
 struct WantedAccount {
     privileges: Option<Privileges>,
     mode: PrivilegeMode,
-    /// The requirements for connections. As in Ansible, a task without `tls_requires` removes those of the account.
+    /// The TLS requirements. As in Ansible, a task without `tls_requires` removes those of the account.
     tls: Property,
     limits: Option<Property>,
     is_locked: Option<bool>,
@@ -287,7 +287,7 @@ impl Account<'_> {
         self.client.change(&statements, system)
     }
 
-    /// The statements for what differs besides the privileges, with messages about them.
+    /// The statements that update everything except the privileges, each with its result message.
     fn changes(
         &self,
         authentication: Option<&Authentication>,
@@ -309,7 +309,7 @@ impl Account<'_> {
         };
         let mut changes = Vec::new();
         if let Some(new) = authentication.filter(|new| !new.is_stored(plugin, hash)) {
-            changes.push((new.change(&name, self.client), NEW_PASSWORD));
+            changes.push((new.change(&name, self.client), PASSWORD_UPDATED));
         }
         if has_tls == "0" {
             changes.push((self.alter(&wanted.tls), "TLS requires updated"));
@@ -345,12 +345,12 @@ impl Account<'_> {
         Ok(has_changed.then_some("Privileges updated"))
     }
 
-    /// The privileges of the account, with `ALL` in the same places as in the wanted ones.
+    /// The privileges of the account, with complete lists collapsed to `ALL` if `wanted` uses `ALL`.
     fn privileges(&self, wanted: &Privileges, system: &System) -> Result<Privileges> {
         let rows = self.client.query(&format!("SHOW GRANTS FOR {}", self.name()), system)?;
         let mut privileges = parse_grants(rows.iter().flatten().map(String::as_str));
         if has_list_for_all(&privileges, wanted) {
-            shorten_lists(&mut privileges, &self.client.query("SHOW PRIVILEGES", system)?);
+            collapse_to_all(&mut privileges, &self.client.query("SHOW PRIVILEGES", system)?);
         }
         Ok(privileges)
     }

@@ -12,7 +12,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::text("mode").default("global").one_of(&["global", "persist", "persist_only"]),
 ];
 
-/// Query for a value that MySQL keeps for its next start. ` = ` and the name of the variable follow.
+/// Query for a value that MySQL persists across restarts. The caller appends ` = ` and the variable's name.
 const PERSISTED_VALUE: &str =
     "SELECT VARIABLE_VALUE FROM performance_schema.persisted_variables WHERE VARIABLE_NAME";
 
@@ -76,7 +76,7 @@ fn is_number(text: &str) -> bool {
 
 /// Whether two values are the same text or number: `1` and `1.0` are.
 fn is_same_value(one: &str, other: &str) -> bool {
-    // Floating-point numbers cannot tell all integers of 64 bits apart.
+    // Floating-point numbers cannot represent all 64-bit integers exactly.
     let integer = |text: &str| text.trim().parse::<i128>().ok();
     if let (Some(one), Some(other)) = (integer(one), integer(other)) {
         return one == other;

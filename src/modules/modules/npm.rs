@@ -69,7 +69,7 @@ impl Module for Npm {
             let packages = listed["dependencies"].as_object();
             packages.is_some_and(|packages| !packages.values().any(is_broken))
         };
-        let is_as_wanted = match &name {
+        let is_satisfied = match &name {
             Some(name) => is_installed(name),
             None => is_complete(),
         };
@@ -78,7 +78,7 @@ impl Module for Npm {
                 let name = name.as_deref().unwrap_or_default();
                 listed["dependencies"][name].is_object().then_some("uninstall")
             }
-            _ if !is_as_wanted => Some("install"),
+            _ if !is_satisfied => Some("install"),
             "latest" => {
                 let outdated = system.query(&npm_command(&["outdated", "--json"], arguments))?;
                 let outdated: Value = serde_json::from_slice(&outdated.stdout).unwrap_or_default();
@@ -97,7 +97,7 @@ impl Module for Npm {
     }
 }
 
-/// Whether npm lists a package that is missing, or has another version than required.
+/// Whether npm lists a package that is missing, or has the wrong version.
 fn is_broken(package: &Value) -> bool {
     package["missing"] == true || !matches!(package["invalid"], Value::Null | Value::Bool(false))
 }
@@ -229,7 +229,7 @@ fn gem_versions(
 
 fn install_command(name: &str, version: Option<&str>, arguments: &Arguments) -> Result<Command> {
     let flag = |name: &str, option: &'static str| arguments.flag(name).then_some(option);
-    let not = |name: &str, option: &'static str| (!arguments.flag(name)).then_some(option);
+    let unless_flag = |name: &str, option: &'static str| (!arguments.flag(name)).then_some(option);
     let repository = arguments.text("repository");
     // `--user-install` and `--install-dir` exclude each other.
     let is_for_user = arguments.flag("user_install") && arguments.path("install_dir").is_none();
@@ -241,12 +241,12 @@ fn install_command(name: &str, version: Option<&str>, arguments: &Arguments) -> 
         .args(flag("norc", "--norc"))
         .args(version.into_iter().flat_map(|version| ["--version", version]))
         .args(repository.into_iter().flat_map(|source| ["--source".to_owned(), source]))
-        .args(not("include_dependencies", "--ignore-dependencies"))
+        .args(unless_flag("include_dependencies", "--ignore-dependencies"))
         .args([user])
         .args(path_option("--install-dir", "install_dir", arguments))
         .args(path_option("--bindir", "bindir", arguments))
         .args(flag("pre_release", "--pre"))
-        .args(not("include_doc", "--no-document"))
+        .args(unless_flag("include_doc", "--no-document"))
         .args(flag("env_shebang", "--env-shebang"))
         .args([source.as_deref().unwrap_or(name)])
         .args(flag("force", "--force"))
@@ -258,7 +258,7 @@ fn uninstall_command(name: &str, arguments: &Arguments) -> Result<Command> {
         Some(version) => vec!["--version".to_owned(), version],
         None => vec!["--all".to_owned()],
     };
-    // With `--executable`, gem removes the programs of the package, too, and does not ask.
+    // With `--executable`, gem also removes the package's executables, without prompting.
     Ok(gem_command(arguments)?
         .args(["uninstall"])
         .args(arguments.flag("norc").then_some("--norc"))

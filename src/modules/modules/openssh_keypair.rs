@@ -27,7 +27,7 @@ impl Module for OpensshKeypair {
                 Argument::text("passphrase"),
                 Argument::flag("force"),
                 Argument::text("regenerate").default("partial_idempotence").one_of(REGENERATE),
-                // Without effect: `ssh-keygen` always creates the keys, in its usual format.
+                // Ignored: `ssh-keygen` always creates the keys, in its default format.
                 Argument::text("backend").one_of(&["auto", "cryptography", "opensshbin"]),
                 Argument::text("private_key_format").one_of(&["auto", "ssh"]),
             ],
@@ -37,7 +37,7 @@ impl Module for OpensshKeypair {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path = arguments.need_path("path")?;
+        let path = arguments.required_path("path")?;
         let public_path = PathBuf::from(format!("{}.pub", path.display()));
         let kind = arguments.value("type");
         let size = size(&kind, arguments.integer("size"))?;
@@ -56,16 +56,16 @@ impl Module for OpensshKeypair {
     }
 }
 
-/// The size in bits that a task wants, or the usual one.
+/// Validates the key size in bits, or returns the default for the key type.
 fn size(kind: &str, given: Option<i64>) -> Result<i64> {
-    let (usual, allowed) = match kind {
+    let (default_size, allowed) = match kind {
         "rsa" => (4096, "at least 1024"),
         "dsa" => (1024, "1024"),
         "ecdsa" => (256, "256, 384 or 521"),
         // These keys ignore the argument.
         _ => return Ok(256),
     };
-    let size = given.unwrap_or(usual);
+    let size = given.unwrap_or(default_size);
     let is_allowed = match kind {
         "rsa" => size >= 1024,
         "dsa" => size == 1024,
@@ -75,7 +75,8 @@ fn size(kind: &str, given: Option<i64>) -> Result<i64> {
     is_allowed.then_some(size).ok_or_else(message)
 }
 
-/// Creates a private key, unless the file has one that fits. Returns its public key, and whether the file has changed.
+/// Creates a private key, unless the file has one of the right type and size. Returns its public key, and whether
+/// the file has changed.
 fn save_private_key(
     path: &Path,
     kind: &str,
@@ -93,8 +94,8 @@ fn save_private_key(
             )?,
             Some(key) => {
                 let found = KeyDescription::new(&key, system)?;
-                let fits = found.kind == kind && found.size == size;
-                if fits || !regenerate.replaces_different("Key has wrong type and/or size.")? {
+                let is_match = found.kind == kind && found.size == size;
+                if is_match || !regenerate.replaces_different("Key has wrong type and/or size.")? {
                     return Ok((key, system.set_attributes(path, &attributes)?));
                 }
             }

@@ -12,7 +12,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, tex
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// A request for a certificate.
+/// A certificate signing request (CSR).
 pub struct OpensslCsr;
 
 /// The arguments for single attributes of the subject, and the names of these attributes.
@@ -112,7 +112,7 @@ impl Module for OpensslCsr {
     }
 }
 
-/// The names and texts of the subject's attributes, as in the task.
+/// The names and values of the subject's attributes, as in the task.
 fn subject(arguments: &Arguments) -> Result<Vec<(String, String)>> {
     let single = ATTRIBUTES.iter().filter_map(|(argument, name)| {
         let text = arguments.text(argument).filter(|text| !text.is_empty())?;
@@ -167,8 +167,8 @@ fn save(
     };
     let subject = DistinguishedName::new(subject.iter().map(attribute).collect::<Result<_>>()?)?;
     let extensions = extensions(alt_names, &key.public_key, arguments)?;
-    let found = system.read(&arguments.need_path("path")?)?;
-    let fits = match found.and_then(|found| Document::read_request(&found)) {
+    let found = system.read(&arguments.required_path("path")?)?;
+    let is_up_to_date = match found.and_then(|found| Document::read_request(&found)) {
         Some(found) if !arguments.flag("force") => {
             let is_ordered = arguments.has("subject_ordered");
             has_subject(&found, &subject, is_ordered)
@@ -179,7 +179,7 @@ fn save(
         _ => false,
     };
     let digest = arguments.value("digest");
-    let new = (!fits).then(|| request(&subject, &extensions, &key, &digest, system)).transpose()?;
+    let new = (!is_up_to_date).then(|| request(&subject, &extensions, &key, &digest, system)).transpose()?;
     update_key_file("csr", new, &arguments.attributes()?, arguments, system)
 }
 
@@ -294,8 +294,8 @@ fn extensions(
     Ok(extensions)
 }
 
-fn encode_names(names: &[String], what: &str) -> Result<Vec<Vec<u8>>> {
-    names.iter().map(|name| encode_general_name(name, what)).collect()
+fn encode_names(names: &[String], description: &str) -> Result<Vec<Vec<u8>>> {
+    names.iter().map(|name| encode_general_name(name, description)).collect()
 }
 
 fn key_usage(usages: &[String]) -> Result<Vec<u8>> {

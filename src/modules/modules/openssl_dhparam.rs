@@ -23,7 +23,7 @@ impl Module for OpensslDhParam {
         if arguments.value("state") == "absent" {
             return Ok(remove_key_file(arguments, system)?.with("size", size));
         }
-        let fits = match system.read(&arguments.need_path("path")?)? {
+        let is_up_to_date = match system.read(&arguments.required_path("path")?)? {
             Some(found) if !arguments.flag("force") => {
                 let command = Command::new("openssl").args(["dhparam", "-noout", "-text"]);
                 let output = query_openssl(&command.stdin(found), system)?;
@@ -31,11 +31,11 @@ impl Module for OpensslDhParam {
             }
             _ => false,
         };
-        let new = if fits {
+        let new = if is_up_to_date {
             None
         } else {
-            // `change` may take longer than `query`, and large parameters need many minutes. Check mode does not create
-            // them.
+            // Uses `change` for its longer timeout, since large parameters take many minutes. It does nothing in check
+            // mode.
             let command = Command::new("openssl").args(["dhparam", &size.to_string()]);
             let output = system.change(&command).map_err(|error| error.with_package("openssl"))?;
             Some(output.stdout)

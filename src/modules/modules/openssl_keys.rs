@@ -15,9 +15,9 @@ use x509_parser::prelude::{FromDer as _, SubjectPublicKeyInfo};
 /// The digests for signatures.
 pub const DIGESTS: &[&str] = &["md5", "sha1", "sha256", "sha384", "sha512"];
 
-/// Passphrases reach programs in variables, since all users of the host can read arguments.
-const PASSPHRASE: &str = "MESOFORM_PASSPHRASE";
-const NEW_PASSPHRASE: &str = "MESOFORM_NEW_PASSPHRASE";
+/// Passphrases are passed in environment variables, since all users of the host can read command lines.
+const PASSPHRASE_VARIABLE: &str = "MESOFORM_PASSPHRASE";
+const NEW_PASSPHRASE_VARIABLE: &str = "MESOFORM_NEW_PASSPHRASE";
 
 /// Types of keys, by the algorithm of the public key.
 const TYPES: &[(&str, &str)] = &[
@@ -53,7 +53,7 @@ const CURVES: &[(&str, &str, u64)] = &[
     ("1.3.132.0.39", "sect571r1", 571),
 ];
 
-/// Signatures: the type of the key, the digest, and the object identifier of both. Some keys have their own digest.
+/// Signature algorithms: key type, digest and OID. The digest is empty for EdDSA, which has a fixed one.
 const SIGNATURES: &[(&str, &str, &str)] = &[
     ("RSA", "md5", "1.2.840.113549.1.1.4"),
     ("RSA", "sha1", "1.2.840.113549.1.1.5"),
@@ -111,8 +111,8 @@ impl PrivateKey {
             return Ok(None);
         }
         let command = Command::new("openssl")
-            .args(["pkey", "-passin", &format!("env:{PASSPHRASE}"), "-pubout", "-outform", "DER"])
-            .env(PASSPHRASE, &passphrase)
+            .args(["pkey", "-passin", &format!("env:{PASSPHRASE_VARIABLE}"), "-pubout", "-outform", "DER"])
+            .env(PASSPHRASE_VARIABLE, &passphrase)
             .stdin(pem.clone());
         let output = query_openssl(&command, system)?;
         let public_key = PublicKey::read(&output.stdout).filter(|_| output.is_success());
@@ -122,11 +122,11 @@ impl PrivateKey {
     /// The key in PEM, with `options` of `openssl pkey` for the format. A passphrase needs a cipher among them.
     pub fn convert(&self, options: &[&str], passphrase: &str, system: &System) -> Result<Vec<u8>> {
         let command = Command::new("openssl")
-            .args(["pkey", "-passin", &format!("env:{PASSPHRASE}")])
-            .args(["-passout", &format!("env:{NEW_PASSPHRASE}")])
+            .args(["pkey", "-passin", &format!("env:{PASSPHRASE_VARIABLE}")])
+            .args(["-passout", &format!("env:{NEW_PASSPHRASE_VARIABLE}")])
             .args(options)
-            .env(PASSPHRASE, &self.passphrase)
-            .env(NEW_PASSPHRASE, passphrase)
+            .env(PASSPHRASE_VARIABLE, &self.passphrase)
+            .env(NEW_PASSPHRASE_VARIABLE, passphrase)
             .stdin(self.pem.clone());
         openssl_output(&command, system)
     }
@@ -136,7 +136,7 @@ impl PrivateKey {
         let algorithm = self.signature_algorithm(digest)?;
         let folder = private_folder()?;
         let file = write_for_program(&folder, "body", body)?;
-        let passphrase = format!("env:{PASSPHRASE}");
+        let passphrase = format!("env:{PASSPHRASE_VARIABLE}");
         let command = if self.public_key.kind.starts_with("Ed") {
             Command::new("openssl")
                 .args(["pkeyutl", "-sign", "-rawin", "-passin", &passphrase])
@@ -146,12 +146,12 @@ impl PrivateKey {
                 .args(["dgst", &format!("-{digest}"), "-passin", &passphrase])
                 .args(["-sign", "/dev/stdin", &file])
         };
-        let command = command.env(PASSPHRASE, &self.passphrase).stdin(self.pem.clone());
+        let command = command.env(PASSPHRASE_VARIABLE, &self.passphrase).stdin(self.pem.clone());
         let signature = openssl_output(&command, system)?;
         Ok(der::sequence(&[body, &algorithm, &der::bit_string(&signature)]))
     }
 
-    /// The algorithm of [`Self::sign`], as certificates contain it.
+    /// The DER-encoded `AlgorithmIdentifier` for [`Self::sign`].
     pub fn signature_algorithm(&self, digest: &str) -> Result<Vec<u8>> {
         let kind = self.public_key.kind;
         let known = SIGNATURES
@@ -173,16 +173,16 @@ fn is_encrypted(pem: &[u8]) -> bool {
     text.lines().any(|line| headers.contains(&line.trim_end()))
 }
 
-/// A public key, and what results show of it.
+/// A public key, with the details that task results report.
 #[derive(Clone)]
 pub struct PublicKey {
     /// The `SubjectPublicKeyInfo`.
     pub der: Vec<u8>,
     /// As in the argument `type` of `openssl_privatekey`. `unknown` for other types.
     pub kind: &'static str,
-    /// The key without its type.
+    /// The raw `subjectPublicKey`, without the algorithm.
     pub bits: Vec<u8>,
-    /// The size, the curve and the numbers, with Ansible's names.
+    /// The size, curve and key parameters, under Ansible's field names.
     pub data: Map<String, Value>,
 }
 
@@ -236,13 +236,13 @@ impl PublicKey {
         Some(Self { der: der.to_vec(), kind, bits, data })
     }
 
-    /// The identifier of the key in certificates.
+    /// The subject key identifier.
     pub fn identifier(&self) -> Vec<u8> {
         use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
         digest(&SHA1_FOR_LEGACY_USE_ONLY, &self.bits).as_ref().to_vec()
     }
 
-    /// Whether a signature is from the private key. `algorithm` is the object identifier of key type and digest.
+    /// Verifies a signature with this key. `algorithm` is the OID of the signature algorithm.
     pub fn has_signed(
         &self,
         body: &[u8],
@@ -272,13 +272,13 @@ impl PublicKey {
     }
 }
 
-/// The numbers in a sequence. `None` if it has another length.
+/// The integers in a DER sequence. `None` unless there are exactly `COUNT`.
 fn numbers<const COUNT: usize>(sequence: &[u8]) -> Option<[&[u8]; COUNT]> {
     let found: Vec<&[u8]> = der::elements(sequence).iter().map(|number| number.data).collect();
     found.try_into().ok()
 }
 
-/// A number for a result. JSON has none beyond 64 bits, so these are texts.
+/// Converts a big-endian integer to JSON. Values that exceed 64 bits become decimal strings.
 pub fn number_value(bytes: &[u8]) -> Value {
     let digits = BigUint::from_bytes_be(bytes).to_string();
     match digits.parse::<u64>() {

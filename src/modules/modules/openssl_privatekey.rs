@@ -126,7 +126,7 @@ impl WantedKey {
 
     /// Writes the key, unless the file has one that the task keeps.
     fn save(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let found = system.read(&arguments.need_path("path")?)?;
+        let found = system.read(&arguments.required_path("path")?)?;
         let read = |pem| PrivateKey::read(pem, self.passphrase.clone(), system);
         let existing = found.clone().map(read).transpose()?.flatten();
         let action = self.action(found.as_deref(), existing.as_ref(), arguments)?;
@@ -161,7 +161,7 @@ impl WantedKey {
             )?;
             return Ok(Action::Generate);
         };
-        if !self.fits(existing)
+        if !self.matches_key(existing)
             && regenerate.replaces_different("Key has wrong type and/or size.")?
         {
             return Ok(Action::Generate);
@@ -179,7 +179,7 @@ impl WantedKey {
     }
 
     /// Whether type, size and curve of a key are as in the task.
-    fn fits(&self, key: &PrivateKey) -> bool {
+    fn matches_key(&self, key: &PrivateKey) -> bool {
         let data = &key.public_key.data;
         let has_size = match self.kind.as_str() {
             "RSA" | "DSA" => data.get("size").and_then(Value::as_u64) == Some(self.size),
@@ -224,7 +224,7 @@ impl WantedKey {
     }
 }
 
-/// Whether a PEM file has a key in the format PKCS #8, and not in the one of its type.
+/// Whether a PEM file has a key in PKCS #8 rather than the traditional format of its type.
 fn is_pkcs8(pem: &[u8]) -> bool {
     let text = String::from_utf8_lossy(pem);
     let first = text.lines().find(|line| line.starts_with("-----BEGIN ")).unwrap_or_default();

@@ -50,15 +50,15 @@ impl Module for OpensslPublicKey {
 
 fn save(format: &str, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let key = input_key("privatekey", "private key", arguments, system)?.public_key;
-    let found = system.read(&arguments.need_path("path")?)?.unwrap_or_default();
-    let (wanted, fits) = if format == "OpenSSH" {
+    let found = system.read(&arguments.required_path("path")?)?.unwrap_or_default();
+    let (wanted, is_up_to_date) = if format == "OpenSSH" {
         let wanted = to_openssh(&key)?;
-        let fits = without_comment(&found) == wanted;
-        (wanted, fits)
+        let is_up_to_date = without_comment(&found) == wanted;
+        (wanted, is_up_to_date)
     } else {
         (der::to_pem("PUBLIC KEY", &key.der), der::from_pem(&found).as_ref() == Some(&key.der))
     };
-    let new = (!fits || arguments.flag("force")).then(|| wanted.into_bytes());
+    let new = (!is_up_to_date || arguments.flag("force")).then(|| wanted.into_bytes());
     let outcome = update_key_file("publickey", new, &arguments.attributes()?, arguments, system)?;
     Ok(outcome.with("fingerprint", fingerprints(&key.der)))
 }

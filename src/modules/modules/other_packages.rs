@@ -30,10 +30,10 @@ struct PackageManager<'a> {
     update: &'a [&'a str],
     /// Installs the newest versions of all installed packages.
     upgrade: &'a [&'a str],
-    /// Parts of the output of `install`, `update` and `upgrade` if there was nothing to do.
-    unchanged: &'a [&'a str],
-    /// The packages that were installed by name, separated by white space. Dependencies count as missing, since the
-    /// package manager removes them with the last package that needs them. `None`: all installed packages count.
+    /// Substrings in the output of `install`, `update` and `upgrade` that mean there was nothing to do.
+    no_change_markers: &'a [&'a str],
+    /// apk's world file: the explicitly installed packages, separated by whitespace. Mere dependencies count as
+    /// missing, since apk removes them once nothing needs them. If `None`, all installed packages count.
     world: Option<String>,
 }
 
@@ -53,8 +53,8 @@ impl PackageManager<'_> {
         };
         // To install or remove `*` would mean all packages.
         let names: Vec<String> = given.iter().filter(|name| *name != "*").cloned().collect();
-        let has_all = names.len() < given.len();
-        let upgrades_all = arguments.flag("upgrade") || (has_all && state == "latest");
+        let has_wildcard = names.len() < given.len();
+        let upgrades_all = arguments.flag("upgrade") || (has_wildcard && state == "latest");
         if !upgrades_all {
             return self.change_packages(&names, &state, refreshed, system);
         }
@@ -82,13 +82,13 @@ impl PackageManager<'_> {
         for name in names {
             let (program, query) = self.query.split_first().unwrap_or((&self.program, &[]));
             // `name=1.2` or `name>1.2`
-            let plain = name.split(['=', '<', '>', '~']).next().unwrap_or(name);
-            let query = Command::new(program).args(query).args([plain]);
+            let unversioned = name.split(['=', '<', '>', '~']).next().unwrap_or(name);
+            let query = Command::new(program).args(query).args([unversioned]);
             let is_installed =
-                system.query(&query)?.is_success() && (is_removal || self.is_in_world(plain));
+                system.query(&query)?.is_success() && (is_removal || self.is_in_world(unversioned));
             let must_change = is_installed == is_removal;
             // The installed version may not be the one that the task wants.
-            let may_change = !is_removal && (state == "latest" || plain != name);
+            let may_change = !is_removal && (state == "latest" || unversioned != name);
             if must_change || may_change {
                 is_change_certain |= must_change;
                 names_to_change.push(name.as_str());
@@ -122,7 +122,7 @@ impl PackageManager<'_> {
             .with("stderr", output.error_text()))
     }
 
-    /// Whether a package was installed by name. Its entry can have a version or a repository: `jq=1.7`, `jq@edge`.
+    /// Whether a package was installed explicitly. Its entry can have a version or a repository: `jq=1.7`, `jq@edge`.
     fn is_in_world(&self, name: &str) -> bool {
         let is_entry = |entry: &str| {
             let rest = entry.strip_prefix(name);
@@ -133,7 +133,7 @@ impl PackageManager<'_> {
 
     /// Whether an output says that there was nothing to do. apk prints `OK:` after changes, too.
     fn is_unchanged(&self, text: &str) -> bool {
-        self.unchanged.iter().any(|part| text.contains(part))
+        self.no_change_markers.iter().any(|part| text.contains(part))
             && !text.contains("Upgrading ")
             && !text.contains("Installing ")
     }
@@ -168,7 +168,7 @@ impl Module for Apk {
             true => &["upgrade", "--available"],
             false => &["upgrade"],
         };
-        let world = system.read_text(&arguments.need_path("world")?)?;
+        let world = system.read_text(&arguments.required_path("world")?)?;
         let manager = PackageManager {
             program: "apk",
             options,
@@ -178,7 +178,7 @@ impl Module for Apk {
             remove: &["del", "--purge"],
             update: &["add", "--upgrade"],
             upgrade,
-            unchanged: &["OK:"],
+            no_change_markers: &["OK:"],
             world,
         };
         manager.apply(arguments, system)
@@ -225,7 +225,7 @@ impl Module for Zypper {
             remove: &["remove"],
             update: &install,
             upgrade: &["update", "--auto-agree-with-licenses"],
-            unchanged: &["Nothing to do"],
+            no_change_markers: &["Nothing to do"],
             world: None,
         };
         manager.apply(arguments, system)
@@ -263,7 +263,7 @@ impl Module for Pacman {
             remove: &["--remove"],
             update: &["--sync", "--needed"],
             upgrade: &["--sync", "--sysupgrade"],
-            unchanged: &["there is nothing to do"],
+            no_change_markers: &["there is nothing to do"],
             world: None,
         };
         manager.apply(arguments, system)

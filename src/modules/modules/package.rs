@@ -16,8 +16,8 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::text("use").default("auto"),
 ];
 
-/// The arguments of all package managers. The module of the host's manager checks their values, and does not get those
-/// that it does not know.
+/// The arguments of all package managers. The host's package module receives only the ones that it declares, and
+/// validates their values.
 static MANAGER_ARGUMENTS: LazyLock<Vec<Argument>> = LazyLock::new(|| {
     let mut arguments: Vec<Argument> = Vec::new();
     for argument in MANAGERS.iter().flat_map(|manager| manager.arguments().concat()) {

@@ -57,7 +57,7 @@ impl Module for PamLimits {
         let (item, value) = (&names[2], arguments.value("value"));
         let wanted = number(item, &value).ok_or_else(|| invalid_value(item, &value))?;
         let (use_max, use_min) = (arguments.flag("use_max"), arguments.flag("use_min"));
-        let path = arguments.need_path("dest")?;
+        let path = arguments.required_path("dest")?;
         let old = system.read_text(&path)?.unwrap_or_default();
         let mut lines: Vec<String> = old.lines().map(str::to_owned).collect();
         let is_match = |line: &&mut String| {
@@ -70,14 +70,14 @@ impl Module for PamLimits {
             let fields = line.split('#').next().unwrap_or_default();
             let existing = fields.split_whitespace().nth(3).unwrap_or_default();
             let order = number(item, existing).and_then(|number| number.partial_cmp(&wanted));
-            let stays = match order {
+            let keeps_existing = match order {
                 Some(Ordering::Greater) => use_max,
                 Some(Ordering::Less) => use_min,
                 // `unlimited` and `infinity` are the same number.
                 Some(Ordering::Equal) if use_max || use_min => true,
                 _ => existing == value,
             };
-            if !stays {
+            if !keeps_existing {
                 if let Some((_, old)) = line.split_once('#').filter(|_| comment.is_empty()) {
                     comment = old.to_owned();
                 }
@@ -119,7 +119,7 @@ fn invalid_value(item: &str, value: &str) -> ModuleError {
             "either be 'unlimited', 'infinity' or -1, all of which indicate no limit, or a limit of 0 or larger"
         }
     };
-    // Ansible's message begins with a blank, too.
+    // Ansible's message also has a leading space.
     ModuleError::new(format!(
         " Value of '{value}' for item '{item}' is invalid. Value must {allowed}. Refer to the limits.conf(5) manual \
          pages for more details."

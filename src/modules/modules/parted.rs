@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 /// A partition of a disk.
 pub struct Parted;
 
-/// The first version of parted with the option `--fix`, which adapts the table of a disk that was enlarged.
-const FIX_SINCE: [u32; 3] = [3, 4, 64];
+/// The first version of parted with the option `--fix`, which repairs the partition table of an enlarged disk.
+const MIN_VERSION_WITH_FIX: [u32; 3] = [3, 4, 64];
 
 impl Module for Parted {
     fn names(&self) -> &'static [&'static str] {
@@ -83,7 +83,7 @@ impl Module for Parted {
 }
 
 /// The commands that create or resize the partition.
-fn partition_commands(table: &Table, number: i64, arguments: &Arguments) -> Vec<String> {
+fn partition_commands(table: &PartitionTable, number: i64, arguments: &Arguments) -> Vec<String> {
     let mut script = Vec::new();
     let label = arguments.value("label");
     let has_label = table.disk["table"] == label.as_str();
@@ -103,7 +103,7 @@ fn partition_commands(table: &Table, number: i64, arguments: &Arguments) -> Vec<
 
 /// The commands that set the name and the flags.
 fn name_and_flag_commands(
-    table: &Table,
+    table: &PartitionTable,
     number: i64,
     arguments: &Arguments,
     check: bool,
@@ -118,7 +118,7 @@ fn name_and_flag_commands(
     let name = arguments.text("name");
     if let Some(name) = name.filter(|name| existing.is_none_or(|old| old["name"] != name.as_str()))
     {
-        // Parted splits its arguments at blanks.
+        // Parted splits its arguments at spaces.
         script.extend(words(&["name", &number_text, &format!("\"{name}\"")]));
     }
     if arguments.has("flags") {
@@ -135,7 +135,7 @@ fn name_and_flag_commands(
     with_unit(script, arguments)
 }
 
-/// Puts the command that sets the unit of sizes before the others. Without commands, the script stays empty.
+/// Prepends the `unit` command, unless the script is empty.
 fn with_unit(script: Vec<String>, arguments: &Arguments) -> Vec<String> {
     match script.is_empty() {
         true => script,
@@ -149,19 +149,19 @@ struct Disk {
 }
 
 /// The disk and its partitions, as the result describes them.
-struct Table {
+struct PartitionTable {
     disk: Value,
     partitions: Vec<Value>,
 }
 
-impl Table {
+impl PartitionTable {
     fn partition(&self, number: i64) -> Option<&Value> {
         self.partitions.iter().find(|partition| partition["num"] == number)
     }
 }
 
 impl Disk {
-    fn read(&self, system: &System) -> Result<Table> {
+    fn read(&self, system: &System) -> Result<PartitionTable> {
         let print = ["-s", "-m", &self.device, "--", "unit", &self.unit, "print"];
         let output = system.query(&Command::new("parted").args(print))?;
         let (text, errors) = (output.text(), output.error_text());
@@ -173,7 +173,7 @@ impl Disk {
         // Old versions do not describe a disk without a table.
         if is_blank {
             let disk = json!({ "dev": self.device, "table": "unknown" });
-            return Ok(Table { disk, partitions: Vec::new() });
+            return Ok(PartitionTable { disk, partitions: Vec::new() });
         }
         let cause = if errors.trim().is_empty() { &text } else { &errors };
         let message = format!("parted cannot read the table of {}: {}", self.device, cause.trim());
@@ -186,7 +186,7 @@ impl Disk {
             return Ok(());
         }
         let version = system.query(&Command::new("parted").args(["--version"]))?.text();
-        let fix_option = has_version(&version, &FIX_SINCE).then_some("-f");
+        let fix_option = has_version(&version, &MIN_VERSION_WITH_FIX).then_some("-f");
         let align = arguments.value("align");
         let align = if align == "undefined" { Vec::new() } else { words(&["-a", &align]) };
         let command = Command::new("parted").args(["-s"]).args(fix_option).args(["-m"]).args(align);
@@ -211,7 +211,7 @@ fn has_version(text: &str, minimum: &[u32]) -> bool {
 /// ```
 /// With the units `cyl` and `chs`, the first line is `CYL;` or `CHS;`, and the disk has a second line. With `CHS;`,
 /// partitions have no size.
-fn parse(text: &str, unit: &str) -> Option<Table> {
+fn parse(text: &str, unit: &str) -> Option<PartitionTable> {
     let is_begin = |line: &str| ["BYT;", "CHS;", "CYL;"].iter().any(|begin| line.ends_with(begin));
     let mut lines = text.lines().skip_while(|line| !is_begin(line));
     let has_size = !lines.next()?.ends_with("CHS;");
@@ -258,18 +258,18 @@ fn parse(text: &str, unit: &str) -> Option<Table> {
             "flags": flags.collect::<Vec<_>>(),
         }))
     };
-    Some(Table { disk, partitions: lines.filter_map(partition).collect() })
+    Some(PartitionTable { disk, partitions: lines.filter_map(partition).collect() })
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{FIX_SINCE, has_version};
+    use super::{MIN_VERSION_WITH_FIX, has_version};
 
     #[test]
     fn versions_are_compared_by_their_numbers() {
         for (version, fixes) in [("3.5", true), ("3.4.64.2", true), ("3.4", false), ("3.10", true)]
         {
-            assert_eq!(has_version(&format!("parted (GNU parted) {version}\n"), &FIX_SINCE), fixes);
+            assert_eq!(has_version(&format!("parted (GNU parted) {version}\n"), &MIN_VERSION_WITH_FIX), fixes);
         }
     }
 }

@@ -29,7 +29,7 @@ impl Module for Pip {
             Argument::text("executable"),
             Argument::text("umask"),
             Argument::flag("break_system_packages"),
-            // Without effect: pip has no mirrors. Playbooks for Ansible 1.9 set it.
+            // Ignored: pip has no mirrors. Playbooks for Ansible 1.9 set it.
             Argument::flag("use_mirrors"),
         ]];
         ALL
@@ -102,24 +102,24 @@ impl Module for Pip {
             command = command.env("PIP_BREAK_SYSTEM_PACKAGES", "1");
         }
         // The result has null for a task with a requirement file.
-        let shown_names = arguments.has("name").then(|| names.clone());
+        let result_names = arguments.has("name").then(|| names.clone());
         if system.check {
             // Only pip can compare versions and requirement files. Check mode assumes that they change something.
-            let is_known = matches!(state.as_str(), "present" | "absent")
+            let is_predictable = matches!(state.as_str(), "present" | "absent")
                 && ["version", "requirements", "extra_args"]
                     .iter()
                     .all(|name| !arguments.has(name));
-            changed |= !is_known;
+            changed |= !is_predictable;
             for name in &names {
                 changed = changed || is_installed(&pip, name, system)? == (state == "absent");
             }
-            return Ok(Outcome::new(changed).with("cmd", words).with("name", shown_names));
+            return Ok(Outcome::new(changed).with("cmd", words).with("name", result_names));
         }
         let output = system.change(&command.umask(arguments.text("umask").as_deref()))?;
         let text = output.text();
         changed |=
             ["Successfully installed", "Successfully uninstalled"].iter().any(|w| text.contains(w));
-        let outcome = Outcome::new(changed).with("cmd", words).with("name", shown_names);
+        let outcome = Outcome::new(changed).with("cmd", words).with("name", result_names);
         let outcome = outcome.with("version", arguments.text("version")).with("state", state);
         let outcome = outcome.with("requirements", arguments.text("requirements"));
         let outcome = outcome.with("virtualenv", arguments.text("virtualenv"));
@@ -127,8 +127,8 @@ impl Module for Pip {
     }
 }
 
-/// The packages that a task names. Lists are split at commas, which separate versions (`flask>1,<3`) and extras
-/// (`celery[redis,sqs]`), too.
+/// The packages that a task names. List arguments are split at commas, so this rejoins version ranges (`flask>1,<3`)
+/// and extras (`celery[redis,sqs]`).
 fn packages(parts: Vec<String>) -> Vec<String> {
     let mut packages: Vec<String> = Vec::new();
     for part in parts {

@@ -24,25 +24,25 @@ pub const LOGIN_ARGUMENTS: &[Argument] = &[
     Argument::path("ssl_cert"),
     Argument::path("ssl_key"),
     Argument::text("session_role"),
-    // Without effect: all names and values are quoted.
+    // Ignored: all names and values are quoted.
     Argument::flag("trust_input"),
 ];
 
 /// Separates the columns of a result. Null characters separate the rows.
 const COLUMN_SEPARATOR: char = '\u{1f}';
 
-/// The login of a task.
+/// A client with the connection settings of a task.
 pub struct Client {
-    /// For the client programs, which read the login from there.
+    /// libpq variables such as `PGHOST`, for the client programs.
     environment: Vec<(String, String)>,
-    /// Has the file with the password, so that no process list shows it.
+    /// Holds the password file, which keeps the password out of `ps`.
     _folder: Option<TempDir>,
     /// Statements at the beginning of each connection.
     setup: String,
 }
 
 impl Client {
-    /// Without a database, the login uses the one with the name of its user.
+    /// `database` defaults to the name of the login user.
     pub fn new(arguments: &Arguments, database: Option<&str>, system: &System) -> Result<Self> {
         let given = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
         let path = |name: &str| arguments.path(name).map(|path| path.display().to_string());
@@ -82,7 +82,7 @@ impl Client {
         Ok(Self { environment, _folder: folder, setup: setup.unwrap_or_default() })
     }
 
-    /// A client program that logs in. It asks for no password.
+    /// Builds a command for a client program, with the connection settings. It never prompts for a password.
     pub fn program(&self, name: &str) -> Command {
         let program = Command::new(name).args(["--no-password"]);
         Command { environment: self.environment.clone(), ..program }
@@ -125,7 +125,7 @@ impl Client {
     }
 }
 
-/// The message of `psql`, without the failed line, which may have a password, and the mark below it.
+/// The error message of `psql`, without the echoed SQL line (which may contain a password) and the caret below it.
 fn cause(stderr: &str) -> String {
     let mut lines = Vec::new();
     let mut rest = stderr.lines();
@@ -143,17 +143,17 @@ fn cause(stderr: &str) -> String {
     message
 }
 
-/// A text in a statement.
+/// Quotes a string as an SQL literal.
 pub fn quoted(text: &str) -> String {
     let doubled = text.replace('\'', "''");
     match doubled.contains('\\') {
-        // The server may read a backslash as an escape, which `E` settles.
+        // `E'…'` makes backslashes unambiguous, regardless of `standard_conforming_strings`.
         true => format!("E'{}'", doubled.replace('\\', "\\\\")),
         false => format!("'{doubled}'"),
     }
 }
 
-/// The name of a database, role or other object in a statement.
+/// Quotes the name of a database, role or other object as an SQL identifier.
 pub fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_keep_their_meaning() {
+    fn literals_and_identifiers_are_quoted() {
         assert_eq!(quoted("it's"), "'it''s'");
         assert_eq!(quoted(r"a\'b"), r"E'a\\''b'");
         assert_eq!(identifier("a\"b"), "\"a\"\"b\"");

@@ -73,7 +73,7 @@ impl Module for PostgresqlDb {
     }
 }
 
-/// With `force`, the statements also end the connections to the database.
+/// With `force`, the statements also terminate the connections to the database.
 fn removal_statements(
     name: &str,
     force: bool,
@@ -117,8 +117,8 @@ fn creation_statements(name: &str, arguments: &Arguments) -> Result<Vec<String>>
     Ok([statement].into_iter().chain(comment).collect())
 }
 
-/// The statements that change an existing database. `current`: its values in [`COLUMNS`], and then the encoding of the
-/// task under the server's name for it.
+/// The statements that change an existing database. `current`: its values in [`COLUMNS`], followed by the canonical
+/// name of the requested encoding.
 fn change_statements(name: &str, current: &[String], arguments: &Arguments) -> Result<Vec<String>> {
     let [owner, limit, tablespace, comment, encoding, collation, character_type, wanted_encoding] =
         current
@@ -167,7 +167,7 @@ fn connection_limit(arguments: &Arguments) -> Result<Option<i64>> {
     number.map_err(|_| ModuleError::new(format!("conn_limit must be a number, got: {text}")))
 }
 
-/// Writes a database to a file, or restores it from one. The extension tells the format.
+/// Writes a database to a file, or restores it from one. The file extension selects the format.
 fn dump_or_restore(name: &str, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let client = Client::new(arguments, Some(name), system)?;
     let target = arguments.path("target");
@@ -220,7 +220,7 @@ fn dump_or_restore(name: &str, arguments: &Arguments, system: &mut System) -> Re
     })
 }
 
-/// The first message of `psql` that is no notice. The language of the server decides how errors begin.
+/// The first message of `psql` that is not a notice. The prefix of errors depends on the server's locale.
 fn first_error(stderr: &str) -> Option<&str> {
     stderr.lines().find(|line| !line.trim().is_empty() && !line.contains("NOTICE:  "))
 }

@@ -27,7 +27,7 @@ impl Module for PostgresqlExt {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let (name, database) = (arguments.value("name"), arguments.value("login_db"));
         let client = Client::new(arguments, Some(&database), system)?;
-        // The version, the one that the server would install, and the comment.
+        // Selects the installed version, the default version, and the comment.
         let query = format!(
             "SELECT extversion, (SELECT default_version FROM pg_available_extensions WHERE name = extname), \
              obj_description(oid, 'pg_extension') FROM pg_extension WHERE extname = {}",

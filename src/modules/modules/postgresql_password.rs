@@ -29,7 +29,7 @@ pub fn is_stored(password: &str, stored: &str, role: &str, method: &str) -> bool
 /// The hash to store, so that the password does not appear in the log of the server. A hash stays as it is.
 pub fn hashed(password: &str, role: &str, method: &str) -> Result<String> {
     let is_md5 = password.starts_with("md5") && password.len() == 35;
-    // The server normalizes other letters before it computes the hash.
+    // Non-ASCII passwords are sent unhashed, since the server must normalize them (SASLprep) first.
     if is_md5 || password.starts_with(SCRAM) || !password.is_ascii() {
         return Ok(password.to_owned());
     }
@@ -38,7 +38,7 @@ pub fn hashed(password: &str, role: &str, method: &str) -> Result<String> {
     }
     let mut salt = [0; 16];
     let filled = SystemRandom::new().fill(&mut salt);
-    filled.map_err(|_| ModuleError::new("the system has no random numbers"))?;
+    filled.map_err(|_| ModuleError::new("the system's random number generator failed"))?;
     Ok(scram_hash(password, &salt, ROUNDS))
 }
 

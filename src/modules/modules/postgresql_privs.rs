@@ -33,7 +33,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::flag("fail_on_role").default("yes"),
 ];
 
-/// Roles that always exist, and have no quotes.
+/// Role keywords, which always exist and must not be quoted.
 const IMPLICIT_ROLES: &[&str] = &["CURRENT_ROLE", "CURRENT_USER", "PUBLIC", "SESSION_USER"];
 
 impl Module for PostgresqlPrivs {
@@ -71,15 +71,14 @@ impl Module for PostgresqlPrivs {
     }
 }
 
-/// The roles as in statements, and the names of those that do not exist. These are only looked for with
-/// `fail_on_role: no`.
+/// Returns the quoted roles, and the names of missing roles. Checks for missing roles only with `fail_on_role: no`.
 fn roles(
     arguments: &Arguments,
     client: &Client,
     system: &System,
 ) -> Result<(Vec<String>, Vec<String>)> {
     let (mut roles, mut missing) = (Vec::new(), Vec::new());
-    for name in words(&arguments.value("roles")) {
+    for name in split_list(&arguments.value("roles")) {
         let upper = name.to_uppercase();
         let query = format!("SELECT 1 FROM pg_roles WHERE rolname = {}", quoted(&name));
         if IMPLICIT_ROLES.contains(&upper.as_str()) {
@@ -121,9 +120,9 @@ fn privileges_digest_query(kind: &str) -> String {
 struct Grant {
     /// The argument `type`.
     kind: String,
-    /// As in statements, such as `SELECT, INSERT`. Empty for memberships.
+    /// SQL text, such as `SELECT, INSERT`. Empty for memberships.
     privileges: String,
-    /// As in statements, such as `TABLE "public"."t"`.
+    /// SQL text, such as `TABLE "public"."t"`.
     objects: Vec<String>,
     schema: Option<String>,
 }
@@ -142,7 +141,7 @@ impl Grant {
                 let message = format!("Argument \"schema\" is not allowed for type \"{kind}\".");
                 return Err(ModuleError::new(message));
             }
-            // Ansible's word for no schema.
+            // Ansible's placeholder for no schema.
             Some(schema) if schema == "not-specified" => None,
             // Default privileges for new schemas.
             _ if objects.as_deref().is_some_and(|name| name.eq_ignore_ascii_case("schemas")) => {
@@ -163,7 +162,7 @@ impl Grant {
             let message = format!("Argument \"privs\" is {word} for type \"{kind}\".");
             return Err(ModuleError::new(message));
         }
-        let privileges = words(&privileges.unwrap_or_default().to_uppercase());
+        let privileges = split_list(&privileges.unwrap_or_default().to_uppercase());
         let is_name = |name: &String| name.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
         if let Some(name) = privileges.iter().find(|name| !is_name(name)) {
             return Err(ModuleError::new(format!("Invalid privileges specified: {name}")));
@@ -183,7 +182,7 @@ impl Grant {
         let Self { kind, privileges, objects, schema } = self;
         let objects = objects.join(", ");
         if kind == "default_privs" {
-            let target = words(&arguments.value("target_roles"));
+            let target = split_list(&arguments.value("target_roles"));
             let target: Vec<String> = target.iter().map(|role| identifier(role)).collect();
             let mut alter = "ALTER DEFAULT PRIVILEGES".to_owned();
             if !target.is_empty() {
@@ -221,7 +220,7 @@ impl Grant {
 
 /// The objects as in `GRANT`. The first one begins with their kind: `TABLE "public"."a"`, `"public"."b"`.
 fn parse_objects(kind: &str, objects: &str, schema: Option<&str>) -> Result<Vec<String>> {
-    const DEFAULT: &[&str] = &["FUNCTIONS", "SEQUENCES", "TABLES", "TYPES"];
+    const DEFAULT_PRIVILEGE_OBJECTS: &[&str] = &["FUNCTIONS", "SEQUENCES", "TABLES", "TYPES"];
     let word = kind.to_uppercase().replace('_', " ");
     if objects == "ALL_IN_SCHEMA" {
         return match (kind, schema) {
@@ -235,18 +234,18 @@ fn parse_objects(kind: &str, objects: &str, schema: Option<&str>) -> Result<Vec<
         };
     }
     if kind == "default_privs" && objects == "ALL_DEFAULT" {
-        return Ok(DEFAULT.iter().map(|name| (*name).to_owned()).collect());
+        return Ok(DEFAULT_PRIVILEGE_OBJECTS.iter().map(|name| (*name).to_owned()).collect());
     }
     let qualified = |name: &str| match schema {
         Some(schema) => format!("{}.{}", identifier(schema), identifier(name)),
         None => identifier(name),
     };
     let mut parsed = Vec::new();
-    for name in words(objects) {
+    for name in split_list(objects) {
         parsed.push(match kind {
             "default_privs" => {
                 let name = name.to_uppercase();
-                if !DEFAULT.contains(&name.as_str()) && name != "SCHEMAS" {
+                if !DEFAULT_PRIVILEGE_OBJECTS.contains(&name.as_str()) && name != "SCHEMAS" {
                     let message = format!("Invalid Object set specified: {name}");
                     return Err(ModuleError::new(message));
                 }
@@ -273,8 +272,8 @@ fn parse_objects(kind: &str, objects: &str, schema: Option<&str>) -> Result<Vec<
     Ok(parsed)
 }
 
-/// The parts of a list with commas.
-fn words(list: &str) -> Vec<String> {
+/// Splits a comma-separated list.
+fn split_list(list: &str) -> Vec<String> {
     let parts = list.split(',').map(|part| part.trim().to_owned());
     parts.filter(|part| !part.is_empty()).collect()
 }

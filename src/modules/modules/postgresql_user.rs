@@ -22,7 +22,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     // Only in versions before 4.0 of the collection.
     Argument::text("priv"),
     Argument::flag("fail_on_user").default("yes").aliases(&["fail_on_role"]),
-    // Without effect: the server always gets a hash.
+    // Ignored: the server always gets a hash.
     Argument::flag("encrypted"),
 ];
 
@@ -182,7 +182,7 @@ impl Role<'_> {
         let method = self.client.query("SHOW password_encryption", system)?.concat().concat();
         let query =
             format!("SELECT rolpassword FROM pg_authid WHERE rolname = {}", quoted(self.name));
-        // Only superusers can read hashes. For others, each password is a new one.
+        // Only superusers can read hashes. For other users, the password always counts as changed.
         let stored = match exists {
             true => self.client.query(&query, system).ok().map(|rows| rows.concat().concat()),
             false => Some(String::new()),
@@ -283,14 +283,14 @@ fn parse_privileges(list: &str, known: &[&'static str]) -> Result<BTreeSet<&'sta
     let mut privileges = BTreeSet::new();
     for name in list.split(',').map(|name| name.trim().to_uppercase()) {
         let name = if name == "TEMP" { "TEMPORARY" } else { &name };
-        let meant = known.iter().copied().filter(|known| name == "ALL" || name == *known);
-        let meant: Vec<&'static str> = meant.collect();
-        if meant.is_empty() {
+        let matching = known.iter().copied().filter(|known| name == "ALL" || name == *known);
+        let matching: Vec<&'static str> = matching.collect();
+        if matching.is_empty() {
             let known = known.join(", ");
             let message = format!("Invalid privs specified: '{name}'; use ALL, {known}");
             return Err(ModuleError::new(message));
         }
-        privileges.extend(meant);
+        privileges.extend(matching);
     }
     Ok(privileges)
 }

@@ -9,9 +9,9 @@ use std::fs;
 pub struct Selinux;
 /// A domain for which SELinux only logs what it would deny.
 pub struct SelinuxPermissive;
-/// A switch of the policy.
+/// An SELinux boolean.
 pub struct Seboolean;
-/// The contexts of files in the policy.
+/// A file context mapping in the SELinux policy.
 pub struct Sefcontext;
 
 impl Module for Selinux {
@@ -31,7 +31,7 @@ impl Module for Selinux {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let path = arguments.need_path("configfile")?;
+        let path = arguments.required_path("configfile")?;
         let state = arguments.value("state");
         let old = system.read_text(&path)?;
         let Some(old) = old else {
@@ -113,7 +113,7 @@ fn set_kernel_parameter(is_on: bool, system: &System) -> Result<bool> {
     let lines = shown.lines().filter(|line| line.starts_with("args="));
     let mut lines =
         lines.map(|line| line.trim_end_matches('"').split([' ', '"']).any(|arg| arg == wanted));
-    let changed = !lines.all(|has_it| has_it);
+    let changed = !lines.all(|is_set| is_set);
     if changed {
         let other = if is_on { "selinux=0" } else { "selinux=1" };
         let args = [format!("--remove-args={other}"), format!("--args={wanted}")];

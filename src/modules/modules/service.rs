@@ -21,7 +21,7 @@ impl Module for Service {
             Argument::text("pattern"),
             Argument::text("runlevel").default("default").aliases(&["level", "runlevels"]),
             Argument::text("arguments").default("").aliases(&["args"]),
-            // Without effect: the host determines the service manager, and init scripts start daemons.
+            // Ignored: the host determines the service manager, and init scripts start daemons.
             Argument::text("use"),
             Argument::flag("daemonize"),
             // These have an effect only on hosts with systemd.
@@ -127,9 +127,9 @@ fn set_enabled(
     system: &mut System,
 ) -> Result<bool> {
     if let Some(runlevel) = runlevel {
-        let shown = system.query(&Command::new("rc-update").args(["show", runlevel]))?;
+        let output = system.query(&Command::new("rc-update").args(["show", runlevel]))?;
         let is_enabled =
-            shown.text().lines().any(|line| line.split('|').next().map(str::trim) == Some(name));
+            output.text().lines().any(|line| line.split('|').next().map(str::trim) == Some(name));
         if is_enabled != enabled {
             let verb = if enabled { "add" } else { "del" };
             system.change(&Command::new("rc-update").args([verb, name, runlevel]))?;
@@ -152,7 +152,7 @@ fn set_enabled(
     Ok(true)
 }
 
-/// The kinds of the links to an init script in the folders of all runlevels below `etc`: `S` starts the service, and `K`
+/// The first letters of the service's symlinks in the `rc?.d` folders below `etc`: `S` starts the service, and `K`
 /// stops it.
 fn link_kinds(etc: &Path, name: &str, system: &System) -> Vec<char> {
     let folders = "0123456S".chars().map(|level| etc.join(format!("rc{level}.d")));

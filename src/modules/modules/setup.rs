@@ -11,20 +11,20 @@ impl Module for Setup {
 
     fn arguments(&self) -> &'static [&'static [Argument]] {
         const ALL: &[&[Argument]] = &[&[
-            // Without effect: the module gathers all facts.
+            // Ignored: the module gathers all facts.
             Argument::list("gather_subset"),
             Argument::integer("gather_timeout").default("10"),
             Argument::list("filter"),
             Argument::path("fact_path").default("/etc/ansible/facts.d"),
-            // Without effect: all facts come from this module.
+            // Ignored: all facts come from this module.
             Argument::flag("parallel"),
         ]];
         ALL
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let limit = arguments.seconds("gather_timeout");
-        let mut facts = facts::gather(&arguments.need_path("fact_path")?, limit, system);
+        let timeout = arguments.seconds("gather_timeout");
+        let mut facts = facts::gather(&arguments.required_path("fact_path")?, timeout, system);
         let filters: Vec<super::find::Glob> =
             arguments.list("filter").iter().map(|glob| super::find::Glob::new(glob)).collect();
         if !filters.is_empty() {

@@ -42,7 +42,7 @@ impl Module for Stat {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
         let mut stat = file_fields(&real, &file)?;
-        stat.insert("path".into(), arguments.shown_path("path").into());
+        stat.insert("path".into(), arguments.display_path("path").into());
         if arguments.flag("get_mime") && !file.is_predicted {
             stat.extend(content_type(&real, system)?);
         }
@@ -50,17 +50,17 @@ impl Module for Stat {
             stat.extend(file_flags(&real, system)?);
         }
         if let FileKind::Link(target) = &file.kind {
-            // As in Ansible, the source of a link that leads to itself is this link.
+            // As in Ansible, `lnk_source` of a symlink loop is the symlink itself.
             let source = system.real_path(&real).unwrap_or_else(|_| real.clone());
             stat.insert("lnk_target".into(), target.display().to_string().into());
             stat.insert("lnk_source".into(), source.display().to_string().into());
         }
         if arguments.flag("get_checksum") && file.kind == FileKind::File {
-            let sum = sum_of(&arguments.value("checksum_algorithm"), &real, &file, system)?;
+            let sum = file_checksum(&arguments.value("checksum_algorithm"), &real, &file, system)?;
             stat.extend(sum.map(|sum| ("checksum".to_owned(), sum.into())));
         }
         if arguments.flag("get_md5") && file.kind == FileKind::File {
-            let sum = sum_of("md5", &real, &file, system)?;
+            let sum = file_checksum("md5", &real, &file, system)?;
             stat.extend(sum.map(|sum| ("md5".to_owned(), sum.into())));
         }
         if arguments.flag("get_selinux_context") {
@@ -72,7 +72,7 @@ impl Module for Stat {
 }
 
 /// The digest of a file. `None` if it cannot be read.
-fn sum_of(
+fn file_checksum(
     algorithm: &str,
     path: &Path,
     file: &FileState,
@@ -169,7 +169,7 @@ fn inode_fields(path: &Path) -> Result<Map<String, Value>> {
     Ok(fields)
 }
 
-/// The type and charset that the program `file` prints. As in Ansible, they are `unknown` on hosts without it.
+/// The type and charset that the program `file` prints. As in Ansible, they are `unknown` if `file` is not installed.
 fn content_type(path: &Path, system: &System) -> Result<Map<String, Value>> {
     let text = match system.which("file") {
         Some(_) => system
@@ -214,8 +214,8 @@ fn file_flags(path: &Path, system: &System) -> Result<Map<String, Value>> {
     if system.which("lsattr").is_none() {
         return Ok(fields);
     }
-    let shown = path.display().to_string();
-    let output = system.query(&Command::new("lsattr").args(["-vd", &shown]))?;
+    let path_text = path.display().to_string();
+    let output = system.query(&Command::new("lsattr").args(["-vd", &path_text]))?;
     let text = output.text();
     let mut words = text.split_whitespace();
     if let (true, Some(version), Some(flags)) = (output.is_success(), words.next(), words.next()) {

@@ -17,8 +17,8 @@ impl Module for Supervisorctl {
             Argument::text("state").one_of(STATES).required(),
             Argument::text("signal"),
             Argument::path("config"),
-            // `username` and `password` are refused, since all users can read the arguments of a process. The file of
-            // `config` can have them.
+            // `username` and `password` are refused, since all users can read the arguments of a process. They belong
+            // in the `config` file.
             Argument::text("server_url"),
             Argument::path("supervisorctl_path"),
         ]];
@@ -38,7 +38,7 @@ impl Module for Supervisorctl {
         let client = Client { arguments };
         let outcome = Outcome::new(false).with("name", name.clone()).with("state", state.clone());
         let status = system.query(&client.command(&["status"]))?.text();
-        // Without a connection, supervisorctl prints only the cause. Old versions end with exit code 0 nevertheless.
+        // Without a connection, supervisorctl prints only the cause. Old versions still exit with 0.
         if ["unix://", "http://", "https://", "error:"]
             .iter()
             .any(|begin| status.starts_with(begin))

@@ -24,7 +24,7 @@ impl Module for Synchronize {
                 Argument::flag("perms"),
                 Argument::list("rsync_opts"),
             ],
-            // Without effect: links are always followed, and owners and times are not copied.
+            // Ignored: symlinks are always followed, and owners and times are not copied.
             &[
                 Argument::flag("checksum"),
                 Argument::flag("compress"),
@@ -54,7 +54,7 @@ impl Module for Synchronize {
             ));
         }
         let source = arguments.value("src");
-        let mut dest = arguments.need_path("dest")?;
+        let mut dest = arguments.required_path("dest")?;
         let mut files = std::mem::take(&mut system.attachments);
         let name = Path::new(&source).file_name().unwrap_or_default();
         // If the source is a single file, the attachment has an empty path.
@@ -116,7 +116,7 @@ fn delete_others(
     let mut pending = vec![String::new()];
     while let Some(folder) = pending.pop() {
         let path = dest.join(&folder);
-        // A link below the target folder can lead to files that do not belong to it.
+        // Does not follow symlinks below the target folder, since they may point outside it.
         let found = if folder.is_empty() { system.stat(&path)? } else { system.lstat(&path)? };
         if found.is_none_or(|file| file.kind != FileKind::Folder) {
             continue;
@@ -141,12 +141,12 @@ struct Filter(Vec<ExcludePattern>);
 
 struct ExcludePattern {
     glob: Glob,
-    /// Whether the pattern begins with `/`, and so matches only from the top folder.
-    is_from_top: bool,
+    /// Whether the pattern begins with `/`, and so is anchored at the root of the transfer.
+    is_anchored: bool,
 }
 
 /// Options of rsync that have no effect here.
-const IGNORED: &[&str] = &[
+const IGNORED_OPTIONS: &[&str] = &[
     "--no-group",
     "--no-motd",
     "--no-owner",
@@ -166,7 +166,7 @@ impl Filter {
             match option.strip_prefix("--exclude=") {
                 Some(pattern) => patterns.push(pattern),
                 None if is_pattern_next => patterns.push(option.as_str()),
-                None if is_exclude || IGNORED.contains(&option.as_str()) => {}
+                None if is_exclude || IGNORED_OPTIONS.contains(&option.as_str()) => {}
                 None => {
                     let cause = format!("rsync_opts supports --exclude, and not {option}");
                     return Err(ModuleError::new(cause));
@@ -177,7 +177,7 @@ impl Filter {
         let parse = |pattern: &str| {
             let pattern = pattern.trim_matches(['"', '\'']).trim_end_matches('/');
             let glob = Glob::new(pattern.trim_start_matches('/'));
-            ExcludePattern { glob, is_from_top: pattern.starts_with('/') }
+            ExcludePattern { glob, is_anchored: pattern.starts_with('/') }
         };
         Ok(Self(patterns.into_iter().map(parse).collect()))
     }
@@ -188,9 +188,9 @@ impl Filter {
         let mut folders_and_path = slashes.chain([path.len()]).map(|end| &path[..end]);
         folders_and_path.any(|path| {
             // `a/b/c` ends with `b/c` and `c`.
-            let ends: Vec<&str> = path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
-            self.0.iter().any(|ExcludePattern { glob, is_from_top }| {
-                glob.is_match(path) || (!is_from_top && ends.iter().any(|end| glob.is_match(end)))
+            let suffixes: Vec<&str> = path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
+            self.0.iter().any(|ExcludePattern { glob, is_anchored }| {
+                glob.is_match(path) || (!is_anchored && suffixes.iter().any(|end| glob.is_match(end)))
             })
         })
     }

@@ -41,7 +41,7 @@ impl Module for Sysctl {
         if is_present && value.as_ref().is_none_or(String::is_empty) {
             return Err(ModuleError::new("value cannot be blank"));
         }
-        let path = arguments.need_path("sysctl_file")?;
+        let path = arguments.required_path("sysctl_file")?;
         let old = system.read_text(&path)?;
         let old = old.unwrap_or_default();
         let new = edited(&old, &name, value.as_deref().filter(|_| is_present));
@@ -73,8 +73,8 @@ impl Module for Sysctl {
     }
 }
 
-/// The file of the running kernel for a parameter. As in `sysctl`, a slash after a dot is a dot of a name: that of the
-/// interface `eth0.100` in `net.ipv4.conf.eth0/100.rp_filter`.
+/// The path of a parameter in `/proc/sys`. As in `sysctl`, a slash in a dotted name stands for a literal dot:
+/// `net.ipv4.conf.eth0/100.rp_filter` refers to the interface `eth0.100`.
 fn proc_path(name: &str) -> PathBuf {
     let is_path = name.find(['.', '/']).is_some_and(|at| name[at..].starts_with('/'));
     let swapped = |c: char| match c {
@@ -90,7 +90,7 @@ fn with_single_spaces(value: &str) -> String {
     value.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// The file with the setting once, or without it. If its last line for the setting has the value, it stays as it is.
+/// Sets the value and removes duplicates, or removes the setting. Changes nothing if the last occurrence has the value.
 fn edited(text: &str, name: &str, value: Option<&str>) -> String {
     let is_setting = |line: &str| {
         let key = line.split_once('=').map(|(key, _)| key.trim());

@@ -67,7 +67,7 @@ pub struct WantedState {
     pub is_masked: Option<bool>,
     /// Whether `systemctl` returns before the unit has started or stopped.
     pub no_block: bool,
-    /// Whether `systemctl enable` replaces links that belong to other units.
+    /// Whether `systemctl enable` replaces symlinks that belong to other units.
     pub force: bool,
 }
 
@@ -97,11 +97,11 @@ impl Systemctl {
     /// Compares the unit with the wanted state, and changes what differs.
     pub fn apply(&self, name: &str, wanted: &WantedState, system: &mut System) -> Result<Outcome> {
         let unit = if name.contains('.') { name.to_owned() } else { format!("{name}.service") };
-        let shown = system.query(&self.command(&["show", "--no-pager", "--", &unit]))?;
-        let status = properties(&shown.text());
+        let show_output = system.query(&self.command(&["show", "--no-pager", "--", &unit]))?;
+        let status = properties(&show_output.text());
         // While an image is built, systemd does not run. Units can be enabled and masked nevertheless.
         let is_offline = status.is_empty();
-        let reply = shown.text() + &shown.error_text();
+        let reply = show_output.text() + &show_output.error_text();
         // `Running in chroot, ignoring command 'show'`
         let is_in_chroot = is_offline && reply.contains("ignoring");
         if is_offline && !is_in_chroot && wanted.state.is_some() {

@@ -7,8 +7,8 @@ use std::path::Path;
 /// Creates a file or folder with a unique name.
 pub struct TempFile;
 
-/// Limit for attempts to find a free name.
-const TRIES: u32 = 100;
+/// Maximum number of attempts to find an unused name.
+const MAX_ATTEMPTS: u32 = 100;
 
 impl Module for TempFile {
     fn names(&self) -> &'static [&'static str] {
@@ -31,7 +31,7 @@ impl Module for TempFile {
         }
         let folder = arguments.path("path").unwrap_or_else(std::env::temp_dir);
         let state = arguments.value("state");
-        for attempt in 0..TRIES {
+        for attempt in 0..MAX_ATTEMPTS {
             let time = jiff::Timestamp::now().as_nanosecond();
             let seed = format!("{time}.{}.{attempt}", std::process::id());
             let random = &crate::sha1_hex(seed.as_bytes())[..8];

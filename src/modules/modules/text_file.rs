@@ -9,15 +9,15 @@ use std::path::{Path, PathBuf};
 pub const EDIT_ARGUMENTS: &[Argument] = &[
     Argument::flag("backup"),
     Argument::text("validate"),
-    // Without effect: the text is always UTF-8.
+    // Ignored: the text is always UTF-8.
     Argument::text("encoding"),
-    // Without effect: links are always followed. Playbooks for Ansible 2.4 and before set it.
+    // Ignored: symlinks are always followed. Playbooks for Ansible 2.4 and before set it.
     Argument::flag("follow"),
 ];
 
-/// Reads the file that a module edits. Returns its path with links resolved, and its text: `None` if it does not exist.
+/// Reads the file that a module edits. Returns its path with symlinks resolved, and its text if it exists.
 pub fn read(arguments: &Arguments, system: &System) -> Result<(PathBuf, Option<String>)> {
-    let given = arguments.need_path("path")?;
+    let given = arguments.required_path("path")?;
     let path = system.real_path(&given)?;
     if system.lstat(&path)?.is_some_and(|file| file.kind == FileKind::Folder) {
         let message = format!("Path {} is a directory !", given.display());

@@ -121,7 +121,7 @@ fn status_and_rules(system: &System) -> Result<Vec<String>> {
     Ok(std::iter::once(status).chain(rules).collect())
 }
 
-/// The words after `ufw` for a rule.
+/// The command-line arguments of `ufw` for a rule.
 fn rule_words(rule: &str, arguments: &Arguments) -> Result<Vec<String>> {
     let mut all = Vec::new();
     let text = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
@@ -182,9 +182,9 @@ fn would_change(call: &[String], before: &[String], system: &System) -> Result<b
         ("logging", level) => !has("Logging:", &format!("({level})")),
         _ => {
             let output = system.query(&Command::new("ufw").args(["--dry-run"]).args(call))?.text();
-            let is_idle =
+            let is_no_op =
                 |line: &str| line.starts_with("Skipping") || line.starts_with("Could not delete");
-            !output.lines().filter(|line| !line.trim().is_empty()).all(is_idle)
+            !output.lines().filter(|line| !line.trim().is_empty()).all(is_no_op)
         }
     })
 }

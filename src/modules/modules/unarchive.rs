@@ -35,7 +35,7 @@ impl Module for Unarchive {
                 Argument::list("include"),
                 Argument::flag("keep_newer"),
                 Argument::list("extra_opts"),
-                // Without effect: the size of the buffers is fixed.
+                // Ignored: the size of the buffers is fixed.
                 Argument::text("io_buffer_size"),
                 // The playbook interpreter decrypts the archive before it sends it.
                 Argument::flag("decrypt").default("yes"),
@@ -56,22 +56,22 @@ impl Module for Unarchive {
         {
             return Ok(Outcome::skipped(&format!("skipped, since {} exists", path.display())));
         }
-        let dest = arguments.need_path("dest")?;
+        let dest = arguments.required_path("dest")?;
         if system.stat(&dest)?.is_none_or(|file| file.kind != FileKind::Folder) {
             let message = format!("dest '{}' must be an existing dir", dest.display());
             return Err(ModuleError::new(message));
         }
         let source = arguments.value("src");
         let outcome = Outcome::new(true)
-            .with("dest", arguments.shown_path("dest"))
+            .with("dest", arguments.display_path("dest"))
             .with("src", source.clone());
         let Some(archive) = open_archive(&source, arguments, system)? else { return Ok(outcome) };
-        let mut unpacking = Unpacking::new(dest, arguments, system)?;
-        let handler = read_entries(archive, &mut |entry| unpacking.unpack(entry))?;
-        unpacking.set_folder_attributes()?;
-        let outcome = Outcome { changed: unpacking.changed, ..outcome }.with("handler", handler);
+        let mut unpacker = Unpacker::new(dest, arguments, system)?;
+        let handler = read_entries(archive, &mut |entry| unpacker.unpack(entry))?;
+        unpacker.set_folder_attributes()?;
+        let outcome = Outcome { changed: unpacker.changed, ..outcome }.with("handler", handler);
         Ok(match arguments.flag("list_files") {
-            true => outcome.with("files", unpacking.files),
+            true => outcome.with("files", unpacker.files),
             false => outcome,
         })
     }
@@ -142,7 +142,7 @@ enum OwnerKind {
 }
 
 /// Unpacks the entries of an archive into a folder.
-struct Unpacking<'a> {
+struct Unpacker<'a> {
     system: &'a mut System,
     dest: PathBuf,
     options: TarOptions,
@@ -150,7 +150,7 @@ struct Unpacking<'a> {
     exclude: Vec<Glob>,
     keeps_newer: bool,
     attributes: Attributes,
-    /// Links of the archive. Paths below them are refused.
+    /// The symlinks extracted so far. Paths below them are rejected.
     links: BTreeSet<PathBuf>,
     /// The ids on this host for the users and groups that the archive names.
     ids: BTreeMap<(OwnerKind, String), String>,
@@ -160,7 +160,7 @@ struct Unpacking<'a> {
     files: Vec<String>,
 }
 
-impl<'a> Unpacking<'a> {
+impl<'a> Unpacker<'a> {
     fn new(dest: PathBuf, arguments: &Arguments, system: &'a mut System) -> Result<Self> {
         let globs = |patterns: Vec<String>| -> Vec<Glob> {
             patterns.iter().map(|glob| Glob::new(glob.trim_end_matches('/'))).collect()
@@ -185,21 +185,21 @@ impl<'a> Unpacking<'a> {
     }
 
     fn unpack(&mut self, mut entry: Entry) -> Result<()> {
-        let Some(below) = path_below(&entry.path, self.options.strip) else { return Ok(()) };
-        if !self.is_wanted(&below) {
+        let Some(relative_path) = path_below(&entry.path, self.options.strip) else { return Ok(()) };
+        if !self.is_wanted(&relative_path) {
             return Ok(());
         }
-        self.refuse_below_links(&below)?;
+        self.refuse_below_links(&relative_path)?;
         if let Content::HardLink(target) = &entry.content {
             let Some(target) = path_below(target, self.options.strip) else { return Ok(()) };
             entry.content = self.hard_link(&target)?;
         }
         if matches!(entry.content, Content::Link(_)) {
-            self.links.insert(below.clone());
+            self.links.insert(relative_path.clone());
         }
         let end = if matches!(entry.content, Content::Folder) { "/" } else { "" };
-        self.files.push(format!("{}{end}", below.display()));
-        let path = self.dest.join(&below);
+        self.files.push(format!("{}{end}", relative_path.display()));
+        let path = self.dest.join(&relative_path);
         if self.keeps_newer && is_newer(&path, entry.modified) {
             return Ok(());
         }
@@ -221,7 +221,7 @@ impl<'a> Unpacking<'a> {
     fn make_folder(&mut self, path: PathBuf, attributes: Attributes) -> Result<()> {
         if self.system.make_folders(&path, &Attributes::default())? {
             self.changed = true;
-            // Other users must not read a private folder, not even before the end.
+            // Other users must not read a private folder, even while the extraction is in progress.
             let mode = match attributes.mode {
                 Some(Mode::Exact(mode)) => Some(Mode::Exact(mode | 0o700)),
                 _ => None,
@@ -240,7 +240,7 @@ impl<'a> Unpacking<'a> {
         Ok(())
     }
 
-    /// Refuses paths below links of the archive: they could lead to files outside of the target folder.
+    /// Rejects paths below a symlink from the archive, since they could escape the target folder.
     fn refuse_below_links(&self, path: &Path) -> Result<()> {
         if !path.ancestors().skip(1).any(|folder| self.links.contains(folder)) {
             return Ok(());
@@ -261,7 +261,7 @@ impl<'a> Unpacking<'a> {
     }
 
     fn is_wanted(&self, path: &Path) -> bool {
-        // A pattern for a folder is also for its files.
+        // A pattern that matches a folder also matches its contents.
         let names = path.ancestors().map(|path| path.display().to_string());
         let names: Vec<String> = names.filter(|name| !name.is_empty()).collect();
         let is_included = |glob: &Glob| names.iter().any(|name| glob.is_match(name));
@@ -276,7 +276,7 @@ impl<'a> Unpacking<'a> {
             && (self.include.is_empty() || self.include.iter().any(is_included))
     }
 
-    /// The attributes that the task sets. The others are those in the archive. As in tar, only root keeps owners.
+    /// The task's attributes, with defaults from the archive entry. As in tar, only root preserves owners.
     fn attributes_of(&mut self, entry: &Entry) -> Attributes {
         let mode = match &self.attributes.mode {
             Some(mode) => mode.apply(entry.mode, matches!(entry.content, Content::Folder), 0),
@@ -299,7 +299,7 @@ impl<'a> Unpacking<'a> {
         attributes
     }
 
-    /// The id of a user or group: by its name, if the host knows that, else the number in the archive.
+    /// Resolves a user or group by name on this host, falling back to the numeric id in the archive.
     fn id(&mut self, kind: OwnerKind, owner: &Owner) -> String {
         let Some(name) = &owner.name else { return owner.id.to_string() };
         if let Some(known) = self.ids.get(&(kind, name.clone())) {

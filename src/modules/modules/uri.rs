@@ -13,7 +13,7 @@ use std::time::Instant;
 /// Sends a request to a web service.
 pub struct Uri;
 
-/// The type of a body for which the task names none, as in Python.
+/// The default `Content-Type` of a body, as in Python.
 const FORM_TYPE: &str = "application/x-www-form-urlencoded";
 
 /// Headers in old playbooks: `HEADER_Content-Type="application/json"`.
@@ -228,7 +228,7 @@ fn body(arguments: &Arguments, system: &mut System) -> Result<(Option<String>, O
         ("json", body) => ("application/json", JsonStyle::default().write(body)),
         ("form-urlencoded", Value::Object(_) | Value::Array(_)) => (FORM_TYPE, form(&body)),
         ("form-multipart", Value::Object(fields)) => {
-            // A digest of the fields does not occur in them.
+            // A hash of the fields is a safe boundary, since it cannot occur in them.
             let boundary = crate::sha1_hex(body.to_string().as_bytes());
             let kind = format!("multipart/form-data; boundary=\"{boundary}\"");
             let content = multipart(fields, &boundary, arguments.flag("remote_src"), system)?;
@@ -267,8 +267,8 @@ fn form(fields: &Value) -> String {
     pairs.join("&")
 }
 
-/// A body with a part for each field. Fields can name files of the host (`is_remote`) or of the operator's machine, which
-/// are the attachments.
+/// A body with a part for each field. Files are read from the host if `is_remote`, and otherwise from the
+/// attachments that the operator's machine has sent.
 fn multipart(
     fields: &Map<String, Value>,
     boundary: &str,

@@ -82,7 +82,7 @@ impl Module for User {
                 return Ok(outcome);
             }
             let has_userdel = system.which("userdel").is_some();
-            system.change(&removal(&name, arguments, has_userdel))?;
+            system.change(&delete_command(&name, arguments, has_userdel))?;
             let outcome = outcome.with("force", arguments.flag("force"));
             let outcome = outcome.with("remove", arguments.flag("remove"));
             return Ok(Outcome { changed: true, ..outcome });
@@ -146,7 +146,7 @@ fn find_account(name: &str, arguments: &Arguments, system: &System) -> Option<Ac
 }
 
 /// The command that deletes a user: `userdel`, or `deluser` of BusyBox.
-fn removal(name: &str, arguments: &Arguments, has_userdel: bool) -> Command {
+fn delete_command(name: &str, arguments: &Arguments, has_userdel: bool) -> Command {
     let removes_home = arguments.flag("remove");
     if !has_userdel {
         let option = removes_home.then_some("--remove-home");
@@ -165,7 +165,7 @@ fn add(name: &str, arguments: &Arguments, system: &mut System) -> Result<bool> {
         check_group(group, system)?;
     }
     if arguments.flag("local") && system.account(name).is_some() {
-        add_beside_directory(name, &groups, arguments, system)?;
+        add_with_libuser(name, &groups, arguments, system)?;
         return set_first_password(name, arguments, system);
     }
     if let Some(home) = arguments.path("home").filter(|_| arguments.flag("create_home")) {
@@ -208,9 +208,9 @@ fn add(name: &str, arguments: &Arguments, system: &mut System) -> Result<bool> {
     set_first_password(name, arguments, system)
 }
 
-/// Creates a local user whose name a directory service has, too. `useradd` refuses such names. [`make_home`] creates the
-/// home folder.
-fn add_beside_directory(
+/// Creates a local user whose name also exists in a directory service. `useradd` refuses such names.
+/// [`make_home`] creates the home folder.
+fn add_with_libuser(
     name: &str,
     groups: &[String],
     arguments: &Arguments,
@@ -242,7 +242,7 @@ fn add_beside_directory(
     if args.is_empty() { Ok(()) } else { change_account(name, &args, system) }
 }
 
-/// Sets the password of a new user. Returns that the user has changed.
+/// Sets the password of a new user. Always returns true (changed).
 fn set_first_password(name: &str, arguments: &Arguments, system: &System) -> Result<bool> {
     if let Some(password) = arguments.text("password") {
         set_password(name, &password, system)?;
@@ -339,7 +339,7 @@ fn modify(account: &Account, arguments: &Arguments, system: &mut System) -> Resu
     if let Some(lock) = lock.filter(|lock| *lock != is_locked) {
         let command = match system.which("usermod") {
             Some(_) => Command::new("usermod").args([if lock { "-L" } else { "-U" }]),
-            // Without a password, everybody could log in. `usermod` refuses this, too.
+            // Unlocking would leave the account without a password. `usermod` also refuses this.
             None if !lock && shadow.as_deref() == Some("!") => return Ok(changed),
             None => Command::new("passwd").args([if lock { "-l" } else { "-u" }]),
         };
@@ -358,7 +358,7 @@ mod tests {
         let given = serde_json::json!({ "name": "joe", "state": "absent", "remove": true });
         let given = given.as_object().cloned().unwrap();
         let arguments = Arguments::new(&User, given, "/").unwrap();
-        let line = |has_userdel: bool| removal("joe", &arguments, has_userdel).line();
+        let line = |has_userdel: bool| delete_command("joe", &arguments, has_userdel).line();
         assert_eq!(line(true), "userdel -r joe");
         assert_eq!(line(false), "deluser --remove-home joe");
     }

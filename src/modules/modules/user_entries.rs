@@ -5,7 +5,7 @@ use crate::system::{Account, Attributes};
 use crate::{Arguments, Command, ModuleError, System};
 use std::path::Path;
 
-/// Whether `/etc/shadow` can contain this text as a password: a hash of `crypt`, or a mark for accounts without one.
+/// Whether `/etc/shadow` can contain this text as a password: a hash of `crypt`, or a no-password marker.
 pub fn is_password_hash(text: &str) -> bool {
     let fields: Vec<&str> = text.split('$').collect();
     let [_, method, .., hash] = fields[..] else {
@@ -39,7 +39,7 @@ pub fn change_account(name: &str, options: &[String], system: &mut System) -> Re
     system.change(&command).map(drop).map_err(|error| error.with_package("shadow"))
 }
 
-/// The fields of `/etc/passwd` that these options of `usermod` change, as numbers from 0 with the new values. `None` if
+/// The fields of `/etc/passwd` that these options of `usermod` change, as zero-based indexes with new values. `None` if
 /// an option changes anything else.
 fn passwd_fields(options: &[String]) -> Option<Vec<(usize, &str)>> {
     let fields = options.chunks(2).map(|option| match option {
@@ -121,7 +121,7 @@ pub fn expiry_date(account: &Account, system: &System) -> Option<String> {
     }
 }
 
-/// Seconds since 1970 as a date. Empty for a negative number: the account does not expire.
+/// Formats a Unix timestamp as a date. Empty for a negative number: the account does not expire.
 pub fn expiry(seconds: &str) -> Option<String> {
     let seconds: f64 = seconds.parse().ok()?;
     if seconds < 0.0 {

@@ -52,7 +52,7 @@ pub fn with_passphrase(
         .and_then(|()| fs::set_permissions(&program, fs::Permissions::from_mode(0o700)))
         .map_err(ModuleError::io("cannot write", &program))?;
     let program = program.display().to_string();
-    // Fails if the program cannot run, for example on a file system without `exec`. `ssh-keygen` would then create a
+    // Fails if the program cannot run, for example on a `noexec` file system. `ssh-keygen` would then create a
     // key without a passphrase.
     system.query(&Command::new(&program))?;
     Ok(command
@@ -72,8 +72,8 @@ pub fn make_ssh_key(
     let kind = arguments.value("ssh_key_type");
     let file = arguments.text("ssh_key_file").unwrap_or_else(|| format!(".ssh/id_{kind}"));
     let path = Path::new(&account.home).join(file);
-    let shown = path.display().to_string();
-    let public = PathBuf::from(format!("{shown}.pub"));
+    let path_text = path.display().to_string();
+    let public = PathBuf::from(format!("{path_text}.pub"));
     let exists = system.lstat(&path)?.is_some();
     if !exists && !system.check {
         let owned = Attributes {
@@ -90,7 +90,7 @@ pub fn make_ssh_key(
             format!("ansible-generated on {}", host.to_string_lossy())
         });
         let folder = private_folder()?;
-        let command = Command::new("ssh-keygen").args(["-q", "-t", &kind, "-f", &shown]);
+        let command = Command::new("ssh-keygen").args(["-q", "-t", &kind, "-f", &path_text]);
         let phrase = arguments.text("ssh_key_passphrase").filter(|phrase| !phrase.is_empty());
         let command = match phrase {
             Some(phrase) => with_passphrase(command, &phrase, folder.path(), system)?,
@@ -101,7 +101,7 @@ pub fn make_ssh_key(
         system.set_attributes(&public, &owned)?;
     }
     let text = system.read(&public)?.unwrap_or_default();
-    Ok((!exists, shown, String::from_utf8_lossy(&text).trim().to_owned()))
+    Ok((!exists, path_text, String::from_utf8_lossy(&text).trim().to_owned()))
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ pub struct WaitFor;
 
 /// Maximum number of bytes from a port, or from a file at once, that are searched for a text.
 const MAX_READ: usize = 16 * 1024 * 1024;
-/// The number of bytes that two parts of a file have in common. Longer matches may not be found.
+/// The overlap in bytes between consecutive chunks of a file. Longer matches may not be found.
 const OVERLAP: usize = 64 * 1024;
 
 impl Module for WaitFor {
@@ -116,7 +116,7 @@ struct Target<'a> {
     deadline: Instant,
 }
 
-/// The groups of the pattern in the text that was found, by number and by name.
+/// The capture groups of the match, by number and by name.
 type Groups = (Vec<Value>, Map<String, Value>);
 
 impl Target<'_> {
@@ -136,22 +136,22 @@ impl Target<'_> {
         self.groups_in(&text)
     }
 
-    /// Searches a file part by part, since log files can be large. Each part has whole lines, so that `^` and `$` match
-    /// only there.
+    /// Searches a file in chunks, since log files can be large. Chunks end at line breaks, so that `^` and `$` do not
+    /// match in the middle of a line.
     fn search_file(&self, path: &Path) -> Option<Groups> {
         let file = std::fs::File::open(path).ok()?;
-        let mut part = Vec::new();
+        let mut chunk = Vec::new();
         loop {
-            let is_end = (&file).take(MAX_READ as u64).read_to_end(&mut part).ok()? < MAX_READ;
-            let last_line = part.iter().rposition(|byte| *byte == b'\n').filter(|_| !is_end);
-            let end = last_line.map_or(part.len(), |at| at + 1);
-            let found = self.groups_in(&String::from_utf8_lossy(&part[..end]));
+            let is_end = (&file).take(MAX_READ as u64).read_to_end(&mut chunk).ok()? < MAX_READ;
+            let last_line = chunk.iter().rposition(|byte| *byte == b'\n').filter(|_| !is_end);
+            let end = last_line.map_or(chunk.len(), |at| at + 1);
+            let found = self.groups_in(&String::from_utf8_lossy(&chunk[..end]));
             if found.is_some() || is_end {
                 return found;
             }
             let begin = end.saturating_sub(OVERLAP);
-            let line = part[begin..end].iter().position(|byte| *byte == b'\n');
-            part.drain(..line.map_or(begin, |at| begin + at + 1));
+            let line = chunk[begin..end].iter().position(|byte| *byte == b'\n');
+            chunk.drain(..line.map_or(begin, |at| begin + at + 1));
         }
     }
 
@@ -165,7 +165,7 @@ impl Target<'_> {
         Some((groups, named.collect()))
     }
 
-    /// What a server sends, up to the text that is searched for, or until a time limit.
+    /// Connects to the port and reads until the pattern matches or a timeout expires.
     fn received_text(&self, port: u16) -> Option<String> {
         let mut addresses = (self.host.as_str(), port).to_socket_addrs().ok()?;
         let timeout = self.connect_timeout.max(Duration::from_millis(1));

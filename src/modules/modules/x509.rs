@@ -1,4 +1,4 @@
-//! Certificates, and requests for them.
+//! X.509 certificates and certificate signing requests (CSRs).
 
 use super::der;
 use super::openssl_keys::{PublicKey, query_openssl};
@@ -25,7 +25,7 @@ pub const EXTENDED_KEY_USAGE: &str = "2.5.29.37";
 pub const TLS_FEATURE: &str = "1.3.6.1.5.5.7.1.24";
 pub const AUTHORITY_INFO_ACCESS: &str = "1.3.6.1.5.5.7.1.1";
 
-/// What certificates and requests for certificates have in common.
+/// The fields that certificates and CSRs have in common.
 pub struct Document {
     pub subject: DistinguishedName,
     pub public_key: PublicKey,
@@ -59,7 +59,7 @@ impl Document {
         })
     }
 
-    /// Whether the private key of `signer` has signed it.
+    /// Verifies the signature with the public key `signer`.
     pub fn is_signed_by(&self, signer: &PublicKey, system: &System) -> Result<bool> {
         signer.has_signed(&self.body, &self.algorithm, &self.signature, system)
     }
@@ -73,12 +73,12 @@ pub fn is_signed_by_its_key(request: &[u8], system: &System) -> Result<bool> {
     Ok(query_openssl(&command, system)?.error_text().contains("verify OK"))
 }
 
-/// A certificate that has been read.
+/// A parsed certificate.
 pub struct Certificate {
     pub document: Document,
     pub issuer: DistinguishedName,
     pub version: u32,
-    /// The serial number, with the highest byte first.
+    /// The serial number, big-endian.
     pub serial: Vec<u8>,
     pub not_before: Timestamp,
     pub not_after: Timestamp,
@@ -164,7 +164,7 @@ impl Extension {
     }
 }
 
-/// All extensions, as certificates and requests contain them.
+/// Encodes the extensions as a DER sequence.
 pub fn encode_extensions(extensions: &[Extension]) -> Result<Vec<u8>> {
     let encoded = extensions.iter().map(Extension::encode).collect::<Result<Vec<Vec<u8>>>>()?;
     Ok(der::value(der::SEQUENCE, &encoded.concat()))
@@ -181,11 +181,11 @@ pub fn are_same_extensions(one: &[Extension], other: &[Extension]) -> bool {
     one.len() == other.len() && one.iter().all(has_same)
 }
 
-/// Reads the time in the argument `name`: `YYYYMMDDHHMMSSZ`, or a distance from `now` such as `+52w1d` or `-1h`.
+/// Reads the time in the argument `name`: `YYYYMMDDHHMMSSZ`, or an offset from `now` such as `+52w1d` or `-1h`.
 pub fn parse_time(text: &str, name: &str, now: Timestamp) -> Result<Timestamp> {
     let sign = if text.starts_with('-') { -1 } else { 1 };
     let time = match text.strip_prefix(['+', '-']) {
-        Some(distance) => seconds_in(distance)
+        Some(offset) => seconds_in(offset)
             .and_then(|seconds| now.as_second().checked_add(sign * seconds))
             .and_then(|second| Timestamp::from_second(second).ok()),
         None => ["%Y%m%d%H%M%SZ", "%Y%m%d%H%MZ"].iter().find_map(|format| {
@@ -225,10 +225,10 @@ pub fn time_text(time: Timestamp) -> String {
     time.strftime("%Y%m%d%H%M%SZ").to_string()
 }
 
-/// A time as certificates contain it.
+/// Encodes a time in DER.
 pub fn encode_time(time: Timestamp) -> Vec<u8> {
     let text = time_text(time);
-    // Years since 2050 have four digits.
+    // RFC 5280: UTCTime has a two-digit year, and is valid only before 2050.
     match text.as_str() < "2050" {
         true => der::value(der::UTC_TIME, &text.as_bytes()[2..]),
         false => der::value(der::GENERALIZED_TIME, text.as_bytes()),

@@ -13,7 +13,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System};
 use jiff::Timestamp;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-/// A certificate from its own key or from a CA whose key is on the host.
+/// A certificate that is self-signed, or signed by a CA whose key is on the host.
 pub struct X509Certificate;
 
 impl Module for X509Certificate {
@@ -109,13 +109,13 @@ impl Module for X509Certificate {
     }
 }
 
-/// Writes a certificate, unless the file has one that fits.
+/// Writes a certificate, unless the existing one matches the task.
 fn save(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let wanted = WantedCertificate::new(arguments, system)?;
-    let pem = system.read(&arguments.need_path("path")?)?;
+    let pem = system.read(&arguments.required_path("path")?)?;
     let found = pem.as_deref().and_then(der::from_pem).and_then(|der| Certificate::read(&der));
     let (certificate, new) = match found {
-        Some(found) if !arguments.flag("force") && wanted.fits(&found, system)? => (found, None),
+        Some(found) if !arguments.flag("force") && wanted.is_satisfied_by(&found, system)? => (found, None),
         _ => {
             let der = wanted.create(system)?;
             let invalid = || ModuleError::new("The new certificate cannot be read");
@@ -208,7 +208,7 @@ impl WantedCertificate {
         })
     }
 
-    fn fits(&self, found: &Certificate, system: &System) -> Result<bool> {
+    fn is_satisfied_by(&self, found: &Certificate, system: &System) -> Result<bool> {
         let times = (found.not_before, found.not_after);
         let document = &found.document;
         Ok(document.public_key.der == self.public_key.der
@@ -223,10 +223,10 @@ impl WantedCertificate {
     fn create(&self, system: &System) -> Result<Vec<u8>> {
         let mut serial = [0; 20];
         let filled = SystemRandom::new().fill(&mut serial);
-        filled.map_err(|_| ModuleError::new("The system has no random numbers"))?;
-        // A number with the highest bit would need 21 bytes, which is more than certificates can have.
+        filled.map_err(|_| ModuleError::new("The system's random number generator failed"))?;
+        // With the top bit set, the serial would need a sign byte, and exceed the limit of 20 bytes.
         serial[0] &= 0x7f;
-        // Version 3 has the number 2, since version 1 has 0.
+        // X.509 v3 is encoded as 2.
         let version_3 = der::value(der::constructed_tag(0), &der::integer(&[2]));
         let validity =
             der::sequence(&[&encode_time(self.not_before), &encode_time(self.not_after)]);

@@ -77,7 +77,7 @@ const NAMES: &[(&str, &[&str])] = &[
     ("2.16.840.1.101.3.4.3.4", &["dsa_with_SHA512"]),
 ];
 
-/// The usages of a key in the order of their bits, with both names.
+/// The key usages in bit order, each with its short and long name.
 pub const KEY_USAGES: [(&str, &str); 9] = [
     ("digitalSignature", "Digital Signature"),
     ("nonRepudiation", "Non Repudiation"),
@@ -90,7 +90,7 @@ pub const KEY_USAGES: [(&str, &str); 9] = [
     ("decipherOnly", "Decipher Only"),
 ];
 
-/// The object identifier of a name, which can also be the identifier itself.
+/// Resolves a name to its object identifier. Also accepts an identifier in dotted form.
 pub fn identifier_of(name: &str) -> Result<String> {
     let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     match NAMES.iter().find(|(_, names)| names.contains(&name)) {
@@ -113,7 +113,7 @@ fn names_of(identifier: &str) -> Option<&'static [&'static str]> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DistinguishedName {
     pub der: Vec<u8>,
-    /// Object identifiers with their texts.
+    /// Pairs of object identifier and value.
     pub attributes: Vec<(String, String)>,
 }
 
@@ -133,16 +133,16 @@ impl DistinguishedName {
     }
 }
 
-/// One attribute of a distinguished name, with the type of text that `openssl` uses.
+/// One attribute of a distinguished name, with the ASN.1 string type that `openssl` uses.
 fn attribute(identifier: &str, text: &str) -> Result<Vec<u8>> {
-    let mistake = match identifier {
+    let problem = match identifier {
         COUNTRY | JURISDICTION_COUNTRY if text.len() != 2 => Some("must have 2 letters"),
         COMMON_NAME if text.len() > 64 => Some("can have up to 64 bytes"),
         _ if text.is_empty() => Some("must not be empty"),
         _ => None,
     };
-    if let Some(mistake) = mistake {
-        return Err(ModuleError::new(format!("{} {mistake}: \"{text}\"", name_of(identifier))));
+    if let Some(problem) = problem {
+        return Err(ModuleError::new(format!("{} {problem}: \"{text}\"", name_of(identifier))));
     }
     let tag = match name_of(identifier) {
         "countryName" | "dnQualifier" | "jurisdictionCountryName" | "serialNumber" => {
@@ -156,9 +156,9 @@ fn attribute(identifier: &str, text: &str) -> Result<Vec<u8>> {
     Ok(der::value(der::SET, &pair))
 }
 
-/// Encodes an alternative name such as `DNS:example.com`. `what` names it in errors.
-pub fn encode_general_name(text: &str, what: &str) -> Result<Vec<u8>> {
-    let fail = |hint: &str| ModuleError::new(format!("Cannot parse {what} \"{text}\"{hint}"));
+/// Encodes an alternative name such as `DNS:example.com`. `description` names it in errors.
+pub fn encode_general_name(text: &str, description: &str) -> Result<Vec<u8>> {
+    let fail = |hint: &str| ModuleError::new(format!("Cannot parse {description} \"{text}\"{hint}"));
     let (kind, name) = text.split_once(':').ok_or_else(|| fail(" (forgot \"DNS:\" prefix?)"))?;
     let (tag, content) = match kind {
         "otherName" => (der::constructed_tag(0), other_name(name)),
@@ -205,7 +205,7 @@ fn address_bytes(text: &str) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// `<object identifier>;UTF8:<text>`, or with bytes of DER such as `0c:01:61` instead of the text.
+/// `<object identifier>;UTF8:<text>`, or with DER bytes in hex such as `0c:01:61` instead of the text.
 fn other_name(text: &str) -> Option<Vec<u8>> {
     let (identifier, value) = text.split_once(';')?;
     let bytes = value.split(':').map(|byte| u8::from_str_radix(byte, 16).ok());

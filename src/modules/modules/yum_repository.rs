@@ -85,7 +85,7 @@ impl Module for YumRepository {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let name = arguments.value("name");
         let file = arguments.text("file").unwrap_or_else(|| name.clone());
-        let folder = arguments.need_path("reposdir")?;
+        let folder = arguments.required_path("reposdir")?;
         if !folder.is_dir() {
             let message = format!("Repo directory '{}' does not exist.", folder.display());
             return Err(ModuleError::new(message));
@@ -167,7 +167,7 @@ mod tests {
     use super::with_section;
 
     #[test]
-    fn sections_keep_their_places() {
+    fn sections_keep_their_order() {
         let text = "[a]\nx = 1\n\n[b]\nx = 2\n\n";
         assert_eq!(with_section(text, "a", "[a]\nx = 1\n\n"), text);
         assert_eq!(with_section(text, "a", ""), "[b]\nx = 2\n\n");

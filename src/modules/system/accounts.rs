@@ -9,8 +9,8 @@ use std::process::Stdio;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-/// Time limit for `getent`, since a directory service may not answer.
-const GETENT_LIMIT: Duration = Duration::from_secs(120);
+/// Timeout for `getent`, since a directory service such as LDAP may not respond.
+const GETENT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A user of this machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,25 +23,24 @@ pub struct Account {
     pub shell: String,
 }
 
-/// The user of this process, also from a directory service.
+/// The user of this process, from `/etc/passwd` or a directory service.
 pub fn current_user() -> Option<Account> {
     let uid = nix::unistd::geteuid();
     let local = User::from_uid(uid).ok().flatten().map(account);
     local.or_else(|| parse_account(&directory_entry("passwd", uid.as_raw())?))
 }
 
-/// The line of `getent` for the id of a user or group, also from a directory service. Runs the program without
+/// Looks up a UID or GID with `getent`, which also queries directory services. Runs the program without
 /// [`System`], since [`System::new`] calls this for the current user.
 fn directory_entry(database: &str, id: u32) -> Option<String> {
     let mut getent = std::process::Command::new("getent");
     getent.args([database, &id.to_string()]);
     getent.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let output = ChildProcess::spawn(&mut getent).ok()?.output(Some(GETENT_LIMIT), MAX_OUTPUT)?;
+    let output = ChildProcess::spawn(&mut getent).ok()?.output(Some(GETENT_TIMEOUT), MAX_OUTPUT)?;
     output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// The name that a directory service has for an id. This process asks only once for each id, since a module may need the
-/// owners of many files.
+/// Resolves an id to a name with `getent`. Caches the result, since a module may need the owners of many files.
 fn directory_name(database: &'static str, id: u32) -> Option<String> {
     static NAMES: Mutex<BTreeMap<(&str, u32), Option<String>>> = Mutex::new(BTreeMap::new());
     let mut names = NAMES.lock().unwrap_or_else(PoisonError::into_inner);
@@ -68,13 +67,13 @@ fn account(user: User) -> Account {
     }
 }
 
-/// The name of a user, also from a directory service.
+/// The name of a user, from `/etc/passwd` or a directory service.
 pub fn user_name(uid: u32) -> Option<String> {
     let local = User::from_uid(Uid::from_raw(uid)).ok().flatten().map(|user| user.name);
     local.or_else(|| directory_name("passwd", uid))
 }
 
-/// The name of a group, also from a directory service.
+/// The name of a group, from `/etc/group` or a directory service.
 pub fn group_name(gid: u32) -> Option<String> {
     let local = Group::from_gid(Gid::from_raw(gid)).ok().flatten().map(|group| group.name);
     local.or_else(|| directory_name("group", gid))
@@ -95,7 +94,7 @@ fn parse_account(line: &str) -> Option<Account> {
 }
 
 impl System {
-    /// The user with this name, also from a directory service.
+    /// The user with this name, from `/etc/passwd` or a directory service.
     pub fn account(&self, name: &str) -> Option<Account> {
         local_user(name).or_else(|| parse_account(&self.getent("passwd", name)?))
     }
@@ -118,7 +117,7 @@ impl System {
         lines.find(|fields| fields[0] == name)?.get(2)?.parse().ok()
     }
 
-    /// The ids of all groups of a user, also from a directory service. `None` if they are unknown.
+    /// The ids of all groups of a user, including those in a directory service. `None` if they are unknown.
     pub fn groups_of(&self, user: &str) -> Option<Vec<u32>> {
         let output = self.query(&Command::new("id").args(["-G", "--", user])).ok()?;
         let text = output.text();
@@ -151,7 +150,7 @@ impl System {
         id.ok_or_else(|| unknown_name("group", name))
     }
 
-    /// The id of the group with this name, also from a directory service.
+    /// The id of the group with this name, from `/etc/group` or a directory service.
     pub fn group_id(&self, name: &str) -> Option<u32> {
         let known = Group::from_name(name).ok().flatten().map(|group| group.gid.as_raw());
         let from_directory = || self.getent("group", name)?.split(':').nth(2)?.parse().ok();

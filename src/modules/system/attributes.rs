@@ -12,7 +12,7 @@ pub struct Attributes {
     pub context: Context,
     /// Flags of `chattr`, such as `+i`.
     pub flags: Option<String>,
-    /// `unsafe_writes`: if a file cannot be replaced, its content is overwritten.
+    /// `unsafe_writes`: if a file cannot be replaced atomically, it is overwritten in place.
     pub can_overwrite: bool,
 }
 
@@ -38,7 +38,7 @@ impl Attributes {
 }
 
 impl Mode {
-    /// A text is octal or symbolic. A number is the mode itself, since YAML has already read `0644` as an octal number.
+    /// A string is octal or symbolic. A number is the mode itself, since YAML has already read `0644` as octal.
     pub fn parse(value: &Value) -> Result<Self> {
         let bad = |text: &str| {
             let details = format!("bad symbolic permission for mode: {text}");
@@ -58,7 +58,7 @@ impl Mode {
                 let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o7777);
                 mode.map(Self::Exact).ok_or_else(|| bad(text))
             }
-            // Only checks the text.
+            // Applies the mode only to validate its syntax.
             Value::String(text) => match apply_symbolic(text, 0, false, 0) {
                 Some(_) => Ok(Self::Symbolic(text.clone())),
                 None => Err(bad(text)),

@@ -9,17 +9,17 @@ use std::process::{ExitStatus, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Maximum size of an output. The rest is discarded.
+/// Maximum size of captured stdout or stderr. The rest is discarded.
 pub const MAX_OUTPUT: usize = 64 * 1024 * 1024;
-/// Time limit for programs that change nothing.
+/// Timeout for read-only commands.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(600);
-/// Time limit for programs that change something. Only one that hangs reaches it: a program that is killed while it
-/// resizes a file system or installs packages damages them, and services may take hours to start or stop.
+/// Timeout for commands that change something. It is long enough that only a hung command reaches it: killing a file
+/// system resize or package installation causes damage, and services may take hours to start or stop.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
-/// How long a new script may be busy. If another thread starts a program while a script is written, the new process has
-/// the script open for a moment, too.
-const BUSY_LIMIT: Duration = Duration::from_secs(5);
+/// How long to retry on `ETXTBSY`. If another thread forks while a script is being written, the child briefly holds the
+/// script open for writing.
+const BUSY_RETRY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A program to run. No shell interprets its arguments.
 #[derive(Debug, Clone, Default)]
@@ -32,10 +32,10 @@ pub struct Command {
     pub timeout: Option<Duration>,
 }
 
-/// How a program ended.
+/// The exit code and output of a program.
 #[derive(Debug, Clone, Default)]
 pub struct Output {
-    /// The exit code, or the negative number of the signal that ended the program.
+    /// The exit code, or the negated signal number if a signal killed the program.
     pub code: i32,
     pub stdout: Vec<u8>,
     pub stderr: Vec<u8>,
@@ -83,7 +83,7 @@ impl Command {
         words.map(String::as_str).collect::<Vec<_>>().join(" ")
     }
 
-    /// The message about a failure: `cause`, which the program has printed, or a text with the exit code if it is empty.
+    /// The error message for a failure: `cause` (the program's error output), or the exit status if `cause` is empty.
     pub fn failure(&self, cause: &str, output: &Output) -> String {
         let (cause, program, code) = (cause.trim(), &self.program, output.code);
         match cause.is_empty() {
@@ -112,16 +112,16 @@ impl Command {
     }
 
     /// The error of a module whose program cannot be started.
-    pub(super) fn not_started(&self, error: io::Error) -> ModuleError {
+    pub(super) fn spawn_error(&self, error: io::Error) -> ModuleError {
         let program = self.program.clone();
         match error.kind() {
             io::ErrorKind::NotFound => ModuleError::NoProgram { program },
-            _ => ModuleError::Io { doing: "cannot run", path: program, source: error },
+            _ => ModuleError::Io { action: "cannot run", path: program, source: error },
         }
     }
 }
 
-/// The exit code, or the negative number of the signal that ended the program.
+/// The exit code, or the negated signal number if a signal killed the program.
 pub(super) fn exit_code(status: ExitStatus) -> i32 {
     status.code().unwrap_or_else(|| -status.signal().unwrap_or(1))
 }
@@ -141,10 +141,10 @@ impl Output {
 }
 
 impl System {
-    /// Runs a program that changes nothing, also in check mode.
+    /// Runs a read-only command, even in check mode.
     ///
     /// # Errors
-    /// The program is not installed, or exceeds the time limit. Other exit codes than 0 are not errors.
+    /// The program is not installed, or exceeds the time limit. A non-zero exit code is not an error.
     pub fn query(&self, command: &Command) -> Result<Output> {
         let command = Command {
             timeout: command.timeout.or(Some(QUERY_TIMEOUT)),
@@ -170,18 +170,18 @@ impl System {
         command.succeeded(self.run(&Command { timeout, ..command.clone() })?)
     }
 
-    /// Runs a program, also in check mode.
+    /// Runs a program, even in check mode.
     ///
     /// # Errors
     /// The program is not installed, or exceeds the time limit.
     pub fn run(&self, command: &Command) -> Result<Output> {
-        let mut child = self.spawn(command).map_err(|error| command.not_started(error))?;
+        let mut child = self.spawn(command).map_err(|error| command.spawn_error(error))?;
         if let Some(input) = &command.input {
             child.feed(input.clone());
         }
         let timeout = self.remaining_time(command.timeout);
         let Some(done) = child.output(timeout, MAX_OUTPUT) else {
-            // The limit of the module, unless the timeout of the command was shorter.
+            // Reports the module's time limit, unless the command's own timeout was shorter.
             let limit = command.timeout.filter(|own| timeout == Some(*own)).or(self.time_limit);
             let seconds = limit.unwrap_or_default().as_secs();
             return Err(ModuleError::Timeout { command: command.program.clone(), seconds });
@@ -189,14 +189,14 @@ impl System {
         Ok(Output { code: exit_code(done.status), stdout: done.stdout, stderr: done.stderr })
     }
 
-    /// How long something with this timeout may take, so that the module keeps its time limit. `None`: no limit.
+    /// The smaller of `timeout` and the rest of the module's time limit. `None` means unlimited.
     pub fn remaining_time(&self, timeout: Option<Duration>) -> Option<Duration> {
         let remaining =
             self.time_limit.map(|limit| limit.saturating_sub(self.created_at.elapsed()));
         timeout.into_iter().chain(remaining).min()
     }
 
-    /// When something with this timeout must end, so that the module keeps its time limit.
+    /// As [`Self::remaining_time`], but returns a deadline.
     pub fn deadline(&self, timeout: Option<Duration>) -> Option<Instant> {
         // A time beyond the range of `Instant` means no limit.
         self.remaining_time(timeout).and_then(|left| Instant::now().checked_add(left))
@@ -211,7 +211,7 @@ impl System {
             match ChildProcess::spawn(&mut process) {
                 Err(error)
                     if error.kind() == io::ErrorKind::ExecutableFileBusy
-                        && begin.elapsed() < BUSY_LIMIT =>
+                        && begin.elapsed() < BUSY_RETRY_TIMEOUT =>
                 {
                     sleep(Duration::from_millis(1));
                 }
@@ -234,13 +234,13 @@ impl System {
         process
     }
 
-    /// The path of a program, also if `PATH` lacks its folder. `None` if it is not installed.
+    /// Finds a program in `PATH` or in the standard system folders. `None` if it is not installed.
     pub fn which(&self, program: &str) -> Option<PathBuf> {
-        let of_process = std::env::var("PATH").unwrap_or_default();
-        let of_task = self.environment.iter().find(|(name, _)| name == "PATH");
-        let folders = of_task.map_or(of_process, |(_, path)| path.clone());
-        let usual = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
-        let folders = folders.split(':').filter(|folder| !folder.is_empty()).chain(usual);
+        let process_path = std::env::var("PATH").unwrap_or_default();
+        let task_path = self.environment.iter().find(|(name, _)| name == "PATH");
+        let folders = task_path.map_or(process_path, |(_, path)| path.clone());
+        let standard_folders = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+        let folders = folders.split(':').filter(|folder| !folder.is_empty()).chain(standard_folders);
         folders.map(|folder| PathBuf::from(folder).join(program)).find(|path| {
             use std::os::unix::fs::PermissionsExt as _;
             let found = std::fs::metadata(path);

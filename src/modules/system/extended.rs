@@ -14,11 +14,11 @@ pub struct Context {
     pub level: Option<String>,
 }
 
-/// Stands for the value in the policy of the host.
+/// Placeholder for the default from the host's SELinux policy.
 const FROM_POLICY: &str = "_default";
 
 /// Flags that describe how the file system stores a file. `chattr` cannot change them.
-const FIXED_FLAGS: &str = "BEINVZeh";
+const READ_ONLY_FLAGS: &str = "BEINVZeh";
 
 impl Context {
     fn parts(&self) -> [Option<&str>; 4] {
@@ -129,7 +129,7 @@ fn flag_options(current: &str, wanted: &str) -> Vec<String> {
     let added = letters.chars().filter(|flag| operator != '-' && !current.contains(*flag));
     let removed = current.chars().filter(|flag| match operator {
         '-' => *flag != '-' && letters.contains(*flag),
-        '=' => *flag != '-' && !letters.contains(*flag) && !FIXED_FLAGS.contains(*flag),
+        '=' => *flag != '-' && !letters.contains(*flag) && !READ_ONLY_FLAGS.contains(*flag),
         _ => false,
     });
     let option = |sign: char, flags: String| (!flags.is_empty()).then(|| format!("{sign}{flags}"));

@@ -21,7 +21,7 @@ use tempfile::NamedTempFile;
 #[derive(Debug, Default)]
 pub struct Written {
     pub changed: bool,
-    /// Whether owner, group, mode or context differ from those before, or from those of new files by default.
+    /// Whether owner, group, mode or context differ from the previous ones or, for a new file, from the defaults.
     pub has_new_attributes: bool,
     pub diff: Option<Diff>,
     pub backup: Option<PathBuf>,
@@ -41,7 +41,7 @@ impl System {
         self.write_with_backup(path, content, attributes, false)
     }
 
-    /// As [`Self::write`]. With `backup`, the argument of the task, a copy of the old file is kept.
+    /// As [`Self::write`]. If `backup` is set, keeps a copy of the old file.
     ///
     /// # Errors
     /// As [`Self::write`], or the copy cannot be written.
@@ -69,8 +69,8 @@ impl System {
         Ok(written)
     }
 
-    /// Writes the content, also if the path is a link, which a file then replaces. Returns whether the mode in `attributes`
-    /// differs from the mode that the file would have by default.
+    /// Writes the content unconditionally. A symlink at `path` is replaced by a regular file. Returns whether the mode
+    /// in `attributes` differs from the existing or default mode.
     ///
     /// # Errors
     /// As [`Self::write`].
@@ -86,10 +86,10 @@ impl System {
             return Err(ModuleError::new(message));
         }
         let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
-        let usual_mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
+        let default_mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
         let mode = match &attributes.mode {
-            Some(wanted) => wanted.apply(usual_mode, false, umask()),
-            None => usual_mode,
+            Some(wanted) => wanted.apply(default_mode, false, umask()),
+            None => default_mode,
         };
         if self.check {
             let uid = existing.as_ref().map_or_else(own_uid, |file| file.uid);
@@ -97,7 +97,7 @@ impl System {
             let size = content.len() as u64;
             let file = FileState { kind: FileKind::File, mode, uid, gid, size, is_predicted: true };
             self.predicted.insert(path, file, Some(content.to_owned()));
-            return Ok(mode != usual_mode);
+            return Ok(mode != default_mode);
         }
         let context = if existing.is_some() { self.context(path)? } else { None };
         // The new file keeps the owner of the old one. If this is another user, the write fails without root.
@@ -117,7 +117,7 @@ impl System {
         }
         self.restore_context(path, context.as_deref());
         self.unflushed.insert(path.to_owned());
-        Ok(mode != usual_mode)
+        Ok(mode != default_mode)
     }
 
     /// Sets the attributes of a path. Returns whether they have changed.
@@ -236,9 +236,9 @@ impl System {
             return Ok(());
         }
         let folder = path.parent().unwrap_or(Path::new("/"));
-        let draft = tempfile::Builder::new().make_in(folder, |draft| fs::hard_link(target, draft));
-        draft
-            .and_then(|draft| draft.persist(path).map_err(|error| error.error))
+        let temp_file = tempfile::Builder::new().make_in(folder, |temp_file| fs::hard_link(target, temp_file));
+        temp_file
+            .and_then(|temp_file| temp_file.persist(path).map_err(|error| error.error))
             .map_err(ModuleError::io("cannot link", path))
     }
 
@@ -258,32 +258,31 @@ impl System {
     ///
     /// # Errors
     /// It cannot be renamed.
-    pub fn replace(&mut self, draft: NamedTempFile, path: &Path) -> Result<()> {
+    pub fn replace(&mut self, temp_file: NamedTempFile, path: &Path) -> Result<()> {
         let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
         let mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);
         let fail = || ModuleError::io("cannot write", path);
         let context = if existing.is_some() { self.context(path)? } else { None };
-        let file = draft.as_file();
+        let file = temp_file.as_file();
         if let Some(old) = existing.filter(|old| (old.uid, old.gid) != (own_uid(), own_gid())) {
             std::os::unix::fs::fchown(file, Some(old.uid), Some(old.gid)).map_err(fail())?;
         }
         file.set_permissions(fs::Permissions::from_mode(mode)).map_err(fail())?;
-        draft.persist(path).map_err(|error| fail()(error.error))?;
+        temp_file.persist(path).map_err(|error| fail()(error.error))?;
         self.restore_context(path, context.as_deref());
         self.unflushed.insert(path.to_owned());
         Ok(())
     }
 }
 
-/// Whether the error means that no other file can take the place of the old one. An example is `/etc/hosts` in a
+/// Whether the error means that the file cannot be replaced by a rename. An example is `/etc/hosts` in a
 /// container, which is a mount point.
 fn is_irreplaceable(error: &io::Error) -> bool {
     let errno = error.raw_os_error().map(Errno::from_raw);
     matches!(errno, Some(Errno::EACCES | Errno::EBUSY | Errno::EPERM | Errno::EXDEV))
 }
 
-/// Sets the times of the last access to a file and of its last change. Does not open the file: for a pipe, this would
-/// wait for its writer.
+/// Sets a file's atime and mtime. Does not open the file, since opening a FIFO would block.
 ///
 /// # Errors
 /// The file belongs to another user.

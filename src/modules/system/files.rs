@@ -1,4 +1,4 @@
-//! Reads files and their state, also as check mode predicts them.
+//! Reads files and their metadata. In check mode, predicted changes take precedence over the disk.
 
 use super::{System, accounts};
 use crate::ModuleError;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 /// Size limit for files whose content a module reads.
 const MAX_FILE: u64 = 1024 * 1024 * 1024;
-/// The kernel's limit for links that lead to other links.
+/// Maximum length of a symlink chain, as in the kernel.
 const MAX_LINKS: usize = 40;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub struct FileState {
 }
 
 impl System {
-    /// The file at a path. Links are not followed.
+    /// The file at a path. Does not follow symlinks.
     ///
     /// # Errors
     /// The folder cannot be read.
@@ -58,7 +58,7 @@ impl System {
         }
     }
 
-    /// The file at a path. Links are followed. `None` also if they form a loop.
+    /// The file at a path. Follows symlinks. Returns `None` for a missing file or a symlink loop.
     ///
     /// # Errors
     /// As [`Self::lstat`].
@@ -69,17 +69,17 @@ impl System {
         }
     }
 
-    /// Follows the links at the end of a path. Links in the names of its folders stay.
+    /// Resolves symlinks in the last component of a path, but not in its parent folders.
     ///
     /// # Errors
-    /// The links form a loop.
+    /// The symlinks form a loop.
     pub fn real_path(&self, path: &Path) -> Result<PathBuf> {
         self.target(path)?.ok_or_else(|| {
             ModuleError::new(format!("too many levels of symbolic links: {}", path.display()))
         })
     }
 
-    /// As [`Self::real_path`]. `None` if the links form a loop.
+    /// As [`Self::real_path`]. `None` if the symlinks form a loop.
     fn target(&self, path: &Path) -> Result<Option<PathBuf>> {
         let mut path = path.to_owned();
         for _ in 0..MAX_LINKS {
@@ -167,7 +167,7 @@ impl System {
             return fields;
         };
         let state = match &file.kind {
-            FileKind::File if has_other_names(path) => "hard",
+            FileKind::File if has_hard_links(path) => "hard",
             FileKind::File | FileKind::Other => "file",
             FileKind::Folder => "directory",
             FileKind::Link(_) => "link",
@@ -199,16 +199,16 @@ fn file_state(path: &Path, found: &Metadata) -> io::Result<FileState> {
     Ok(FileState { kind, mode, uid, gid, size: found.size(), is_predicted: false })
 }
 
-/// The device and inode of a file. They are the same for all names of the file.
+/// The device and inode of a file. They are the same for all of its hard links.
 pub fn file_id(found: &Metadata) -> (u64, u64) {
     (found.dev(), found.ino())
 }
 
-fn has_other_names(path: &Path) -> bool {
+fn has_hard_links(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.nlink() > 1)
 }
 
-/// Whether the error means that there is no such file. A path through links that form a loop leads to none, either.
+/// Whether the error means that there is no such file. A symlink loop counts as missing.
 fn is_missing(error: &io::Error) -> bool {
     let errno = error.raw_os_error().map(Errno::from_raw);
     matches!(errno, Some(Errno::ENOENT | Errno::ENOTDIR | Errno::ELOOP))

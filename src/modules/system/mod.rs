@@ -35,14 +35,14 @@ use std::time::{Duration, Instant};
 pub struct Attachment {
     /// The path below the source. Empty if the source is this file.
     pub path: String,
-    /// `None` for a folder or link.
+    /// `None` for a folder or symlink.
     #[serde(with = "content")]
     pub content: Option<Vec<u8>>,
     pub mode: u32,
     /// Whether Ansible Vault encrypts the source. Then diffs do not show the content.
     #[serde(default)]
     pub is_secret: bool,
-    /// The target of a link that `copy` does not follow.
+    /// The target of a symlink that `copy` does not follow.
     #[serde(default)]
     pub link: Option<String>,
 }
@@ -51,7 +51,7 @@ pub struct Attachment {
 pub struct System {
     /// Check mode: predict changes instead of making them.
     pub check: bool,
-    /// Whether results contain the differences of changed files.
+    /// Whether results contain diffs of changed files.
     pub diff: bool,
     /// Added to the environment of the commands that a module runs.
     pub environment: Vec<(String, String)>,
@@ -63,10 +63,10 @@ pub struct System {
     pub attachments: Vec<Attachment>,
     /// The files as earlier tasks would have left them, for check mode.
     pub predicted: Predicted,
-    /// Whether the kernel enforces or logs the rules of SELinux.
+    /// Whether SELinux is enabled (enforcing or permissive).
     pub has_selinux: bool,
     tree: RootFs,
-    /// Files that were written, but may not be on the disk yet.
+    /// Files that were written, but not yet synced to disk.
     unflushed: BTreeSet<PathBuf>,
 }
 

@@ -26,14 +26,14 @@ fn serialize_files<S: Serializer>(
     files: &BTreeMap<PathBuf, Option<Entry>>,
     serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    let has_text = |(path, entry): &(&PathBuf, &Option<Entry>)| {
+    let is_utf8 = |(path, entry): &(&PathBuf, &Option<Entry>)| {
         let target = match entry {
             Some(Entry { state: FileState { kind: FileKind::Link(target), .. }, .. }) => target,
             _ => *path,
         };
         path.to_str().and(target.to_str()).is_some()
     };
-    serializer.collect_map(files.iter().filter(has_text))
+    serializer.collect_map(files.iter().filter(is_utf8))
 }
 
 /// Size limit for predicted contents. Later tasks see larger files as empty.

@@ -9,13 +9,12 @@ use std::path::{Path, PathBuf};
 use tempfile::{Builder, TempDir};
 
 /// A temporary folder for programs and files that root uses. Other users of the host cannot read it, and cannot create it
-/// first, since its name is random. If possible, it is on a file system where programs can run. It is deleted when it
-/// is dropped.
+/// in advance, since its name is random. Avoids `noexec` file systems if possible. It is deleted on drop.
 pub fn private_folder() -> Result<TempDir> {
     let temporary = std::env::temp_dir();
     let home = current_user().map(|user| PathBuf::from(user.home));
     let parents = [Some(temporary.clone()), Some("/var/tmp".into()), home];
-    let folder = folder_in(parents.into_iter().flatten(), allows_programs);
+    let folder = folder_in(parents.into_iter().flatten(), allows_exec);
     folder
         .map_or_else(|| create_in(&temporary), Ok)
         .map_err(ModuleError::io("cannot create a folder in", &temporary))
@@ -36,7 +35,7 @@ fn create_in(parent: &Path) -> io::Result<TempDir> {
 }
 
 /// Whether programs in a folder can run. Many hosts mount `/tmp` with `noexec`.
-fn allows_programs(folder: &Path) -> bool {
+fn allows_exec(folder: &Path) -> bool {
     statvfs(folder).is_ok_and(|found| !found.flags().contains(FsFlags::ST_NOEXEC))
 }
 
@@ -45,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn folders_without_programs_are_skipped() {
+    fn noexec_folders_are_skipped() {
         let root = tempfile::tempdir().unwrap();
         let [noexec, usable] = ["noexec", "usable"].map(|name| root.path().join(name));
         std::fs::create_dir(&noexec).unwrap();
@@ -58,6 +57,6 @@ mod tests {
     #[test]
     fn programs_run_in_the_folder_of_this_test() {
         let program = std::env::current_exe().unwrap();
-        assert!(allows_programs(program.parent().unwrap()));
+        assert!(allows_exec(program.parent().unwrap()));
     }
 }

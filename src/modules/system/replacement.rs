@@ -1,4 +1,4 @@
-//! Steps before a file is replaced: validation of the new content, differences and backups.
+//! Steps before a file is replaced: validation of the new content, diffs and backups.
 
 use super::{Command, System, private_folder};
 use crate::error::Result;
@@ -12,8 +12,8 @@ use std::path::{Path, PathBuf};
 pub const MAX_DIFF: usize = 104_448;
 
 impl System {
-    /// Copies a file to one beside it, which is named after this process and the time, as in Ansible. Returns the path
-    /// of the copy: `None` in check mode, or if there is no file.
+    /// Creates a backup next to the file, with the PID and a timestamp in its name, as in Ansible. Returns its path, or
+    /// `None` in check mode or if the file does not exist.
     ///
     /// # Errors
     /// The copy cannot be written.
@@ -63,12 +63,12 @@ pub fn validate(system: &System, path: &Path, content: &[u8], command: &str) -> 
     }
     let folder = private_folder()?;
     // Some programs, such as `systemd-analyze verify`, need the extension.
-    let draft = folder.path().join("content").with_extension(path.extension().unwrap_or_default());
-    fs::write(&draft, content).map_err(ModuleError::io("cannot write", &draft))?;
-    // The name may contain blanks and quotes, so it is inserted after the split.
-    let shown = draft.display().to_string();
+    let temp_path = folder.path().join("content").with_extension(path.extension().unwrap_or_default());
+    fs::write(&temp_path, content).map_err(ModuleError::io("cannot write", &temp_path))?;
+    // The name may contain spaces and quotes, so it is inserted after the split.
+    let path_text = temp_path.display().to_string();
     let words: Vec<String> =
-        split_words(command)?.iter().map(|word| word.replace("%s", &shown)).collect();
+        split_words(command)?.iter().map(|word| word.replace("%s", &path_text)).collect();
     let (program, args) =
         words.split_first().ok_or_else(|| ModuleError::new("validate is empty"))?;
     let output = system.query(&Command::new(program).args(args))?;

@@ -1,4 +1,4 @@
-//! Runs programs in a pseudo-terminal, since many ask questions only there.
+//! Runs programs in a pseudo-terminal, since many only prompt on a TTY.
 
 use super::command::exit_code;
 use super::{Command, System};
@@ -17,7 +17,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::time::{Duration, Instant};
 
-/// Background processes may keep the terminal open, so the end of the program itself is checked in this interval.
+/// Background processes may keep the terminal open, so the program's exit is polled at this interval.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A program in a pseudo-terminal of its own. When this is dropped, the program is killed.
@@ -42,16 +42,16 @@ impl System {
     /// The program is not installed, or there is no free terminal.
     pub fn start_in_terminal(&self, command: &Command, echo: bool) -> Result<TerminalProcess> {
         let start = || -> io::Result<TerminalProcess> {
-            let (terminal, other_end) = open_terminal(echo)?;
+            let (terminal, slave) = open_terminal(echo)?;
             let mut process = self.process(command);
-            process.stdin(other_end.try_clone()?).stdout(other_end.try_clone()?).stderr(other_end);
+            process.stdin(slave.try_clone()?).stdout(slave.try_clone()?).stderr(slave);
             // SAFETY: the closure only makes system calls that are allowed between fork and exec.
-            unsafe { process.pre_exec(use_terminal) };
-            // `use_terminal` has made the program the leader of its process group.
+            unsafe { process.pre_exec(set_controlling_terminal) };
+            // `set_controlling_terminal` has made the program the leader of its process group.
             let child = ChildProcess::from_leader(process.spawn()?);
             Ok(TerminalProcess { child, terminal, input: Vec::new() })
         };
-        start().map_err(|error| command.not_started(error))
+        start().map_err(|error| command.spawn_error(error))
     }
 }
 
@@ -72,7 +72,7 @@ impl TerminalProcess {
             if left == Some(Duration::ZERO) {
                 return Ok(TerminalEvent::Timeout);
             }
-            // Checked before the output, since the program may write until its end.
+            // Checked before the output, since the program may write right up to its exit.
             let has_ended = self.child.has_ended();
             let pause = if has_ended { Duration::ZERO } else { CHECK_INTERVAL };
             let pause = left.map_or(pause, |left| left.min(pause));
@@ -109,7 +109,7 @@ impl TerminalProcess {
         }
     }
 
-    /// Waits for the end of the program, and returns its exit code. `None` if it was killed at the deadline.
+    /// Waits for the program to exit, and returns its exit code. `None` if it was killed at the deadline.
     pub fn finish(&mut self, deadline: Option<Instant>) -> Option<i32> {
         let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
         self.child.wait(left).map(exit_code)
@@ -123,7 +123,7 @@ impl Drop for TerminalProcess {
     }
 }
 
-/// Returns both ends of a new pseudo-terminal: the one of this process, and the one for a program.
+/// Opens a pseudo-terminal. Returns the master for this process, and the slave for the program.
 fn open_terminal(echo: bool) -> io::Result<(PtyMaster, File)> {
     let flags = OFlag::O_RDWR | OFlag::O_NOCTTY | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
     let terminal = posix_openpt(flags)?;
@@ -131,16 +131,16 @@ fn open_terminal(echo: bool) -> io::Result<(PtyMaster, File)> {
     unlockpt(&terminal)?;
     let mut options = File::options();
     options.read(true).write(true).custom_flags(OFlag::O_NOCTTY.bits());
-    let other_end = options.open(ptsname_r(&terminal)?)?;
-    let mut settings = tcgetattr(&other_end)?;
+    let slave = options.open(ptsname_r(&terminal)?)?;
+    let mut settings = tcgetattr(&slave)?;
     settings.local_flags.set(LocalFlags::ECHO, echo);
-    tcsetattr(&other_end, SetArg::TCSANOW, &settings)?;
-    Ok((terminal, other_end))
+    tcsetattr(&slave, SetArg::TCSANOW, &settings)?;
+    Ok((terminal, slave))
 }
 
-/// Runs between fork and exec. The process gets a session with the terminal at its standard input, which is then also
-/// `/dev/tty`: programs read passwords from there.
-fn use_terminal() -> io::Result<()> {
+/// Runs between fork and exec. Starts a new session, and makes stdin the controlling terminal, since programs read
+/// passwords from `/dev/tty`.
+fn set_controlling_terminal() -> io::Result<()> {
     nix::unistd::setsid()?;
     // SAFETY: the call uses no memory of this process.
     let result = unsafe { libc::ioctl(libc::STDIN_FILENO, libc::TIOCSCTTY, 0) };

@@ -5,7 +5,7 @@ use crate::{Call, Worker};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
-/// Runs the module for the folder `home`. `path` names the folders with programs.
+/// Runs the module for the folder `home`. `path` is the value of `PATH`.
 fn run(home: &Path, path: &str, mut arguments: Value) -> Map<String, Value> {
     let location = home.display().to_string();
     arguments["path"] = json!(location);
@@ -46,7 +46,7 @@ fn entries_are_set_and_removed_once() {
 }
 
 #[test]
-fn mistakes_and_the_missing_package_are_named() {
+fn invalid_arguments_and_the_missing_package_are_reported() {
     let home = tempfile::tempdir().unwrap();
     let message = |arguments: Value| run(home.path(), "/nonexistent", arguments)["msg"].clone();
     assert_eq!(message(json!({ "state": "present" })), "'etype' MUST be set when 'state=present'.");

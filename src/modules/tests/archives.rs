@@ -1,4 +1,4 @@
-//! `archive` and `unarchive`: all formats, links that lead out of the folder, and options of tar.
+//! `archive` and `unarchive`: all formats, symlinks that escape the folder, and options of tar.
 
 use super::run;
 use serde_json::{Map, Value, json};
@@ -59,7 +59,7 @@ fn hard_links_do_not_copy_files_from_outside() {
 }
 
 #[test]
-fn a_hard_link_to_a_link_is_a_link() {
+fn a_hard_link_to_a_symlink_is_a_symlink() {
     let folder = folder();
     let entries =
         [(Symlink, "a", "../etc/shadow"), (Link, "b", "a"), (Regular, "c", "c"), (Link, "d", "c")];
@@ -116,7 +116,7 @@ fn folders_become_read_only_after_their_files_exist() {
 }
 
 #[test]
-fn files_with_holes_are_unpacked() {
+fn sparse_files_are_unpacked() {
     let folder = folder();
     let path = |name: &str| folder.path().join(name);
     fs::File::create(path("disk")).unwrap().set_len(1 << 20).unwrap();

@@ -111,7 +111,7 @@ fn a_ca_signs_a_certificate_once() {
 }
 
 #[test]
-fn a_ca_signs_no_request_with_another_signature() {
+fn a_ca_rejects_a_request_with_an_invalid_signature() {
     let folder = tempfile::tempdir().unwrap();
     // The files of the CA.
     for (name, content) in &ANSIBLE_FILES[..3] {
@@ -194,8 +194,8 @@ fn a_private_key_is_replaced_only_as_the_task_allows() {
     assert!(backup.starts_with("-----BEGIN PRIVATE KEY-----"));
 }
 
-/// Programs in front of the real ones, which log their arguments.
-fn logged_programs(folder: &Path) {
+/// Writes wrappers that log their arguments and run the real programs.
+fn write_logging_wrappers(folder: &Path) {
     for name in ["openssl", "ssh-keygen"] {
         let script =
             format!("#!/bin/sh\necho \"{name} $*\" >>\"$HOME/log\"\nexec /usr/bin/{name} \"$@\"\n");
@@ -208,7 +208,7 @@ fn logged_programs(folder: &Path) {
 #[test]
 fn passphrases_are_not_arguments() {
     let home = tempfile::tempdir().unwrap();
-    logged_programs(home.path());
+    write_logging_wrappers(home.path());
     let location = home.path().display().to_string();
     let path = |name: &str| format!("{location}/{name}");
     let run = |module: &str, arguments: Value| {
@@ -316,7 +316,7 @@ fn an_ssh_key_keeps_its_comment_and_gets_new_ones() {
 }
 
 #[test]
-fn parameters_for_key_exchange_are_created_once() {
+fn dh_parameters_are_created_once() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = json!({ "path": folder.path().join("dh.pem"), "size": 512 });
     let first = run("openssl_dhparam", arguments.clone());

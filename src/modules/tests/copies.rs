@@ -133,7 +133,7 @@ fn a_folder_that_is_copied_on_the_host_keeps_its_links() {
     assert!(!copy("new", json!({})));
     assert!(copy("files", json!({ "local_follow": true })));
     assert!(!path("files/current").is_symlink() && path("files/current").is_dir());
-    // There is nothing to copy for links that lead to no file.
+    // There is nothing to copy for dangling symlinks.
     for name in ["files/broken", "files/loop", "files/below-loop"] {
         assert!(fs::symlink_metadata(path(name)).is_err(), "{name}");
     }
@@ -176,7 +176,7 @@ fn synchronize_copies_and_deletes_as_rsync_does() {
 }
 
 #[test]
-fn synchronize_deletes_nothing_behind_links() {
+fn synchronize_does_not_delete_through_symlinks() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     fs::create_dir_all(path("shared")).unwrap();

@@ -19,9 +19,8 @@ fn run(home: &Path, module: &str, arguments: &Value, check: bool) -> Map<String,
     Worker::default().run(call, None).0
 }
 
-/// Each task predicts its change in check mode, then makes it, and changes nothing for the second time. Check mode predicts
-/// that, too.
-fn change_once(home: &Path, tasks: Vec<(&str, Value)>) {
+/// Asserts that each task reports a change on its first run but not on its second, and that check mode predicts both.
+fn assert_idempotent(home: &Path, tasks: Vec<(&str, Value)>) {
     for (module, arguments) in tasks {
         for (check, changed) in [(true, true), (false, true), (false, false), (true, false)] {
             let result = run(home, module, &arguments, check);
@@ -48,7 +47,7 @@ fn mysql_is_changed_once() {
         "name": "bob", "host_all": true, "state": "absent", "login_user": "root",
         "login_password": "p\"w#1",
     });
-    change_once(
+    assert_idempotent(
         home,
         vec![
             ("mysql_db", json!({ "name": ["shop", "blog"], "encoding": "utf8mb4" })),
@@ -148,7 +147,7 @@ fn postgresql_is_changed_once() {
         "name": "amy", "password": "first", "role_attr_flags": "CREATEDB,NOSUPERUSER", "comment": "test",
     });
     let login = json!({ "name": "amy", "state": "absent", "login_password": "a:b\\c" });
-    change_once(
+    assert_idempotent(
         home,
         vec![
             ("postgresql_user", amy.clone()),
@@ -188,7 +187,7 @@ fn failures_without_a_message_name_the_program() {
 }
 
 #[test]
-fn mistakes_are_named() {
+fn invalid_arguments_are_reported() {
     let home = tempfile::tempdir().unwrap();
     fakes::write(DATABASES, home.path());
     let error = |module: &str, arguments: Value| {

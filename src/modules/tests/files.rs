@@ -13,7 +13,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
 #[test]
-fn links_that_lead_to_themselves_can_be_replaced_and_removed() {
+fn symlink_loops_can_be_replaced_and_removed() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     fs::write(path("target"), "text").unwrap();
@@ -59,7 +59,7 @@ fn unsafe_writes_change_files_that_cannot_be_replaced() {
 }
 
 #[test]
-fn find_follows_links_that_lead_in_a_circle() {
+fn find_handles_symlink_cycles() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name);
     fs::create_dir_all(path("search/sub")).unwrap();
@@ -93,7 +93,7 @@ fn find_follows_links_that_lead_in_a_circle() {
 }
 
 #[test]
-fn changes_of_jobs_and_keys_have_a_difference() {
+fn cron_and_authorized_key_return_diffs() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("file");
     for (module, arguments) in [
@@ -152,7 +152,7 @@ fn a_hard_link_replaces_a_file_only_with_force() {
 }
 
 #[test]
-fn a_hard_link_that_is_impossible_keeps_the_old_file() {
+fn a_failed_hard_link_keeps_the_old_file() {
     let folder = tempfile::tempdir().unwrap();
     let dest = folder.path().join("dest");
     fs::write(&dest, "old").unwrap();
@@ -178,7 +178,7 @@ fn each_change_creates_a_backup() {
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3);
 }
 
-/// Even with `force`, a link replaces only an empty folder, and such files count.
+/// Even with `force`, a symlink replaces only an empty folder. A file with a non-UTF-8 name makes it non-empty.
 #[test]
 fn files_whose_names_are_not_utf8_change_with_their_folder() {
     let folder = tempfile::tempdir().unwrap();
@@ -214,7 +214,7 @@ fn files_with_blanks_and_quotes_in_their_names_are_validated() {
     assert_eq!((copy("test ! -s %s"), copy("test -s '%s'")), (json!(false), json!(true)));
 }
 
-/// A module that edits such a file as text would damage all letters that are not UTF-8.
+/// A module that edits such a file as text would damage all bytes that are not valid UTF-8.
 #[test]
 fn files_that_are_not_utf8_stay_as_they_are() {
     let folder = tempfile::tempdir().unwrap();

@@ -26,8 +26,8 @@ struct Case {
     ignore: BTreeMap<String, String>,
 }
 
-/// Parts of names and contents that are different in each run.
-const RANDOM: [(&str, &str); 3] = [
+/// Patterns for names and contents that differ in each run, with their placeholders.
+const NONDETERMINISTIC: [(&str, &str); 3] = [
     (r"\.\d+\.\d{4}-\d\d-\d\d@\d\d:\d\d:\d\d~", ".BACKUP"),
     (r"\$apr1\$[./0-9A-Za-z]{8}\$[./0-9A-Za-z]{22}", "$apr1$HASH"),
     (r"DIR/(\w+/)?ansible\.\w{8}", r"DIR/\1ansible.RANDOM"),
@@ -112,35 +112,35 @@ fn answers(case: &Case, programs: &str) -> Value {
     let answers = json!({ "check": check, "first": first, "second": second, "tree": files });
     let text = answers.to_string().replace(&folder.path().display().to_string(), "DIR");
     let mut text = text.replace(programs, "PROGRAMS");
-    for (pattern, name) in RANDOM {
+    for (pattern, name) in NONDETERMINISTIC {
         let pattern = Pattern::new(pattern).unwrap();
         text = pattern.replace(&text, name, 0).0;
     }
     serde_json::from_str(&text).unwrap()
 }
 
-/// Compares a result of Ansible (`theirs`) with that of this crate (`ours`), and adds the differences to `wrong`. This
-/// crate may return more fields than Ansible.
-fn compare(location: &str, theirs: &Value, ours: &Value, wrong: &mut Vec<String>) {
-    match (theirs, ours) {
-        (Value::Object(theirs), Value::Object(ours)) => {
-            for (name, value) in theirs {
-                let ours = ours.get(name).unwrap_or(&Value::Null);
-                compare(&format!("{location} {name}"), value, ours, wrong);
+/// Compares a result of Ansible (`expected`) with that of this crate (`actual`), and appends to `differences`.
+/// This crate may return more fields than Ansible.
+fn compare(location: &str, expected: &Value, actual: &Value, differences: &mut Vec<String>) {
+    match (expected, actual) {
+        (Value::Object(expected), Value::Object(actual)) => {
+            for (name, value) in expected {
+                let actual = actual.get(name).unwrap_or(&Value::Null);
+                compare(&format!("{location} {name}"), value, actual, differences);
             }
         }
-        (Value::Array(theirs), Value::Array(ours)) if theirs.len() == ours.len() => {
+        (Value::Array(expected), Value::Array(actual)) if expected.len() == actual.len() => {
             // `find` returns files in the order of the file system. `answers.json` has them sorted.
-            let mut ours: Vec<&Value> = ours.iter().collect();
-            ours.sort_by_key(|value| value.get("path").map(Value::to_string));
-            for (theirs, ours) in theirs.iter().zip(ours) {
-                compare(location, theirs, ours, wrong);
+            let mut actual: Vec<&Value> = actual.iter().collect();
+            actual.sort_by_key(|value| value.get("path").map(Value::to_string));
+            for (expected, actual) in expected.iter().zip(actual) {
+                compare(location, expected, actual, differences);
             }
         }
         // Playbooks treat a missing field as false.
         (Value::Bool(false), Value::Null) => {}
-        _ if theirs == ours => {}
-        _ => wrong.push(format!("{location}:\n  Ansible  {theirs}\n  mesoform {ours}")),
+        _ if expected == actual => {}
+        _ => differences.push(format!("{location}:\n  Ansible  {expected}\n  mesoform {actual}")),
     }
 }
 
@@ -160,26 +160,26 @@ fn modules_answer_as_those_of_ansible() {
     let programs = programs.path().display().to_string();
     let known = recorded();
     let cases: Vec<Case> = serde_json::from_str(include_str!("cases.json")).unwrap();
-    let mut wrong = Vec::new();
+    let mut differences = Vec::new();
     for case in cases {
-        let theirs =
+        let expected =
             known.get(&case.name).unwrap_or_else(|| panic!("{} is not recorded", case.name));
-        let ours = answers(&case, &programs);
-        for (phase, theirs) in theirs.as_object().unwrap() {
-            let ours = &ours[phase];
+        let actual = answers(&case, &programs);
+        for (phase, expected) in expected.as_object().unwrap() {
+            let actual = &actual[phase];
             let location = format!("{} ({phase})", case.name);
-            compare(&location, theirs, ours, &mut wrong);
+            compare(&location, expected, actual, &mut differences);
             if phase == "tree" {
-                let files = ours.as_object().unwrap().keys();
+                let files = actual.as_object().unwrap().keys();
                 let is_extra =
-                    |name: &&String| theirs.get(name).is_none() && !case.ignore.contains_key(*name);
+                    |name: &&String| expected.get(name).is_none() && !case.ignore.contains_key(*name);
                 let extra = files.filter(is_extra);
-                wrong.extend(extra.map(|name| format!("{location}: only mesoform creates {name}")));
+                differences.extend(extra.map(|name| format!("{location}: only mesoform creates {name}")));
             }
         }
     }
-    let count = wrong.len();
-    assert!(wrong.is_empty(), "{}\n{count} differences", wrong.join("\n"));
+    let count = differences.len();
+    assert!(differences.is_empty(), "{}\n{count} differences", differences.join("\n"));
 }
 
 /// Runs Ansible only if one of two variables is set: `MESOFORM_LONG` compares its answers with the recorded ones, and

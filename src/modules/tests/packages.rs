@@ -33,7 +33,7 @@ fn run_call(call: Call) -> (Map<String, Value>, String) {
     fs::write(home.path().join("available"), AVAILABLE).unwrap();
     let location = home.path().display().to_string();
     let path = format!("{location}:/usr/bin:/bin");
-    // Servers of tests are on this machine, and need no proxy.
+    // The test servers are on this machine, and need no proxy.
     let proxies = ["http_proxy", "https_proxy"].map(|name| (name, String::new()));
     let environment = [("PATH", path), ("HOME", location)].into_iter().chain(proxies);
     let environment = environment.map(|(name, value)| (name.to_owned(), value)).collect();

@@ -27,7 +27,7 @@ fn run(module: &str, files: &[(&str, &str)], arguments: Value) -> (Map<String, V
 }
 
 #[test]
-fn force_does_not_replace_a_file_system_that_only_changes() {
+fn force_does_not_reformat_for_a_resize_or_uuid_change() {
     let new_uuid = "tune2fs -U 1 DIR/disk\n";
     for (more, expected) in [(json!({ "resizefs": true }), ""), (json!({ "uuid": "1" }), new_uuid)]
     {
@@ -39,7 +39,7 @@ fn force_does_not_replace_a_file_system_that_only_changes() {
 }
 
 #[test]
-fn a_disk_with_traces_of_several_file_systems_is_not_empty() {
+fn a_disk_with_several_file_system_signatures_is_not_empty() {
     let files = [("disk", "ambivalent\n")];
     let (result, commands) =
         run("filesystem", &files, json!({ "dev": "DIR/disk", "fstype": "ext4" }));
@@ -89,7 +89,7 @@ fn archives_of_large_repositories_are_complete() {
     assert!(fs::metadata(path("r.tar")).unwrap().len() > 65 << 20);
 }
 
-/// LVM may show a link, such as `/dev/mapper/data`, or the device.
+/// LVM may show a symlink, such as `/dev/mapper/data`, or the device.
 #[test]
 fn devices_of_a_volume_group_can_have_several_names() {
     let files = [("d1", ""), ("vgs", "  vg0;1;0\n"), ("pvs", "  DIR/./d1;vg0\n")];
@@ -98,7 +98,7 @@ fn devices_of_a_volume_group_can_have_several_names() {
 }
 
 #[test]
-fn the_size_of_a_snapshot_can_be_a_part_of_its_origin() {
+fn the_size_of_a_snapshot_can_be_a_percentage_of_its_origin() {
     let volumes = "  data;1024.00;owi-a-s---\n  before;512.00;swi-a-s---\n";
     let files = [("vgs", "  vg0;10240.00;5120.00;4.00\n"), ("lvs", volumes)];
     for (size, expected) in
@@ -138,7 +138,7 @@ fn firewall_rules_that_cannot_be_read_are_errors() {
 }
 
 #[test]
-fn supervisor_must_run_to_lose_a_program() {
+fn removing_a_program_fails_if_supervisor_is_not_running() {
     let status = "unix:///run/supervisor.sock no such file\n";
     let arguments = json!({ "name": "web", "state": "absent" });
     let (result, _) = run("supervisorctl", &[("status", status)], arguments);

@@ -159,7 +159,7 @@ fn a_task_can_use_a_proxy_or_none() {
 }
 
 #[test]
-fn a_request_keeps_the_time_limit_of_the_task() {
+fn a_request_respects_the_time_limit_of_the_task() {
     let (_open_until_the_end, end_of_test) = std::sync::mpsc::channel::<()>();
     let address = serve(move |_| {
         let _ = end_of_test.recv();
