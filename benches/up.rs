@@ -135,8 +135,10 @@ fn print(measurements: &Measurements) {
     table.row("  then: app created, all instances respond", &measurements.app_start, "");
     table.row("new hosts to the running app", &measurements.until_response, "goal: at most 10 s");
     table.row("mesoform up again, 0 changes", &measurements.second_up, "goal: at most 1.5 s");
-    let ratio =
-        format!("`mesoform up` takes {:.1} times as long", measurements.up.ratio(&measurements.openssh));
+    let ratio = format!(
+        "`mesoform up` takes {:.1} times as long",
+        measurements.up.ratio(&measurements.openssh)
+    );
     table.row("OpenSSH alone: the binary to three hosts", &measurements.openssh, ratio);
     table.print();
 }

@@ -199,7 +199,10 @@ impl<'a> App<'a> {
                 let path = format!("/v2/apps{}?embed=app.tasks", self.id);
                 let app = self.cluster.call_api("GET", &path, None);
                 let status = self.cluster.status();
-                panic!("timed out after {} s waiting until: {what}\n{app:?}\n{status}", STATE_TIMEOUT.as_secs());
+                panic!(
+                    "timed out after {} s waiting until: {what}\n{app:?}\n{status}",
+                    STATE_TIMEOUT.as_secs()
+                );
             }
             pause_after(began);
         }

@@ -20,7 +20,8 @@ impl Disk {
     pub fn new(file: &Path, mib: u64) -> Self {
         File::create(file).unwrap().set_len(mib << 20).unwrap();
         let mut losetup = Command::new("losetup");
-        let attached = run(losetup.args(["--find", "--show", "--partscan"]).arg(file), COMMAND_TIMEOUT);
+        let attached =
+            run(losetup.args(["--find", "--show", "--partscan"]).arg(file), COMMAND_TIMEOUT);
         let device = attached.expect_success().text().to_owned();
         let open = File::open(&device).unwrap();
         // The kernel removes the device when the last process has closed it.

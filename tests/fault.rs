@@ -38,7 +38,8 @@ impl Fault {
         let time = Duration::from_millis(rng.random_range(100..12_000));
         match rng.random_range(0..10) {
             kind @ 0..6 => {
-                let services: Vec<&'static str> = MASTER_SERVICES.into_iter().chain([AGENT]).collect();
+                let services: Vec<&'static str> =
+                    MASTER_SERVICES.into_iter().chain([AGENT]).collect();
                 let service = *services.choose(rng).unwrap();
                 let hosts = if service == AGENT { agents } else { masters };
                 let host = hosts.choose(rng).unwrap().clone();

@@ -149,7 +149,9 @@ impl Host {
     }
 
     pub fn has_power(&self) -> bool {
-        self.running().as_mut().is_some_and(|processes| matches!(processes.nspawn.try_wait(), Ok(None)))
+        self.running()
+            .as_mut()
+            .is_some_and(|processes| matches!(processes.nspawn.try_wait(), Ok(None)))
     }
 
     /// The last lines of the console, for hosts that do not boot.

@@ -63,7 +63,8 @@ impl Network {
     pub fn slow_down(&self, rate: &str) {
         let mut tc = Command::new("tc");
         tc.args(["-n", &self.name, "qdisc", "replace", "dev", BRIDGE, "root", "tbf"]);
-        run(tc.args(["rate", rate, "burst", "64kb", "latency", "100ms"]), COMMAND_TIMEOUT).expect_success();
+        run(tc.args(["rate", rate, "burst", "64kb", "latency", "100ms"]), COMMAND_TIMEOUT)
+            .expect_success();
     }
 
     /// Bytes that the operator has sent.

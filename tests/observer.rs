@@ -265,8 +265,9 @@ fn count_instances(shared: &Shared) {
             return;
         }
         let now = Instant::now();
-        let is_fresh =
-            |instance: &&Instance| instance.last_response.is_some_and(|answer| now - answer < MAX_RESPONSE_AGE);
+        let is_fresh = |instance: &&Instance| {
+            instance.last_response.is_some_and(|answer| now - answer < MAX_RESPONSE_AGE)
+        };
         if state.instances.values().filter(is_fresh).count() >= shared.wanted {
             state.record_shortage(now);
             state.shortage_start = None;

@@ -9,7 +9,11 @@ pub fn eventually(what: &str, timeout: Duration, mut condition: impl FnMut() -> 
         if condition() {
             return start.elapsed();
         }
-        assert!(start.elapsed() < timeout, "timed out after {} s waiting until: {what}", timeout.as_secs());
+        assert!(
+            start.elapsed() < timeout,
+            "timed out after {} s waiting until: {what}",
+            timeout.as_secs()
+        );
         pause_after(check_start);
     }
 }

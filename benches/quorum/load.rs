@@ -62,7 +62,8 @@ where
     let (seconds, cpu) = (begin.elapsed().as_secs_f64(), cpu_seconds() - cpu);
     let mut times: Vec<Duration> = running.join_all().await.into_iter().flatten().collect();
     times.sort_unstable();
-    let percentile = |percent: usize| times.get(times.len() * percent / 100).copied().unwrap_or_default();
+    let percentile =
+        |percent: usize| times.get(times.len() * percent / 100).copied().unwrap_or_default();
     Load {
         per_second: times.len() as f64 / seconds,
         median: percentile(50),

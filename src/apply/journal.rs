@@ -22,7 +22,8 @@ impl Journal {
     pub fn open(path: &Path, run_id: &str) -> Result<Self> {
         let file = OpenOptions::new().read(true).append(true).open(path);
         let file = file.map_err(ApplyError::io("open", path))?;
-        let has_partial_line = ends_with_partial_line(&file).map_err(ApplyError::io("read", path))?;
+        let has_partial_line =
+            ends_with_partial_line(&file).map_err(ApplyError::io("read", path))?;
         Ok(Self { file, run_id: run_id.to_owned(), has_partial_line })
     }
 

@@ -46,7 +46,9 @@ pub fn take(state: &StateDir, owner: &str, run_id: &str, idle_time: Duration) ->
 pub fn renew(state: &StateDir, own: &Lock, idle_time: Duration) -> Result<Lock> {
     let _flock = flock_folder(state)?;
     match read(state)? {
-        Some(lock) if is_same_lock(&lock, own) => store(state, with_new_expiry(lock, now_ms(), idle_time)),
+        Some(lock) if is_same_lock(&lock, own) => {
+            store(state, with_new_expiry(lock, now_ms(), idle_time))
+        }
         other => Err(ApplyError::LockLost { by: other }),
     }
 }

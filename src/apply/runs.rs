@@ -259,7 +259,12 @@ fn overwrite(path: &Path) -> io::Result<()> {
 /// The id is the name of a folder and part of a unit name. `last` is reserved for a file in the runs folder.
 fn check_id(id: &str) -> Result<()> {
     let has_valid_chars = id.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
-    if id.is_empty() || id.len() > 64 || !has_valid_chars || id.starts_with(['.', '-']) || id == "last" {
+    if id.is_empty()
+        || id.len() > 64
+        || !has_valid_chars
+        || id.starts_with(['.', '-'])
+        || id == "last"
+    {
         return Err(ApplyError::InvalidRunId { id: id.to_owned() });
     }
     Ok(())

@@ -93,7 +93,9 @@ impl Wave {
     pub fn update(&mut self, statuses: &UnitStatuses) -> Vec<UnitProgress> {
         let no_status = UnitStatus::default();
         let waiting = self.units.iter_mut().filter(|unit| !unit.is_up);
-        waiting.flat_map(|unit| unit.update(statuses.get(&unit.unit).unwrap_or(&no_status))).collect()
+        waiting
+            .flat_map(|unit| unit.update(statuses.get(&unit.unit).unwrap_or(&no_status)))
+            .collect()
     }
 
     /// The first unit that is not active yet. `None` if all are.

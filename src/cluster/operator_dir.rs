@@ -161,7 +161,10 @@ mod tests {
         let roles: Vec<String> = created.certificates().into_iter().map(|view| view.role).collect();
         assert_eq!(roles, ["operator", "ca"]);
         assert!(OperatorDir::read(dir.path(), "other").is_err());
-        assert!(!format!("{created:?}").contains(created.credential.password.as_ref().unwrap().expose()));
+        assert!(
+            !format!("{created:?}")
+                .contains(created.credential.password.as_ref().unwrap().expose())
+        );
     }
 
     #[test]

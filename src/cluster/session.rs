@@ -127,7 +127,10 @@ impl Session {
         Self::open_with_heartbeats(channel, HEARTBEAT_INTERVAL).await
     }
 
-    async fn open_with_heartbeats(channel: Channel, interval: Duration) -> Result<Self, SessionError> {
+    async fn open_with_heartbeats(
+        channel: Channel,
+        interval: Duration,
+    ) -> Result<Self, SessionError> {
         let Channel { stdin, stdout, end } = channel;
         let requests = Arc::new(Mutex::new(stdin));
         let lines = BufReader::new(stdout);

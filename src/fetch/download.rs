@@ -145,7 +145,8 @@ impl Downloader {
             }
             StatusCode::NOT_MODIFIED if cached.is_some() => return Ok(Fetched::Unchanged),
             StatusCode::PARTIAL_CONTENT
-                if range_version.is_some() && range_start(&response) == Some(transfer.received) => {}
+                if range_version.is_some() && range_start(&response) == Some(transfer.received) => {
+            }
             StatusCode::PARTIAL_CONTENT | StatusCode::RANGE_NOT_SATISFIABLE
                 if range_version.is_some() =>
             {

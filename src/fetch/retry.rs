@@ -51,7 +51,10 @@ mod tests {
     fn pauses_grow_until_the_last_attempt() {
         let mut retry = RetrySchedule::new(SECOND);
         let pauses: Vec<_> = (0..5).map(|_| retry.next_pause(0, None)).collect();
-        assert_eq!(pauses, [Some(SECOND), Some(2 * SECOND), Some(4 * SECOND), Some(8 * SECOND), None]);
+        assert_eq!(
+            pauses,
+            [Some(SECOND), Some(2 * SECOND), Some(4 * SECOND), Some(8 * SECOND), None]
+        );
         assert_eq!(retry.attempts(), 5);
     }
 

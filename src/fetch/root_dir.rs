@@ -185,7 +185,11 @@ fn open_error(errno: Errno, name: &OsStr) -> io::Error {
 }
 
 /// Calls `create`. If the name exists, unlinks it and tries again.
-fn replace<T>(folder: &OwnedFd, name: &OsStr, create: impl Fn() -> nix::Result<T>) -> nix::Result<T> {
+fn replace<T>(
+    folder: &OwnedFd,
+    name: &OsStr,
+    create: impl Fn() -> nix::Result<T>,
+) -> nix::Result<T> {
     match create() {
         Err(Errno::EEXIST) => {
             unlinkat(folder, name, UnlinkatFlags::NoRemoveDir)?;

@@ -25,9 +25,9 @@ impl Source {
             };
         };
         match scheme.to_ascii_lowercase().as_str() {
-            "http" | "https" => {
-                Url::parse(uri).map(Self::Http).map_err(|error| format!("is not a valid URL: {error}"))
-            }
+            "http" | "https" => Url::parse(uri)
+                .map(Self::Http)
+                .map_err(|error| format!("is not a valid URL: {error}")),
             "file" => {
                 let path = rest.strip_prefix("localhost").unwrap_or(rest);
                 let absolute = path.starts_with('/').then(|| Self::File(path.into()));

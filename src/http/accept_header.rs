@@ -40,7 +40,8 @@ impl AcceptHeader {
     /// The quality of `kind` and the specificity of the range that sets it. The most specific range
     /// applies.
     fn rank(&self, kind: &str) -> (u16, u8) {
-        let ranks = self.0.iter().filter_map(|range| Some((range.specificity(kind)?, range.quality)));
+        let ranks =
+            self.0.iter().filter_map(|range| Some((range.specificity(kind)?, range.quality)));
         ranks.max().map_or((0, 0), |(specificity, quality)| (quality, specificity))
     }
 }

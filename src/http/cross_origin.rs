@@ -68,7 +68,8 @@ fn is_origin_of(origin: &HeaderValue, host: &str) -> bool {
         _ => return false,
     };
     let port = |authority: &Authority| authority.port_u16().unwrap_or(default_port);
-    origin_authority.host().eq_ignore_ascii_case(host.host()) && port(origin_authority) == port(&host)
+    origin_authority.host().eq_ignore_ascii_case(host.host())
+        && port(origin_authority) == port(&host)
 }
 
 fn text(value: &HeaderValue) -> &str {

@@ -132,7 +132,8 @@ impl Authority {
         Ok(Self {
             cluster: cluster_of(&cert)
                 .ok_or_else(|| malformed("it is not a mesoform CA".into()))?,
-            not_after: SystemTime::UNIX_EPOCH + Duration::from_secs(not_after.try_into().unwrap_or(0)),
+            not_after: SystemTime::UNIX_EPOCH
+                + Duration::from_secs(not_after.try_into().unwrap_or(0)),
             fingerprint: x509::fingerprint(&der),
             signer,
             paths,

@@ -23,7 +23,8 @@ pub(crate) fn host_and_port(
     text: &str,
     ranges: Ranges,
 ) -> Result<(&str, Option<u16>), InventoryErrorKind> {
-    let is_name_byte = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
+    let is_name_byte =
+        |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'-' | b'_');
     if !text.is_empty() && text.bytes().all(is_name_byte) {
         return Ok((text, None));
     }
@@ -178,7 +179,9 @@ fn check_name(name: &str, ranges: Ranges) -> Result<(), InventoryErrorKind> {
         return error_kind("close every [ with a ]");
     };
     if ranges == Ranges::Refused && name.contains('[') {
-        return error_kind("ranges work in inventory files only; separate several hosts with commas");
+        return error_kind(
+            "ranges work in inventory files only; separate several hosts with commas",
+        );
     }
     if plain.contains(':') && !is_ipv6(name) {
         return error_kind(

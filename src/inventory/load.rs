@@ -109,8 +109,9 @@ impl LoadOptions {
         mut diagnostics: Diagnostics,
     ) -> LoadResult {
         let groups = reconcile::reconcile(&mut draft, &mut diagnostics);
-        let leaves_host_list_complete =
-            |errors: &InventoryErrors| errors.0.iter().all(|error| error.kind.leaves_host_list_complete());
+        let leaves_host_list_complete = |errors: &InventoryErrors| {
+            errors.0.iter().all(|error| error.kind.leaves_host_list_complete())
+        };
         let (mut notices, errors) = match diagnostics.into_parts() {
             (_, Some(errors)) if !leaves_host_list_complete(&errors) => return Err((errors, None)),
             parts => parts,

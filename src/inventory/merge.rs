@@ -152,7 +152,8 @@ pub(crate) fn from_groups(
         hash_behaviour.combined(&files.iter().map(in_folder).collect::<Vec<Vars>>())
     };
     // As in Ansible, the files of `all` in every folder come before those of the other groups.
-    let levels = [from_inventories(&all), from_inventories(&others), from_files(&all), from_files(&others)];
+    let levels =
+        [from_inventories(&all), from_inventories(&others), from_files(&all), from_files(&others)];
     let vars = hash_behaviour.combined(levels.iter().chain([extra.vars()]));
     let mut names: Vec<String> = others.iter().map(|group| group.name.clone()).collect();
     names.sort();

@@ -153,8 +153,9 @@ fn is_scalar(value: &Value) -> bool {
 
 /// Names of the variables that mesoform itself reads and whose values need rendering.
 fn names_to_render(vars: &Vars) -> Vec<&Arc<str>> {
-    let needed =
-        |(name, var): &(&Arc<str>, &Arc<Var>)| is_read_by_mesoform(name) && needs_rendering(&var.value);
+    let needed = |(name, var): &(&Arc<str>, &Arc<Var>)| {
+        is_read_by_mesoform(name) && needs_rendering(&var.value)
+    };
     vars.iter().filter(needed).map(|(name, _)| name).collect()
 }
 

@@ -160,7 +160,8 @@ fn secrets_of_containers_are_not_shown() {
 #[test]
 fn attributes_are_shown_as_in_mesos() {
     use crate::{Attribute, attributes_json};
-    let rendered = attributes_json(&[Attribute::text("rack", "a"), Attribute::scalar("level", 2.0)]);
+    let rendered =
+        attributes_json(&[Attribute::text("rack", "a"), Attribute::scalar("level", 2.0)]);
     assert_eq!(json!(rendered), json!({"rack": "a", "level": 2.0}));
 }
 

@@ -192,7 +192,8 @@ pub fn literal_errors(module: &dyn Module, given: &Map<String, Value>) -> Vec<St
         match find_argument(module.arguments(), name) {
             None => errors.push(unknown_argument(module, name).to_string()),
             Some(argument) if !value.is_null() && !may_have_template(value) => {
-                errors.extend(validate_choice(argument, value.clone()).err().map(|e| e.to_string()));
+                errors
+                    .extend(validate_choice(argument, value.clone()).err().map(|e| e.to_string()));
             }
             Some(_) => {}
         }

@@ -48,14 +48,16 @@ impl PackageChanges {
         let is_removal = matches!(self.state.as_str(), "absent" | "removed");
         // `jq=1.6`, `libc6:i386`, `glibc.i686` or `jq-1.6`
         let unversioned = name.split(['=', '<', '>', '~', ':', '/', ' ']).next().unwrap_or(name);
-        let is_version = |at: &usize| unversioned[at + 1..].starts_with(|c: char| c.is_ascii_digit());
+        let is_version =
+            |at: &usize| unversioned[at + 1..].starts_with(|c: char| c.is_ascii_digit());
         let hyphens = unversioned.match_indices('-').map(|(at, _)| at).filter(is_version);
         let without_arch = unversioned
             .rsplit_once('.')
             .filter(|(_, arch)| arch.starts_with(|c: char| c.is_ascii_alphabetic()))
             .map(|(package, _)| package);
-        let mut names =
-            std::iter::once(unversioned).chain(without_arch).chain(hyphens.map(|at| &unversioned[..at]));
+        let mut names = std::iter::once(unversioned)
+            .chain(without_arch)
+            .chain(hyphens.map(|at| &unversioned[..at]));
         let package =
             names.find(|name| self.before.contains_key(*name) || after.contains_key(*name));
         let Some(package) = package else {

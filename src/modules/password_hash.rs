@@ -28,7 +28,8 @@ pub fn password_hash(
     }
     let rounds = rounds.unwrap_or(default_rounds).clamp(1_000, 999_999_999);
     let hash = encode(&digest(algorithm, password.as_bytes(), salt.as_bytes(), rounds));
-    let rounds_field = if rounds == IMPLICIT_ROUNDS { String::new() } else { format!("rounds={rounds}$") };
+    let rounds_field =
+        if rounds == IMPLICIT_ROUNDS { String::new() } else { format!("rounds={rounds}$") };
     Ok(format!("${id}${rounds_field}{salt}${hash}"))
 }
 

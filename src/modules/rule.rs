@@ -35,15 +35,18 @@ impl Rule {
         match self {
             Self::Exclusive(names) => {
                 let is_violated = names.len() - missing(names).len() > 1;
-                is_violated.then(|| format!("parameters are mutually exclusive: {}", names.join("|")))
+                is_violated
+                    .then(|| format!("parameters are mutually exclusive: {}", names.join("|")))
             }
             Self::Together(names) => {
                 let is_violated = (1..names.len()).contains(&missing(names).len());
-                is_violated.then(|| format!("parameters are required together: {}", names.join(", ")))
+                is_violated
+                    .then(|| format!("parameters are required together: {}", names.join(", ")))
             }
             Self::AnyOf(names) => {
                 let is_violated = missing(names).len() == names.len();
-                is_violated.then(|| format!("one of the following is required: {}", names.join(", ")))
+                is_violated
+                    .then(|| format!("one of the following is required: {}", names.join(", ")))
             }
             Self::Requires(name, names) => {
                 let missing = missing(names);

@@ -178,7 +178,8 @@ impl Leadership {
     /// Waits until `condition` has been false without interruption for `period`.
     pub async fn wait_until_false(mut self, period: Duration, condition: impl Fn(&Leader) -> bool) {
         loop {
-            let is_raft_running = self.status.wait_for(|status| !condition(&status.leader)).await.is_ok();
+            let is_raft_running =
+                self.status.wait_for(|status| !condition(&status.leader)).await.is_ok();
             let became_true = self.status.wait_for(|status| condition(&status.leader));
             let became_true = matches!(tokio::time::timeout(period, became_true).await, Ok(Ok(_)));
             if !is_raft_running || !became_true {

@@ -94,12 +94,16 @@ impl Event {
             }
             Self::DiskFull { voter, task_host } => {
                 voter.move_voter_to_small_disk(SMALL_DISK_MIB);
-                eventually("all is well on a small disk", WAIT_TIMEOUT, || cluster.status().success());
+                eventually("all is well on a small disk", WAIT_TIMEOUT, || {
+                    cluster.status().success()
+                });
                 voter.fill_small_disk();
                 task_host.run(KILL_TASK);
                 std::thread::sleep(DISK_FULL_DURATION);
                 voter.empty_small_disk();
-                eventually("the voter is healthy again", WAIT_TIMEOUT, || cluster.status().success());
+                eventually("the voter is healthy again", WAIT_TIMEOUT, || {
+                    cluster.status().success()
+                });
                 voter.move_voter_to_own_disk();
                 Ok(vec![name(task_host)])
             }

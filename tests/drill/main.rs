@@ -180,7 +180,8 @@ fn unexpected_effects(
 ) -> Vec<String> {
     let mut failures = Vec::new();
     if outages.api_gap > MAX_API_GAP && !event.loses_quorum() {
-        failures.push(format!("the API was unavailable for {:.1} s", outages.api_gap.as_secs_f32()));
+        failures
+            .push(format!("the API was unavailable for {:.1} s", outages.api_gap.as_secs_f32()));
     }
     let is_too_long = match event.keeps_app_running() {
         true => outages.shortage > MAX_SHORTAGE,

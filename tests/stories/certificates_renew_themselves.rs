@@ -66,7 +66,8 @@ fn certificates_renew_themselves() {
         for role in SERVICES {
             let what = format!("{} has a new certificate of the {role}", host.name());
             eventually(&what, TIMEOUT, || is_long_lived(host, role));
-            let print_issuer = format!("openssl x509 -noout -issuer -in /etc/mesoform/pki/{role}.crt");
+            let print_issuer =
+                format!("openssl x509 -noout -issuer -in /etc/mesoform/pki/{role}.crt");
             host.run(&print_issuer).expect_success().expect_output("issuer@");
         }
     }

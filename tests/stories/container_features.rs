@@ -56,7 +56,9 @@ pub fn container_options_work(rig: &Rig, cluster: &Cluster<'_>, host: &Host, eng
 
     for (id, _, expected) in networks {
         let output = || host.run(&format!("cat /srv/out{id}")).stdout;
-        eventually(&format!("the app {id} has its network"), TIMEOUT, || output().contains(expected));
+        eventually(&format!("the app {id} has its network"), TIMEOUT, || {
+            output().contains(expected)
+        });
         assert!(id != "/none" || output().lines().next() == Some("lo"), "{}", output());
     }
     check_data_and_ports(rig, &features, host, engine);

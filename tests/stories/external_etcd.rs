@@ -343,7 +343,9 @@ impl<'r> Etcd<'r> {
     fn kill(&self, index: usize) {
         self.hosts[index].run("systemctl kill -s KILL etcd").expect_success();
         let is_active = "systemctl is-active etcd";
-        eventually("the member has stopped", TIMEOUT, || !self.hosts[index].run(is_active).success());
+        eventually("the member has stopped", TIMEOUT, || {
+            !self.hosts[index].run(is_active).success()
+        });
     }
 
     fn restart(&self, index: usize) {

@@ -55,7 +55,9 @@ fn hosts_boot_minutes_apart() {
     rig.log("three instances answer");
 
     third.boot();
-    eventually("the third voter has joined", TIMEOUT, || ready(third) && cluster.status().success());
+    eventually("the third voter has joined", TIMEOUT, || {
+        ready(third) && cluster.status().success()
+    });
     rig.log("all is well");
     web.scale(6).expect_status(200);
     let tasks = web.expect_answers(6);

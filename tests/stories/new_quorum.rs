@@ -201,7 +201,11 @@ fn interrupted_restore_is_completed(rig: &Rig, cluster: &Cluster<'_>, hosts: &[H
         assert!(refused.has_output(&format!("{} (quorum ", host.name())), "{refused}");
     }
     refused.expect_output("voter not running");
-    assert_eq!(hosts.iter().map(voter_checksums).collect::<Vec<_>>(), before, "nothing was changed");
+    assert_eq!(
+        hosts.iter().map(voter_checksums).collect::<Vec<_>>(),
+        before,
+        "nothing was changed"
+    );
     cluster.restart("quorum").expect_success();
     assert_eq!(saved(cluster, &hosts[0]), "too late");
     rig.log("the data of stopped voters is detected");
@@ -413,7 +417,8 @@ impl<'h> LockHolder<'h> {
 
 /// Checksums of a voter's files. The first line is for its identity.
 fn voter_checksums(host: &Host) -> String {
-    let output = host.run("cd /var/lib/mesoform/quorum && sha256sum voter.json log.redb state.redb");
+    let output =
+        host.run("cd /var/lib/mesoform/quorum && sha256sum voter.json log.redb state.redb");
     output.expect_success().text().to_owned()
 }
 

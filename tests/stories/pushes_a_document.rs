@@ -101,7 +101,9 @@ fn pushes_a_document() {
     assert_eq!(h1.run("cat /root/boots").text(), "boot");
     h1.kill();
     h1.boot();
-    eventually("bootcmd has run again", TIMEOUT, || h1.run("cat /root/boots").text() == "boot\nboot");
+    eventually("bootcmd has run again", TIMEOUT, || {
+        h1.run("cat /root/boots").text() == "boot\nboot"
+    });
     h2.kill();
     push(&[]).expect_unreachable();
 }

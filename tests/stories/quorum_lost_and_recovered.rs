@@ -27,7 +27,8 @@ fn quorum_lost_and_recovered() {
     // Changes are also refused while the schedulers have not noticed the failure, though the answer may come late.
     let late = App::web("/late", 2).to_string();
     let (mut create, mut scale) = (Refusals::default(), Refusals::default());
-    let request = |host| cluster.request("POST", host, 8080, "/v2/apps").body(&late).within(TIMEOUT);
+    let request =
+        |host| cluster.request("POST", host, 8080, "/v2/apps").body(&late).within(TIMEOUT);
     let requests: Vec<_> = hosts.iter().map(request).collect();
     std::thread::scope(|scope| {
         let sent = requests.iter().map(|request| scope.spawn(|| cluster.send(request)));

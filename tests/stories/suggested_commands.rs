@@ -94,7 +94,11 @@ fn suggested_commands() {
 
 /// A voter is removed from the quorum, but not from the inventory. Then another one, which also loses its data: it joins
 /// again by itself, but cannot vote.
-fn a_voter_loses_its_vote(cluster: &Cluster<'_>, hosts: &[Host], is_healthy: impl Fn(&Run) -> bool) {
+fn a_voter_loses_its_vote(
+    cluster: &Cluster<'_>,
+    hosts: &[Host],
+    is_healthy: impl Fn(&Run) -> bool,
+) {
     let follow_advice = |problem: &str| {
         eventually(problem, TIMEOUT, || cluster.status().has_output(problem));
         run_suggested_commands(cluster, hosts, &is_healthy);

@@ -46,7 +46,8 @@ fn two_operators_at_once() {
     kill(holder, Signal::SIGSTOP).unwrap();
     // Start all at once, since a session without heartbeats ends after 30 s.
     let commands = [&["up"][..], &["down", "--yes"], &["restart", "agent"]];
-    let second_runs = commands.map(|args| rig.start_mesoform(&[args, &["-i", "cluster.ini"]].concat()));
+    let second_runs =
+        commands.map(|args| rig.start_mesoform(&[args, &["-i", "cluster.ini"]].concat()));
     for second in second_runs.map(|second| second.wait(TIMEOUT)) {
         let second = second.expect_refused();
         let who = format!("(pid {}) is changing this host (run ", first.pid());

@@ -30,7 +30,9 @@ fn unknown_masters_join() {
         host.write_user_data(document);
     }
     n2.boot();
-    eventually("the first host waits for the others", TIMEOUT, || is_waiting(&n2, "1 of 3 masters"));
+    eventually("the first host waits for the others", TIMEOUT, || {
+        is_waiting(&n2, "1 of 3 masters")
+    });
     a1.boot();
     eventually("an agent waits for masters", TIMEOUT, || {
         is_waiting(&a1, "masters of the cluster have not joined yet")

@@ -111,7 +111,8 @@ mod tests {
 
     #[tokio::test]
     async fn no_cleanup_starts_while_another_one_runs() {
-        let (started, finish_permits) = (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(0)));
+        let (started, finish_permits) =
+            (Arc::new(AtomicUsize::new(0)), Arc::new(Semaphore::new(0)));
         let cleanup = || {
             let (started, finish_permits) = (started.clone(), finish_permits.clone());
             async move {

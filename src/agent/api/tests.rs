@@ -34,7 +34,8 @@ impl TestApi {
     fn new() -> Self {
         let (sender, events) = mpsc::channel(1);
         let (changes, changed) = watch::channel(());
-        let (connection, connected) = watch::channel(ConnectionState::Searching { last_error: None });
+        let (connection, connected) =
+            watch::channel(ConnectionState::Searching { last_error: None });
         let (_engine, engine) = watch::channel(None);
         let router = router(Api {
             events: sender,

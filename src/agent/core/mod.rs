@@ -212,7 +212,9 @@ impl Core {
             .values_mut()
             .filter_map(|task| task.take_due_update(now.monotonic))
             .collect();
-        due.chunks(MAX_UPDATES_PER_REPORT).filter_map(|updates| self.report(updates.to_vec())).collect()
+        due.chunks(MAX_UPDATES_PER_REPORT)
+            .filter_map(|updates| self.report(updates.to_vec()))
+            .collect()
     }
 
     fn report(&self, updates: Vec<StatusUpdate>) -> Option<Effect> {

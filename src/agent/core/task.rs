@@ -81,7 +81,8 @@ impl Task {
     pub(super) fn request_kill(&mut self, requested: Option<Duration>) -> Duration {
         let grace = self.grace(requested);
         let grace_ms = u64::try_from(grace.as_millis()).unwrap_or(u64::MAX);
-        let shortest = self.progress.kill_grace_ms.map_or(grace_ms, |previous| previous.min(grace_ms));
+        let shortest =
+            self.progress.kill_grace_ms.map_or(grace_ms, |previous| previous.min(grace_ms));
         self.progress.kill_grace_ms = Some(shortest);
         self.progress.killing = true;
         grace

@@ -72,7 +72,8 @@ impl Images {
     /// is not added, and so never removed: others may use the name.
     fn add(&mut self, image: PulledImage, now_ms: u64) {
         let PulledImage { name, id, is_new, .. } = image;
-        if !is_new && !self.images.values().flat_map(TrackedImage::names).any(|tracked| *tracked == name)
+        if !is_new
+            && !self.images.values().flat_map(TrackedImage::names).any(|tracked| *tracked == name)
         {
             return;
         }
@@ -100,7 +101,11 @@ impl Images {
         let max_age = max_age.max(MIN_AGE).as_millis();
         let is_old =
             |tracked: &TrackedImage| u128::from(now_ms.saturating_sub(tracked.used_ms)) >= max_age;
-        self.images.iter().filter(|(_, tracked)| is_old(tracked)).map(|(id, _)| id.clone()).collect()
+        self.images
+            .iter()
+            .filter(|(_, tracked)| is_old(tracked))
+            .map(|(id, _)| id.clone())
+            .collect()
     }
 }
 

@@ -230,7 +230,8 @@ impl ExecutorLoop {
             self.handle(Input::SupervisorEnded);
         }
         let memory_watch = self.memory_watch.as_mut();
-        if let Some(failure) = memory_watch.and_then(|watch| watch.check(ready.memory, child_ended)) {
+        if let Some(failure) = memory_watch.and_then(|watch| watch.check(ready.memory, child_ended))
+        {
             self.handle(Input::Fail { failure, grace: Duration::ZERO });
         }
         self.read_clients(&ready.clients);

@@ -199,7 +199,11 @@ fn port(port: u32) -> Result<u16, String> {
 
 /// Runs a probe in the network namespace of the process `pid`. Returns `None` if the namespace cannot be entered, and
 /// `Some(None)` if the probe has no result.
-async fn run_in_namespace(pid: i32, probe: Probe, limit: Duration) -> Option<Option<Result<(), String>>> {
+async fn run_in_namespace(
+    pid: i32,
+    probe: Probe,
+    limit: Duration,
+) -> Option<Option<Result<(), String>>> {
     let network = File::open(format!("/proc/{pid}/ns/net")).ok().filter(|_| pid > 0)?;
     let (sender, receiver) = oneshot::channel();
     // Only this thread changes its namespace, and it ends with the probe.

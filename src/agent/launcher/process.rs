@@ -33,7 +33,11 @@ impl ProcessLauncher {
             .arg(&settings.dir)
             .current_dir("/")
             .env_clear()
-            .envs(INHERITED_VARIABLES.iter().filter_map(|name| Some((*name, std::env::var_os(name)?))))
+            .envs(
+                INHERITED_VARIABLES
+                    .iter()
+                    .filter_map(|name| Some((*name, std::env::var_os(name)?))),
+            )
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log);

@@ -240,7 +240,11 @@ fn location(from: &Url, response: &Response) -> Result<Url, ConnectionError> {
 }
 
 /// The error if `master` rejects this agent.
-async fn rejection_error(master: String, status: StatusCode, response: Response) -> ConnectionError {
+async fn rejection_error(
+    master: String,
+    status: StatusCode,
+    response: Response,
+) -> ConnectionError {
     let message = tokio::time::timeout(RESPONSE_TIMEOUT, response.text()).await;
     let message: String = message.ok().and_then(Result::ok).unwrap_or_default();
     if let (StatusCode::CONFLICT, Ok(fenced)) = (status, serde_json::from_str::<Fenced>(&message)) {

@@ -432,7 +432,10 @@ async fn registries_get_the_agents_credentials() {
     harness.launch("t1", with_image("reg.example:5000/app"));
     harness.master.expect("t1", TaskState::Running).await;
     let credentials = harness.engine.credentials().unwrap();
-    assert_eq!((&credentials["username"], &credentials["password"]), (&json!("user"), &json!("secret")));
+    assert_eq!(
+        (&credentials["username"], &credentials["password"]),
+        (&json!("user"), &json!("secret"))
+    );
     let log = std::fs::read_to_string(harness.cluster.log()).unwrap();
     assert!(!log.contains("secret"), "{log}");
     harness.launch("t2", with_image("aws.example/app"));

@@ -102,6 +102,10 @@ pub fn run_checked(commands: &dyn CommandRunner, call: &CommandLine) -> Result<C
     };
     let lines: Vec<&str> = done.stderr.lines().rev().take(3).collect();
     let lines: Vec<&str> = lines.into_iter().rev().collect();
-    let cause = if lines.is_empty() { exit_reason } else { format!("{exit_reason}: {}", lines.join(" / ")) };
+    let cause = if lines.is_empty() {
+        exit_reason
+    } else {
+        format!("{exit_reason}: {}", lines.join(" / "))
+    };
     Err(ApplyError::Command { command: call.line(), cause })
 }

@@ -177,7 +177,9 @@ const ERROR_TEXTS: [(PackageError, &[&str]); 6] = [
 
 impl PackageError {
     fn from_output(output: &str) -> Option<Self> {
-        let matches_output = |(_, patterns): &&(Self, &[&str])| patterns.iter().any(|pattern| output.contains(pattern));
+        let matches_output = |(_, patterns): &&(Self, &[&str])| {
+            patterns.iter().any(|pattern| output.contains(pattern))
+        };
         ERROR_TEXTS.iter().find(matches_output).map(|(kind, _)| *kind)
     }
 
@@ -201,7 +203,9 @@ impl PackageError {
 /// Lines that report errors, without progress output.
 fn error_lines(output: &str) -> impl DoubleEndedIterator<Item = &str> {
     let patterns = ["E:", "W:", "Err:", "Error", "error", "ERROR", "dpkg:"];
-    output.lines().filter(move |line| patterns.iter().any(|pattern| line.trim_start().starts_with(pattern)))
+    output
+        .lines()
+        .filter(move |line| patterns.iter().any(|pattern| line.trim_start().starts_with(pattern)))
 }
 
 fn last_error(output: &str) -> Option<&str> {
@@ -213,7 +217,8 @@ fn failure(command: String, updated: &CommandResult, installed: &CommandResult) 
         Some(code) => format!("exited with code {code}"),
         None => "was killed".to_owned(),
     };
-    let cause = last_error(&installed.stdout).map_or(exit_reason.clone(), |line| format!("{exit_reason}: {line}"));
+    let cause = last_error(&installed.stdout)
+        .map_or(exit_reason.clone(), |line| format!("{exit_reason}: {line}"));
     // If no mirror can be reached, `apt-get update` succeeds and prints warnings only.
     let all_output = format!(
         "{}{}",

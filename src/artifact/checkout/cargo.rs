@@ -197,7 +197,8 @@ mod tests {
         let events = Mutex::new(Vec::new());
         let on_event = |event: BuildEvent| events.lock().unwrap().push(event);
         let (targets, reason) = ([target], "the source has changed");
-        let build = || checkout.build(&targets, Profile::Release, Linker::BuiltIn, reason, &on_event);
+        let build =
+            || checkout.build(&targets, Profile::Release, Linker::BuiltIn, reason, &on_event);
         let announcement = || {
             let events = std::mem::take(&mut *events.lock().unwrap());
             events.into_iter().find_map(|event| match event {

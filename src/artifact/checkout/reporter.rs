@@ -74,8 +74,9 @@ impl<'a> BuildReporter<'a> {
         match cargo_message {
             CargoMessage::WaitsForLock(resource) => {
                 if self.reported_locks.insert(resource.clone()) {
-                    let message =
-                        format!("waiting for another cargo process, which has locked the {resource}");
+                    let message = format!(
+                        "waiting for another cargo process, which has locked the {resource}"
+                    );
                     (self.on_event)(BuildEvent::Notice(message));
                 }
             }

@@ -8,7 +8,8 @@ pub(super) fn scalar(text: &str) -> String {
 /// Whether the text has only letters, digits and some punctuation, does not begin like a number or date, and is no
 /// special word.
 fn is_plain(text: &str) -> bool {
-    let has_safe_start = text.starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '/' | '_'))
+    let has_safe_start = text
+        .starts_with(|c: char| c.is_ascii_alphabetic() || matches!(c, '/' | '_'))
         || is_option(text);
     let is_safe_char = |c: char| c.is_ascii_alphanumeric() || "/._-+=@".contains(c);
     has_safe_start && text.chars().all(is_safe_char) && !is_special_word(text)

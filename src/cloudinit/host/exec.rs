@@ -64,7 +64,11 @@ impl CommandExecutor {
             Some(code) => format!("exited with code {code}"),
             None => "was killed".to_owned(),
         };
-        Err(failed(if output.is_empty() { exit_reason } else { format!("{exit_reason}: {output}") }))
+        Err(failed(if output.is_empty() {
+            exit_reason
+        } else {
+            format!("{exit_reason}: {output}")
+        }))
     }
 
     fn notify_guard(&mut self, action: impl FnOnce(&mut CommandGuard)) {

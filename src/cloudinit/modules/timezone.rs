@@ -50,9 +50,10 @@ impl Module for Timezone {
         let current_kind = reader.status(Path::new(LOCALTIME))?.map(|status| status.kind);
         let is_copy = current_kind == Some(PathKind::File) && distro.family != Family::RedHat;
         actions.push(match is_copy {
-            true => {
-                Action::File(FileAction { keep_attributes: true, ..FileAction::new(LOCALTIME, rules) })
-            }
+            true => Action::File(FileAction {
+                keep_attributes: true,
+                ..FileAction::new(LOCALTIME, rules)
+            }),
             false => Action::Link { path: LOCALTIME.into(), target: zone },
         });
         Ok(actions)

@@ -148,7 +148,13 @@ const FAST_UPLINK: u64 = 125_000_000;
 
 #[test]
 fn slow_uplink_sends_binary_once() {
-    for (hosts, uplink) in [(4, SLOW_UPLINK), (5, SLOW_UPLINK), (20, SLOW_UPLINK), (200, SLOW_UPLINK), (20, SLOW_UPLINK / 8)] {
+    for (hosts, uplink) in [
+        (4, SLOW_UPLINK),
+        (5, SLOW_UPLINK),
+        (20, SLOW_UPLINK),
+        (200, SLOW_UPLINK),
+        (20, SLOW_UPLINK / 8),
+    ] {
         let simulation = Simulation::new(hosts, uplink).run();
         assert_eq!(simulation.uploads, 1, "{hosts} hosts");
         assert!(

@@ -119,7 +119,8 @@ impl Health {
     fn check_root_ca(&mut self, root: &CertificateView, now: Timestamp) {
         match expiry_of(root, CA_WARNING_PERIOD, now) {
             Some(Expiry::Expired(expires_at)) => {
-                let message = format!("the cluster's CA expired on {}", expires_at.strftime("%Y-%m-%d"));
+                let message =
+                    format!("the cluster's CA expired on {}", expires_at.strftime("%Y-%m-%d"));
                 self.problems.push(HealthProblem::new(message, REPLACE_CA).made_permanent());
             }
             Some(Expiry::ExpiresSoon(expires_at)) => {
@@ -141,7 +142,8 @@ impl Health {
 }
 
 fn has_expired_voter(all: &[CertificateView], now: Timestamp) -> bool {
-    let is_expired = |view: &CertificateView| view.not_after.is_some_and(|expires_at| expires_at <= now);
+    let is_expired =
+        |view: &CertificateView| view.not_after.is_some_and(|expires_at| expires_at <= now);
     all.iter().any(|view| view.role == Role::Quorum.as_str() && is_expired(view))
 }
 

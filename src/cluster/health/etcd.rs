@@ -81,7 +81,9 @@ impl Health {
 
     /// The owner of etcd issues this certificate, so mesoform does not renew it.
     pub(super) fn check_etcd_certificate(&mut self, reports: &Reports, now: Timestamp) {
-        let Some(expires_at) = views(reports).filter_map(|(_, view)| view.not_after).min() else { return };
+        let Some(expires_at) = views(reports).filter_map(|(_, view)| view.not_after).min() else {
+            return;
+        };
         let margin = SignedDuration::try_from(RENEW_BEFORE).unwrap_or(SignedDuration::MAX);
         if expires_at.duration_since(now) > margin {
             return;

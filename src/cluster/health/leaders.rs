@@ -12,7 +12,8 @@ pub(super) type KnownLeader<'a> = (&'a str, Option<&'a Leader>);
 impl Health {
     pub(super) fn check_schedulers(&mut self, spec: &ClusterSpec, views: &Views) {
         let Some((host, view)) = views.schedulers.iter().find(|(_, view)| view.leading) else {
-            let known_leaders = views.schedulers.iter().map(|(host, view)| (*host, view.leader.as_ref()));
+            let known_leaders =
+                views.schedulers.iter().map(|(host, view)| (*host, view.leader.as_ref()));
             let known_leaders: Vec<KnownLeader> = known_leaders.collect();
             return self.report_missing_leader(spec, views, Service::Scheduler, &known_leaders);
         };
@@ -29,7 +30,10 @@ impl Health {
         }
         if let Some(cause) = &view.refused {
             let message = format!("the leading scheduler refuses changes: {cause}");
-            self.problems.push(HealthProblem::new(message, WAIT_THEN_CHECK_QUORUM).with_service(Service::Scheduler));
+            self.problems.push(
+                HealthProblem::new(message, WAIT_THEN_CHECK_QUORUM)
+                    .with_service(Service::Scheduler),
+            );
         }
     }
 
@@ -46,8 +50,10 @@ impl Health {
             |hosts: &[&str]| spec.hosts_with(service).all(|h| hosts.contains(&h.name.as_str()));
         let is_listed =
             |leader: &Leader| spec.hosts_with(service).any(|host| host.hostname == leader.host);
-        let unlisted_leader =
-            known_leaders.iter().filter_map(|(_, leader)| *leader).find(|leader| !is_listed(leader));
+        let unlisted_leader = known_leaders
+            .iter()
+            .filter_map(|(_, leader)| *leader)
+            .find(|leader| !is_listed(leader));
         // An instance whose state is unknown may lead. `check_service` has reported it.
         if known_leaders.is_empty() || views.with_unknown_state.contains(&service) {
             return;
@@ -57,7 +63,10 @@ impl Health {
         } else if let Some(unlisted_leader) = unlisted_leader {
             self.report_unlisted_leader(spec, service, unlisted_leader);
         } else if includes_all(&views.answered) {
-            let problem = HealthProblem::new(format!("there is no leading {service}"), WAIT_THEN_CHECK_QUORUM);
+            let problem = HealthProblem::new(
+                format!("there is no leading {service}"),
+                WAIT_THEN_CHECK_QUORUM,
+            );
             self.problems.push(problem.with_service(service));
         } else {
             let message = format!("there is no leading {service} among the hosts that answered");
@@ -80,7 +89,8 @@ impl Health {
             };
             if known_leaders.iter().any(knows_no_leader) {
                 let message = format!("its {service} knows no leading {service}");
-                let problem = HealthProblem::new(message, WAIT_THEN_CHECK_QUORUM).on_host(&host.name);
+                let problem =
+                    HealthProblem::new(message, WAIT_THEN_CHECK_QUORUM).on_host(&host.name);
                 self.problems.push(problem.with_service(service));
             }
         }

@@ -16,7 +16,8 @@ impl Health {
         self.agents_wanted = spec.hosts_with(Service::Agent).count();
         let Some((host, view)) = views.masters.iter().find(|(_, view)| view.leading) else {
             self.check_agents_without_master(spec, views);
-            let known_leaders = views.masters.iter().map(|(host, view)| (*host, view.leader.as_ref()));
+            let known_leaders =
+                views.masters.iter().map(|(host, view)| (*host, view.leader.as_ref()));
             let known_leaders: Vec<KnownLeader> = known_leaders.collect();
             return self.report_missing_leader(spec, views, Service::Master, &known_leaders);
         };

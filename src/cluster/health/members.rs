@@ -14,7 +14,9 @@ impl Health {
         }
         let knows_members = |view: &&QuorumView| view.leader_id != 0 && !view.roster.is_empty();
         let voters = views.quorum.iter().map(|(_, view)| *view);
-        let Some(newest) = voters.filter(knows_members).max_by_key(|view| view.raft_index) else { return };
+        let Some(newest) = voters.filter(knows_members).max_by_key(|view| view.raft_index) else {
+            return;
+        };
         for host in spec.hosts_with(Service::Quorum) {
             let Some((_, view)) = views.quorum.iter().find(|(name, _)| *name == host.name) else {
                 continue;

@@ -92,7 +92,8 @@ impl AdminCredential {
         let invalid = |cause: &str| malformed(path, &cause);
         match (file.password, file.salt, file.line) {
             (Some(password), Some(salt), None) => {
-                let salt = hex::decode(&salt).map_err(|_| invalid("the salt is not hexadecimal"))?;
+                let salt =
+                    hex::decode(&salt).map_err(|_| invalid("the salt is not hexadecimal"))?;
                 if file.user.is_empty() || file.user.contains(':') {
                     return Err(invalid("the user is empty or contains a colon"));
                 }

@@ -179,7 +179,10 @@ mod tests {
             OperatorDir::adopt(second.path(), "c", &files, KEEP_PASSWORD).unwrap_err().to_string();
         assert!(error.contains("on the machine that has the key"), "{error}");
         assert!(!OperatorDir::exists(second.path()));
-        assert!(matches!(created.with_master_ca(&files), Err(OperatorDirError::MasterCaExpired(_))));
+        assert!(matches!(
+            created.with_master_ca(&files),
+            Err(OperatorDirError::MasterCaExpired(_))
+        ));
     }
 
     #[test]

@@ -34,7 +34,10 @@ pub(super) async fn copy_stream(
 }
 
 /// Fails with `problem` after [`CHUNK_TIMEOUT`].
-async fn with_chunk_timeout<T>(problem: &str, step: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+async fn with_chunk_timeout<T>(
+    problem: &str,
+    step: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
     timeout(CHUNK_TIMEOUT, step).await.unwrap_or_else(|_| {
         let message = format!("{problem} for {} s", CHUNK_TIMEOUT.as_secs());
         Err(io::Error::new(io::ErrorKind::TimedOut, message))

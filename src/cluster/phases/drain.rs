@@ -206,12 +206,17 @@ impl fmt::Display for BlockedApp {
 
 /// Runs `mesoform drained` on the host of a scheduler, which forwards the request to the leading
 /// scheduler.
-async fn run_drained_command(run: &Run, action: &str, hostname: &str) -> Result<DrainStatus, RunError> {
+async fn run_drained_command(
+    run: &Run,
+    action: &str,
+    hostname: &str,
+) -> Result<DrainStatus, RunError> {
     let program = HostPaths::system().bin.join("mesoform");
     let quoted = shlex::try_quote(hostname)
         .map_err(|_| RunError::Refused(format!("{hostname:?} is not a valid host name")))?;
     let command = format!("{} drained {action} -- {quoted}", program.display());
-    let mut last_error = RunError::Unreachable("no host with a scheduler can be reached".to_owned());
+    let mut last_error =
+        RunError::Unreachable("no host with a scheduler can be reached".to_owned());
     let schedulers = run.hosts.iter().filter(|host| host.spec.runs(Service::Scheduler));
     for host in schedulers.filter(|host| host.failure.is_none()) {
         let answer = host.connection()?.exec_as_root(&command, b"").await;

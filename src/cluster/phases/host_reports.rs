@@ -33,7 +33,8 @@ pub(super) async fn query_voters(run: &mut Run) -> Reports {
         |host: &HostRun| host.observed.units.get(&unit).is_some_and(|u| u.active != "inactive");
     let has_active_voter = run.hosts.iter().any(voter_may_run);
     let has_mesoform = |host: &HostRun| host.facts.cluster.is_some();
-    query_where(run, |host| if has_active_voter { voter_may_run(host) } else { has_mesoform(host) }).await
+    query_where(run, |host| if has_active_voter { voter_may_run(host) } else { has_mesoform(host) })
+        .await
 }
 
 /// Uses an open session if there is one, since a new command may call sudo again.

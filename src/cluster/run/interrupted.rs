@@ -41,7 +41,9 @@ fn remaining_work(phase: &str, hosts: &str) -> String {
     const RERUN_HINT: &str = "run the same command again to continue";
     match phase {
         // Uploads the binary.
-        "carry" => format!("hosts may have received the binary, but do not use it yet; {RERUN_HINT}"),
+        "carry" => {
+            format!("hosts may have received the binary, but do not use it yet; {RERUN_HINT}")
+        }
         // `mesoform down` may have moved instances before.
         "open" => format!("no service was changed; {RERUN_HINT}"),
         "lock" => format!("no service was changed, and the hosts are unlocked; {RERUN_HINT}"),

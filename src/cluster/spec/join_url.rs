@@ -12,7 +12,8 @@ pub struct JoinUrl {
 
 impl JoinUrl {
     /// Description of valid values.
-    pub(super) const VALID_VALUES: &str = "https://HOST:PORT of `mesoform serve`, as hosts reach it";
+    pub(super) const VALID_VALUES: &str =
+        "https://HOST:PORT of `mesoform serve`, as hosts reach it";
 
     pub(super) fn of(var: &Var) -> Option<Self> {
         let text = var.as_text()?;

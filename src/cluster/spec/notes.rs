@@ -101,7 +101,10 @@ fn note_about_group(
         0 => (*first).to_owned(),
         more => format!("{first} and {more} more"),
     };
-    if service == Service::Quorum && role_of(name).is_some() && !group_has_hosts(inventory, canonical) {
+    if service == Service::Quorum
+        && role_of(name).is_some()
+        && !group_has_hosts(inventory, canonical)
+    {
         let text = format!(
             "the group [{name}] gives {hosts} no vote, since the number of voters must be odd, and \
              at most {MAX_VOTERS}; add or remove a host, or list the voters in a group [{canonical}]"
@@ -109,7 +112,8 @@ fn note_about_group(
         return Some((origin.clone(), text));
     }
     if role_of(name).is_some() {
-        let text = format!("the group [{name}] has no effect on {hosts}, since there is [{canonical}]");
+        let text =
+            format!("the group [{name}] has no effect on {hosts}, since there is [{canonical}]");
         return Some((origin.clone(), text));
     }
     let text = format!(

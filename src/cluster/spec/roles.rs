@@ -103,7 +103,8 @@ impl Roles {
     fn without(ignored: &'static [&'static str], inventory: &Inventory) -> Self {
         let has_hosts = |name: &&str| !ignored.contains(name) && group_has_hosts(inventory, name);
         // Mesoform's own group name takes precedence over the names that other playbooks use.
-        let groups_of_role = |names: &'static [&'static str]| match names.iter().position(has_hosts) {
+        let groups_of_role = |names: &'static [&'static str]| match names.iter().position(has_hosts)
+        {
             Some(0) => &names[..1],
             Some(_) => names,
             None => &[],

@@ -226,7 +226,9 @@ impl SimulatedQuorum {
                 self.schedule(self.now + delay, Event::Request { host, incarnation, number })
             }
             None if renewal => self.answer_after(host, incarnation, RETRY_DELAY, Input::NotRenewed),
-            None => self.schedule(self.now + RETRY_DELAY, Event::Request { host, incarnation, number }),
+            None => {
+                self.schedule(self.now + RETRY_DELAY, Event::Request { host, incarnation, number })
+            }
         }
     }
 

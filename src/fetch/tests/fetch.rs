@@ -125,7 +125,8 @@ async fn a_busy_server_is_retried() {
 #[tokio::test]
 async fn an_interrupted_download_continues() {
     let head = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\nETag: \"1\"\r\n\r\n01234";
-    let rest = MockResponse::with("206 Partial Content", "Content-Range: bytes 5-9/10\r\n", "56789");
+    let rest =
+        MockResponse::with("206 Partial Content", "Content-Range: bytes 5-9/10\r\n", "56789");
     let server = Server::start(vec![MockResponse::Bytes(head.into()), rest]).await;
     let fixture = TestDir::new();
     fetch(&fixture, &[item(server.url("x"))]).await.unwrap();
@@ -174,7 +175,10 @@ async fn files_above_the_size_limit_are_refused() {
     let limit = "the file is larger than 1 kB, the limit for one file";
     assert_eq!(failure(small.clone(), vec![MockResponse::ok("", [b'x'; 1001])]).await, limit);
     let head = b"HTTP/1.1 200 OK\r\n\r\n".to_vec();
-    assert_eq!(failure(small.clone(), vec![MockResponse::Endless(head, vec![b'x'; 300])]).await, limit);
+    assert_eq!(
+        failure(small.clone(), vec![MockResponse::Endless(head, vec![b'x'; 300])]).await,
+        limit
+    );
     let fixture = TestDir::new();
     let large = fixture.dir.path().join("large");
     std::fs::write(&large, [0; 1001]).unwrap();
@@ -288,7 +292,8 @@ async fn a_cached_file_is_updated_when_the_server_changes_it() {
 /// The server sends neither `ETag` nor `Last-Modified`, and the new file has the size of the old one.
 #[tokio::test]
 async fn a_cached_file_of_unknown_version_is_downloaded_again() {
-    let server = Server::start(vec![MockResponse::ok("", "old"), MockResponse::ok("", "new")]).await;
+    let server =
+        Server::start(vec![MockResponse::ok("", "old"), MockResponse::ok("", "new")]).await;
     let fixture = TestDir::new();
     let cached = || Settings {
         cache: Some(fixture.dir.path().join("cache")),

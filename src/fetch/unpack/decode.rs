@@ -21,9 +21,10 @@ pub fn decoder(file: &File, memory: u64) -> io::Result<Box<dyn Read>> {
     match decoder_with(file, memory)?.read(&mut [0]) {
         // The window may be larger than the whole content. Memory is only allocated for actual
         // content, so limit that instead.
-        Err(error) if error.kind() == io::ErrorKind::OutOfMemory => {
-            Ok(Box::new(LimitedReader { source: decoder_with(file, MAX_WINDOW)?, remaining: memory }))
-        }
+        Err(error) if error.kind() == io::ErrorKind::OutOfMemory => Ok(Box::new(LimitedReader {
+            source: decoder_with(file, MAX_WINDOW)?,
+            remaining: memory,
+        })),
         // The first decoder has consumed a byte.
         _ => decoder_with(file, memory),
     }
@@ -66,7 +67,8 @@ struct LimitedReader<R> {
 impl<R: Read> Read for LimitedReader<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.source.read(buffer)?;
-        self.remaining = self.remaining.checked_sub(length as u64).ok_or(io::ErrorKind::OutOfMemory)?;
+        self.remaining =
+            self.remaining.checked_sub(length as u64).ok_or(io::ErrorKind::OutOfMemory)?;
         Ok(length)
     }
 }

@@ -215,7 +215,11 @@ fn http_builder() -> Builder<TokioExecutor> {
     // `ConnectionTimeouts` enforces the time-outs: hyper's `header_read_timeout` would also end idle connections.
     // With `half_close`, hyper would read nothing during a response. An event stream would then notice only after one
     // or two heartbeats that its client has closed the connection.
-    builder.http1().timer(TokioTimer::new()).header_read_timeout(None).max_buf_size(MAX_BUFFER_SIZE);
+    builder
+        .http1()
+        .timer(TokioTimer::new())
+        .header_read_timeout(None)
+        .max_buf_size(MAX_BUFFER_SIZE);
     builder
         .http2()
         .timer(TokioTimer::new())

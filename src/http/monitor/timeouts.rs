@@ -129,9 +129,7 @@ impl ConnectionTimeouts {
     pub(crate) fn request_finished(&mut self, request: u64, now: Instant) -> bool {
         self.offered_chunks.remove(&request);
         self.open_requests = self.open_requests.saturating_sub(1);
-        if let Phase::Http1 { idle_since, .. } | Phase::Http2 { idle_since } =
-            &mut self.phase
-        {
+        if let Phase::Http1 { idle_since, .. } | Phase::Http2 { idle_since } = &mut self.phase {
             *idle_since = now;
         }
         self.open_requests == 0 && self.schedule_check(now + self.idle)

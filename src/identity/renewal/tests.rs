@@ -100,7 +100,10 @@ fn renewal_is_refused_for_other_roles_clusters_and_times() {
     let foreign = CertInfo { cluster: "other".into(), ..certificate(Role::Agent, now, 10) };
     assert!(matches!(refused(&foreign), RenewalRefusal::OtherCluster { .. }));
     for days_left in [0, -1, -400] {
-        assert!(matches!(refused(&certificate(Role::Agent, now, days_left)), RenewalRefusal::Ended(_)));
+        assert!(matches!(
+            refused(&certificate(Role::Agent, now, days_left)),
+            RenewalRefusal::Ended(_)
+        ));
     }
     let early = CertInfo { not_before: now + 1.hours(), ..certificate(Role::Agent, now, 10) };
     assert!(matches!(refused(&early), RenewalRefusal::NotYet(_)));

@@ -126,8 +126,8 @@ fn read_methods(lookup: &Lookup<'_>, defaults: &mut Vars) {
 /// The method-specific become variables that override `variable`.
 pub(super) fn variables_of_methods(variable: &str) -> Vec<String> {
     let settings = METHOD_SETTINGS.iter().filter(|(common, ..)| *common == variable);
-    let names =
-        settings.flat_map(|(_, suffix, _)| BECOME_METHODS.map(|method| method_variable(method, suffix)));
+    let names = settings
+        .flat_map(|(_, suffix, _)| BECOME_METHODS.map(|method| method_variable(method, suffix)));
     names.collect()
 }
 

@@ -99,7 +99,8 @@ impl<'a> Reader<'a> {
         // An empty string is not an error: it unsets the setting and suppresses its default.
         if value.is_none() && var.value != Value::String(String::new()) {
             let found = describe_value(name, &var.value);
-            let error_kind = InventoryErrorKind::BadVariable { name: name.to_owned(), wanted, found };
+            let error_kind =
+                InventoryErrorKind::BadVariable { name: name.to_owned(), wanted, found };
             self.report(var.origin.clone(), error_kind);
         }
         value

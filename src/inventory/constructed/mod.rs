@@ -194,7 +194,9 @@ impl Evaluation<'_> {
         for group in keyed_groups {
             let (Some(key), Some(parent)) = (values.next(), values.next()) else { break };
             let found = self.keyed_groups(group, key, parent);
-            derived.groups.extend(self.value_or_record_failure(host, &group.origin, found).into_iter().flatten());
+            derived.groups.extend(
+                self.value_or_record_failure(host, &group.origin, found).into_iter().flatten(),
+            );
         }
         derived
     }

@@ -54,7 +54,11 @@ impl Inventory {
     }
 
     /// Returns the hosts of `selection`, or errors for the parts of `pattern` that match none.
-    fn check_selection(&self, pattern: &str, selection: Selection) -> Result<Vec<String>, InventoryErrors> {
+    fn check_selection(
+        &self,
+        pattern: &str,
+        selection: Selection,
+    ) -> Result<Vec<String>, InventoryErrors> {
         let is_excluded_localhost =
             |part: &&String| part.strip_prefix('!').is_some_and(|name| LOCALHOST.contains(&name));
         let unmatched = selection.unmatched.iter().filter(|part| !is_excluded_localhost(part));
@@ -65,7 +69,9 @@ impl Inventory {
         }
         if selection.hosts.is_empty() {
             let error_kind = InventoryErrorKind::NothingSelected { pattern: pattern.to_owned() };
-            return Err(InventoryError { origin: Origin::option("--limit"), kind: error_kind }.into());
+            return Err(
+                InventoryError { origin: Origin::option("--limit"), kind: error_kind }.into()
+            );
         }
         Ok(selection.hosts)
     }

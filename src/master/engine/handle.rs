@@ -46,7 +46,8 @@ impl EngineHandle {
         // Bounded: each stream sends one message, and the HTTP server limits the number of streams.
         let (closed_streams, receiver) = mpsc::unbounded_channel();
         let responses = SharedResponses::default();
-        let handle = Self { fence, commands, closed_streams, ended, responses, changes, write_error };
+        let handle =
+            Self { fence, commands, closed_streams, ended, responses, changes, write_error };
         (handle, Inbox { commands: command_queue, closed_streams: receiver })
     }
 

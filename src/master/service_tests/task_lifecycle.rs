@@ -50,7 +50,8 @@ async fn a_task_goes_from_offer_to_its_end() {
     assert_eq!((offer.hostname.as_str(), &offer.agent_id), ("h1", &agent.id));
 
     let task_id = TaskId::new("web.1");
-    let resources = vec![Resource::scalar("cpus", 1.0), Resource::ranges("ports", [(31000, 31000)])];
+    let resources =
+        vec![Resource::scalar("cpus", 1.0), Resource::ranges("ports", [(31000, 31000)])];
     let command = CommandInfo::shell("sleep 1000");
     let mut task = TaskInfo::command(task_id.as_str(), agent.id.clone(), command, resources);
     let operations = vec![Operation::launch(vec![task.clone()])];

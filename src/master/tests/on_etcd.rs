@@ -67,7 +67,11 @@ impl Master {
     }
 
     /// Polls until the status matches `predicate`.
-    async fn wait_until(&self, http: &reqwest::Client, predicate: impl Fn(&Value) -> bool) -> Value {
+    async fn wait_until(
+        &self,
+        http: &reqwest::Client,
+        predicate: impl Fn(&Value) -> bool,
+    ) -> Value {
         let status = async {
             loop {
                 let status = self.status(http).await;

@@ -38,8 +38,9 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let cluster = spec.name;
     let machine_hosts: BTreeSet<&str> = machines.fleet.hosts().collect();
     let non_cloud_hosts = spec.hosts.into_iter().map(|host| host.name);
-    let non_cloud_hosts: Vec<String> =
-        non_cloud_hosts.filter(|host| is_selected(host) && !machine_hosts.contains(host.as_str())).collect();
+    let non_cloud_hosts: Vec<String> = non_cloud_hosts
+        .filter(|host| is_selected(host) && !machine_hosts.contains(host.as_str()))
+        .collect();
     if !args.yes
         && !devices.is_empty()
         && !confirm(deletion_confirmation(&cluster, &devices, &non_cloud_hosts)).await
@@ -178,11 +179,17 @@ impl EtcdLeftover {
 }
 
 /// The question before machines are deleted. `non_cloud_hosts`: hosts that are not machines of a provider.
-fn deletion_confirmation(cluster: &str, devices: &[Device], non_cloud_hosts: &[String]) -> Confirmation {
+fn deletion_confirmation(
+    cluster: &str,
+    devices: &[Device],
+    non_cloud_hosts: &[String],
+) -> Confirmation {
     let machines =
         devices.iter().map(|device| format!("{}: delete {}", device.labels.host, describe(device)));
-    let hosts = non_cloud_hosts.iter().map(|host| format!("{host}: remove the services and their data"));
-    let and_others = if non_cloud_hosts.is_empty() { "" } else { ", and removes it from the other hosts" };
+    let hosts =
+        non_cloud_hosts.iter().map(|host| format!("{host}: remove the services and their data"));
+    let and_others =
+        if non_cloud_hosts.is_empty() { "" } else { ", and removes it from the other hosts" };
     Confirmation {
         lines: machines.chain(hosts).collect(),
         question: format!(
@@ -247,7 +254,8 @@ mod tests {
 
     #[test]
     fn unreachable_error_has_a_hint() {
-        let error = add_unreachable_hint(RunError::Unreachable("m1 cannot be reached".into()).into());
+        let error =
+            add_unreachable_hint(RunError::Unreachable("m1 cannot be reached".into()).into());
         assert!(matches!(error.downcast_ref(), Some(RunError::Unreachable(_))), "{error:?}");
         assert!(error.to_string().contains("`mesoform hosts delete HOST`"), "{error}");
         let refused = add_unreachable_hint(RunError::Refused("nothing was removed".into()).into());

@@ -167,8 +167,11 @@ impl<'a> ChosenSource<'a> {
     fn password_in(&self, file: &Path) -> anyhow::Result<Secret> {
         let vault_label = None;
         let password = read_password(file, vault_label).map_err(|cause| {
-            let named_by =
-                if self.is_from_command_line { "the command line" } else { "Ansible's configuration" };
+            let named_by = if self.is_from_command_line {
+                "the command line"
+            } else {
+                "Ansible's configuration"
+            };
             let file = file.display();
             anyhow!("the password file {file}, which {named_by} names, cannot be read: {cause}")
         })?;

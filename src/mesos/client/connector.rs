@@ -1,5 +1,5 @@
 use super::{
-    RESPONSE_TIMEOUT, CONNECT_TIMEOUT, ClientError, ClientOptions, SCHEDULER_PATH, STREAM_ID,
+    CONNECT_TIMEOUT, ClientError, ClientOptions, RESPONSE_TIMEOUT, SCHEDULER_PATH, STREAM_ID,
 };
 use crate::scheduler::Call;
 use mesoform_errors::cause;

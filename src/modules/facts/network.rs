@@ -234,7 +234,8 @@ fn default_ipv6(routes: &str, by_interface: &BTreeMap<String, Vec<Ipv6Entry>>) -
     let Some((_, gateway, interface)) = routes.min_by_key(|(metric, ..)| *metric) else {
         return json!({});
     };
-    let candidates = by_interface.get(interface).into_iter().flatten().filter(|ipv6| ipv6.is_usable);
+    let candidates =
+        by_interface.get(interface).into_iter().flatten().filter(|ipv6| ipv6.is_usable);
     // The kernel prefers public addresses to unique local ones, and these to link-local ones.
     let rank = |ipv6: &&Ipv6Entry| (ipv6.scope != "global", ipv6.address.is_unique_local());
     let Some(source) = candidates.min_by_key(rank) else { return json!({}) };

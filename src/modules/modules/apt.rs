@@ -105,7 +105,9 @@ impl Module for Apt {
                     match unversioned.contains(['*', '?', '[']) {
                         // `apt-get` would read some patterns as regular expressions.
                         true => existing.extend(found),
-                        false => existing.extend((!found.is_empty()).then(|| unversioned.to_owned())),
+                        false => {
+                            existing.extend((!found.is_empty()).then(|| unversioned.to_owned()))
+                        }
                     }
                 }
                 if !existing.is_empty() {

@@ -101,7 +101,11 @@ fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Ou
 }
 
 /// The source files that exist, with their contents.
-fn source_files(folder: &Path, sources_dir: &Path, system: &System) -> Result<Vec<(PathBuf, Vec<u8>)>> {
+fn source_files(
+    folder: &Path,
+    sources_dir: &Path,
+    system: &System,
+) -> Result<Vec<(PathBuf, Vec<u8>)>> {
     let mut paths = vec![folder.join("sources.list")];
     if sources_dir.is_dir() {
         let names = system.names(sources_dir)?;
@@ -121,7 +125,12 @@ fn has_source(content: &[u8], wanted: &str) -> bool {
 }
 
 /// The changes that remove the source from all files.
-fn removals(wanted: &str, folder: &Path, sources_dir: &Path, system: &System) -> Result<Vec<Change>> {
+fn removals(
+    wanted: &str,
+    folder: &Path,
+    sources_dir: &Path,
+    system: &System,
+) -> Result<Vec<Change>> {
     let mut changes = Vec::new();
     for (path, old) in source_files(folder, sources_dir, system)? {
         if !has_source(&old, wanted) {

@@ -91,7 +91,8 @@ impl<R: Read> Read for SizeLimit<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let length = self.source.read(buffer)?;
         let remaining = self.remaining.checked_sub(length as u64);
-        self.remaining = remaining.ok_or_else(|| io::Error::other("the content is larger than 8 GiB"))?;
+        self.remaining =
+            remaining.ok_or_else(|| io::Error::other("the content is larger than 8 GiB"))?;
         Ok(length)
     }
 }
@@ -140,7 +141,8 @@ fn zip(archive: BufReader<Box<dyn Archive>>, limit: u64, visit: Visit<'_>) -> Re
     let mut archive =
         zip::ZipArchive::new(archive).map_err(|error| unpack_error(io::Error::other(error)))?;
     for index in 0..archive.len() {
-        let mut file = archive.by_index(index).map_err(|error| unpack_error(io::Error::other(error)))?;
+        let mut file =
+            archive.by_index(index).map_err(|error| unpack_error(io::Error::other(error)))?;
         let name = file.name().map_err(|error| unpack_error(io::Error::other(error)))?;
         let path = PathBuf::from(name.into_owned());
         let is_folder = file.is_dir();

@@ -157,8 +157,13 @@ impl Module for Script {
         }
         if system.check {
             // As in Ansible, check mode predicts a change only for scripts with `creates` or `removes`.
-            let has_creates_or_removes = ["creates", "removes"].iter().any(|name| arguments.path(name).is_some());
-            return Ok(if has_creates_or_removes { Outcome::new(true) } else { skipped_in_check_mode() });
+            let has_creates_or_removes =
+                ["creates", "removes"].iter().any(|name| arguments.path(name).is_some());
+            return Ok(if has_creates_or_removes {
+                Outcome::new(true)
+            } else {
+                skipped_in_check_mode()
+            });
         }
         let working_folder = working_folder(arguments)?;
         let content = system.attachments.first().and_then(|file| file.content.clone());

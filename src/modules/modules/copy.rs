@@ -101,7 +101,8 @@ impl Module for Copy {
         let keeps_modes = arguments.flag("remote_src");
         let mut new_folder_attributes = folder_attributes(arguments)?;
         let top = files.first().filter(|file| keeps_modes && file.path.is_empty());
-        new_folder_attributes.mode = new_folder_attributes.mode.or(top.map(|top| Mode::Exact(top.mode)));
+        new_folder_attributes.mode =
+            new_folder_attributes.mode.or(top.map(|top| Mode::Exact(top.mode)));
         let source_path = expand_path(source.as_deref().unwrap_or_default(), &system.home);
         // The source is listed before the copy, since the target can be in it.
         let remote_paths = match arguments.flag("remote_src") {
@@ -118,7 +119,8 @@ impl Module for Copy {
         }
         for remote_path in &remote_paths {
             let path = target.join(remote_path.strip_prefix(&source_path).unwrap_or(remote_path));
-            let written = copy_remote_entry(&path, remote_path, &new_folder_attributes, arguments, system)?;
+            let written =
+                copy_remote_entry(&path, remote_path, &new_folder_attributes, arguments, system)?;
             changed |= written.changed;
             outcome = outcome.with_diff(written.diff);
         }
@@ -235,7 +237,8 @@ fn copy_entry(
     let source_mode = keeps_mode.then_some(Mode::Exact(file.mode));
     if file.content.is_none() {
         let mode = source_mode.or_else(|| new_folder_attributes.mode.clone());
-        let changed = system.make_folders(path, &Attributes { mode, ..new_folder_attributes.clone() })?;
+        let changed =
+            system.make_folders(path, &Attributes { mode, ..new_folder_attributes.clone() })?;
         return Ok(Written { changed, ..Written::default() });
     }
     if !arguments.flag("force") && system.lstat(path)?.is_some() {

@@ -343,7 +343,8 @@ pub fn comparison(arguments: &Arguments, name: &str) -> Result<Option<String>> {
     let is_name_or_alias = |given: &str| {
         given == name || declared.is_some_and(|argument| argument.aliases.contains(&given))
     };
-    let specific = comparisons.iter().find(|(given, _)| is_name_or_alias(given)).map(|(_, value)| value);
+    let specific =
+        comparisons.iter().find(|(given, _)| is_name_or_alias(given)).map(|(_, value)| value);
     let word = specific.or_else(|| comparisons.get("*")).map(text_of);
     match word.as_deref() {
         None | Some("ignore" | "strict" | "allow_more_present") => Ok(word),

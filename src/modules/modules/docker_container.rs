@@ -245,7 +245,8 @@ impl Task<'_> {
         let connected = &container["NetworkSettings"]["Networks"];
         for (network, endpoint) in networks {
             let existing = connected.get(network);
-            if existing.is_some_and(|existing| matches_wanted(endpoint, existing, Compare::Contains))
+            if existing
+                .is_some_and(|existing| matches_wanted(endpoint, existing, Compare::Contains))
             {
                 continue;
             }

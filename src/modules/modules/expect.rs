@@ -117,7 +117,10 @@ fn answer(
             current_deadline = deadline();
             continue;
         }
-        match process.next_event(current_deadline).map_err(ModuleError::io("cannot use", "a terminal"))? {
+        match process
+            .next_event(current_deadline)
+            .map_err(ModuleError::io("cannot use", "a terminal"))?
+        {
             TerminalEvent::Output(new) => {
                 incomplete.extend(new);
                 drain_utf8(&mut incomplete, &mut output);
@@ -132,10 +135,7 @@ fn answer(
 }
 
 /// The first prompt in a text, and its end offset.
-fn find_prompt<'a>(
-    prompts: &'a mut [Prompt],
-    text: &str,
-) -> Option<(&'a mut Prompt, usize)> {
+fn find_prompt<'a>(prompts: &'a mut [Prompt], text: &str) -> Option<(&'a mut Prompt, usize)> {
     let begin = text.len().saturating_sub(SEARCHED_BYTES);
     let begin = (begin..text.len()).find(|at| text.is_char_boundary(*at))?;
     let found = prompts.iter_mut().filter_map(|prompt| {

@@ -115,7 +115,9 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
     if !(200..300).contains(&response.status) {
         return Err(status_error(&response));
     }
-    if let Some((algorithm, sum)) = target.sum.as_ref().filter(|_| !target.matches_checksum(temp_file.path())) {
+    if let Some((algorithm, sum)) =
+        target.sum.as_ref().filter(|_| !target.matches_checksum(temp_file.path()))
+    {
         let found = checksum::of_file(algorithm, temp_file.path()).and_then(std::io::Result::ok);
         return Err(ModuleError::new(format!(
             "The checksum for {} did not match {sum}; it was {}.",

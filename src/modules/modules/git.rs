@@ -173,7 +173,8 @@ fn write_archive(checkout: &Checkout, arguments: &Arguments, system: &mut System
         false => mesoform_files::create_beside(&path, 0o600),
     };
     let temp_file = temp_file.map_err(ModuleError::io("cannot write", &path))?;
-    let options = [format!("--format={format}"), format!("--output={}", temp_file.path().display())];
+    let options =
+        [format!("--format={format}"), format!("--output={}", temp_file.path().display())];
     let command = checkout.command_in_folder(&["archive"]).args(options).args(prefix);
     let output = system.query(&command.args(["HEAD"]))?;
     if !output.is_success() {

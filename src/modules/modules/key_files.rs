@@ -142,7 +142,8 @@ pub fn input(
     }
     let Some(path) = arguments.path(&format!("{name}_path")) else { return Ok(None) };
     let content = system.read(&path)?;
-    let missing = || ModuleError::new(format!("The {description} file {} does not exist", path.display()));
+    let missing =
+        || ModuleError::new(format!("The {description} file {} does not exist", path.display()));
     content.map(Some).ok_or_else(missing)
 }
 
@@ -156,6 +157,7 @@ pub fn input_key(
     let pem = input(name, description, arguments, system)?;
     let pem = pem.ok_or_else(|| ModuleError::Missing { names: format!("{name}_path") })?;
     let passphrase = arguments.text(&format!("{name}_passphrase"));
-    let invalid = || ModuleError::new(format!("The {description} is invalid, or has another passphrase"));
+    let invalid =
+        || ModuleError::new(format!("The {description} is invalid, or has another passphrase"));
     PrivateKey::read(pem, passphrase, system)?.ok_or_else(invalid)
 }

@@ -28,7 +28,8 @@ impl Module for LocaleGen {
         let names = arguments.list("name");
         let is_wanted = arguments.value("state") == "present";
         let Some(old) = system.read_text(Path::new(LOCALE_LIST))? else {
-            let message = format!("{LOCALE_LIST} does not exist. Is the package \"locales\" installed?");
+            let message =
+                format!("{LOCALE_LIST} does not exist. Is the package \"locales\" installed?");
             return Err(ModuleError::new(message));
         };
         let supported = std::fs::read_to_string(SUPPORTED).unwrap_or_default();
@@ -50,7 +51,8 @@ impl Module for LocaleGen {
             return Ok(outcome);
         }
         let new = names.iter().fold(old, |text, name| edited(&text, &supported, name, is_wanted));
-        let written = system.write(Path::new(LOCALE_LIST), new.as_bytes(), &Attributes::default())?;
+        let written =
+            system.write(Path::new(LOCALE_LIST), new.as_bytes(), &Attributes::default())?;
         system.change(&Command::new("locale-gen"))?;
         Ok(Outcome { changed: true, ..outcome }.with_diff(written.diff))
     }

@@ -255,7 +255,8 @@ fn resize_volume(
         "%ORIGIN" => Some(sizes.origin),
         _ => None,
     };
-    let given = percentage_base.map_or_else(|| size.mebibytes(), |whole| whole * size.number / 100.0);
+    let given =
+        percentage_base.map_or_else(|| size.mebibytes(), |whole| whole * size.number / 100.0);
     let wanted = match size.operator {
         Some('+') => sizes.current + given,
         Some(_) => sizes.current - given,

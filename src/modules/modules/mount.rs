@@ -88,8 +88,10 @@ impl Mount {
             mount_point
         };
         let entry = Entry::new(&mount_point, arguments);
-        let fstab =
-            Fstab { path: arguments.required_path("fstab")?, keeps_backup: arguments.flag("backup") };
+        let fstab = Fstab {
+            path: arguments.required_path("fstab")?,
+            keeps_backup: arguments.flag("backup"),
+        };
         let state = arguments.value("state");
         let is_wanted = matches!(state.as_str(), "present" | "mounted");
         let (changed, backup) = match state.as_str() {

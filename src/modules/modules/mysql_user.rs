@@ -1,8 +1,8 @@
 use super::mysql_client::{Client, LOGIN_ARGUMENTS, identifier, quoted};
 use super::mysql_password::Authentication;
 use super::mysql_privileges::{
-    PrivilegeMode, Privileges, has_list_for_all, parse_grants, parse_privileges, privilege_changes,
-    collapse_to_all,
+    PrivilegeMode, Privileges, collapse_to_all, has_list_for_all, parse_grants, parse_privileges,
+    privilege_changes,
 };
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};

@@ -179,7 +179,9 @@ fn save(
         _ => false,
     };
     let digest = arguments.value("digest");
-    let new = (!is_up_to_date).then(|| request(&subject, &extensions, &key, &digest, system)).transpose()?;
+    let new = (!is_up_to_date)
+        .then(|| request(&subject, &extensions, &key, &digest, system))
+        .transpose()?;
     update_key_file("csr", new, &arguments.attributes()?, arguments, system)
 }
 

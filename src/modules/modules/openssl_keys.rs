@@ -111,7 +111,14 @@ impl PrivateKey {
             return Ok(None);
         }
         let command = Command::new("openssl")
-            .args(["pkey", "-passin", &format!("env:{PASSPHRASE_VARIABLE}"), "-pubout", "-outform", "DER"])
+            .args([
+                "pkey",
+                "-passin",
+                &format!("env:{PASSPHRASE_VARIABLE}"),
+                "-pubout",
+                "-outform",
+                "DER",
+            ])
             .env(PASSPHRASE_VARIABLE, &passphrase)
             .stdin(pem.clone());
         let output = query_openssl(&command, system)?;

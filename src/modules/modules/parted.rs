@@ -269,7 +269,10 @@ mod tests {
     fn versions_are_compared_by_their_numbers() {
         for (version, fixes) in [("3.5", true), ("3.4.64.2", true), ("3.4", false), ("3.10", true)]
         {
-            assert_eq!(has_version(&format!("parted (GNU parted) {version}\n"), &MIN_VERSION_WITH_FIX), fixes);
+            assert_eq!(
+                has_version(&format!("parted (GNU parted) {version}\n"), &MIN_VERSION_WITH_FIX),
+                fixes
+            );
         }
     }
 }

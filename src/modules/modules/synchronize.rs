@@ -188,9 +188,11 @@ impl Filter {
         let mut folders_and_path = slashes.chain([path.len()]).map(|end| &path[..end]);
         folders_and_path.any(|path| {
             // `a/b/c` ends with `b/c` and `c`.
-            let suffixes: Vec<&str> = path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
+            let suffixes: Vec<&str> =
+                path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
             self.0.iter().any(|ExcludePattern { glob, is_anchored }| {
-                glob.is_match(path) || (!is_anchored && suffixes.iter().any(|end| glob.is_match(end)))
+                glob.is_match(path)
+                    || (!is_anchored && suffixes.iter().any(|end| glob.is_match(end)))
             })
         })
     }

@@ -185,7 +185,9 @@ impl<'a> Unpacker<'a> {
     }
 
     fn unpack(&mut self, mut entry: Entry) -> Result<()> {
-        let Some(relative_path) = path_below(&entry.path, self.options.strip) else { return Ok(()) };
+        let Some(relative_path) = path_below(&entry.path, self.options.strip) else {
+            return Ok(());
+        };
         if !self.is_wanted(&relative_path) {
             return Ok(());
         }

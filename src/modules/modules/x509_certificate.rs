@@ -115,7 +115,9 @@ fn save(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let pem = system.read(&arguments.required_path("path")?)?;
     let found = pem.as_deref().and_then(der::from_pem).and_then(|der| Certificate::read(&der));
     let (certificate, new) = match found {
-        Some(found) if !arguments.flag("force") && wanted.is_satisfied_by(&found, system)? => (found, None),
+        Some(found) if !arguments.flag("force") && wanted.is_satisfied_by(&found, system)? => {
+            (found, None)
+        }
         _ => {
             let der = wanted.create(system)?;
             let invalid = || ModuleError::new("The new certificate cannot be read");

@@ -158,7 +158,8 @@ fn attribute(identifier: &str, text: &str) -> Result<Vec<u8>> {
 
 /// Encodes an alternative name such as `DNS:example.com`. `description` names it in errors.
 pub fn encode_general_name(text: &str, description: &str) -> Result<Vec<u8>> {
-    let fail = |hint: &str| ModuleError::new(format!("Cannot parse {description} \"{text}\"{hint}"));
+    let fail =
+        |hint: &str| ModuleError::new(format!("Cannot parse {description} \"{text}\"{hint}"));
     let (kind, name) = text.split_once(':').ok_or_else(|| fail(" (forgot \"DNS:\" prefix?)"))?;
     let (tag, content) = match kind {
         "otherName" => (der::constructed_tag(0), other_name(name)),

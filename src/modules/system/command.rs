@@ -239,8 +239,10 @@ impl System {
         let process_path = std::env::var("PATH").unwrap_or_default();
         let task_path = self.environment.iter().find(|(name, _)| name == "PATH");
         let folders = task_path.map_or(process_path, |(_, path)| path.clone());
-        let standard_folders = ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
-        let folders = folders.split(':').filter(|folder| !folder.is_empty()).chain(standard_folders);
+        let standard_folders =
+            ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
+        let folders =
+            folders.split(':').filter(|folder| !folder.is_empty()).chain(standard_folders);
         folders.map(|folder| PathBuf::from(folder).join(program)).find(|path| {
             use std::os::unix::fs::PermissionsExt as _;
             let found = std::fs::metadata(path);

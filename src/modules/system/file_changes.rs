@@ -236,7 +236,8 @@ impl System {
             return Ok(());
         }
         let folder = path.parent().unwrap_or(Path::new("/"));
-        let temp_file = tempfile::Builder::new().make_in(folder, |temp_file| fs::hard_link(target, temp_file));
+        let temp_file =
+            tempfile::Builder::new().make_in(folder, |temp_file| fs::hard_link(target, temp_file));
         temp_file
             .and_then(|temp_file| temp_file.persist(path).map_err(|error| error.error))
             .map_err(ModuleError::io("cannot link", path))

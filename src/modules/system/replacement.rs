@@ -63,7 +63,8 @@ pub fn validate(system: &System, path: &Path, content: &[u8], command: &str) -> 
     }
     let folder = private_folder()?;
     // Some programs, such as `systemd-analyze verify`, need the extension.
-    let temp_path = folder.path().join("content").with_extension(path.extension().unwrap_or_default());
+    let temp_path =
+        folder.path().join("content").with_extension(path.extension().unwrap_or_default());
     fs::write(&temp_path, content).map_err(ModuleError::io("cannot write", &temp_path))?;
     // The name may contain spaces and quotes, so it is inserted after the split.
     let path_text = temp_path.display().to_string();

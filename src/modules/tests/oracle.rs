@@ -171,10 +171,12 @@ fn modules_answer_as_those_of_ansible() {
             compare(&location, expected, actual, &mut differences);
             if phase == "tree" {
                 let files = actual.as_object().unwrap().keys();
-                let is_extra =
-                    |name: &&String| expected.get(name).is_none() && !case.ignore.contains_key(*name);
+                let is_extra = |name: &&String| {
+                    expected.get(name).is_none() && !case.ignore.contains_key(*name)
+                };
                 let extra = files.filter(is_extra);
-                differences.extend(extra.map(|name| format!("{location}: only mesoform creates {name}")));
+                differences
+                    .extend(extra.map(|name| format!("{location}: only mesoform creates {name}")));
             }
         }
     }

@@ -56,7 +56,8 @@ impl Builder<'_, '_> {
                         keywords::TASK.iter().chain(keywords::INHERITED).chain(keywords::COMMON);
                     let closest_name = closest_name(key, keywords.copied());
                     let (location, key) = (entry.location.clone(), key.to_owned());
-                    let error = PlaybookError::Keyword { location, key, parent_kind: "task", closest_name };
+                    let error =
+                        PlaybookError::Keyword { location, key, parent_kind: "task", closest_name };
                     self.loader.errors.push(error);
                     continue;
                 }

@@ -132,7 +132,8 @@ pub fn module_name(file: &Path) -> Option<&str> {
     const NON_MODULE_EXTENSIONS: &[&str] =
         &["bak", "ini", "md", "ps1", "pyc", "pyo", "rpm", "rst", "swp", "txt", "yaml", "yml"];
     let extension = file.extension().unwrap_or_default().to_str()?;
-    let is_module = !extension.ends_with('~') && !NON_MODULE_EXTENSIONS.contains(&extension) && file.is_file();
+    let is_module =
+        !extension.ends_with('~') && !NON_MODULE_EXTENSIONS.contains(&extension) && file.is_file();
     file.file_stem()?.to_str().filter(|name| is_module && !name.starts_with(['_', '.']))
 }
 

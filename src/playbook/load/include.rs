@@ -46,7 +46,8 @@ impl Builder<'_, '_> {
             entries.iter().any(|entry| entry.key == "loop" || entry.key.starts_with("with_"));
         // Without the defaults of roles, since an inventory can replace them.
         let is_name_static = || {
-            let play_vars: Vec<_> = std::iter::once(&self.program.vars).chain(&context.vars).collect();
+            let play_vars: Vec<_> =
+                std::iter::once(&self.program.vars).chain(&context.vars).collect();
             self.loader.render_early(&name, &play_vars).is_ok()
         };
         let is_dynamic = match call.name.as_str() {
@@ -273,8 +274,12 @@ fn apply_keywords(including: &Task, context: &mut Context, loader: &mut Loader<'
             }
             key => {
                 let (location, key) = (including.location.clone(), key.to_owned());
-                let error =
-                    PlaybookError::Keyword { location, key, parent_kind: "block", closest_name: None };
+                let error = PlaybookError::Keyword {
+                    location,
+                    key,
+                    parent_kind: "block",
+                    closest_name: None,
+                };
                 loader.errors.push(error);
             }
         }

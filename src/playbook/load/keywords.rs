@@ -112,7 +112,8 @@ impl Loader<'_> {
         let valid_keywords = || {
             lists.iter().chain([&INHERITED, &COMMON, &LEGACY]).flat_map(|list| list.iter().copied())
         };
-        for entry in entries.iter().filter(|entry| !valid_keywords().any(|name| name == entry.key)) {
+        for entry in entries.iter().filter(|entry| !valid_keywords().any(|name| name == entry.key))
+        {
             let closest_name = closest_name(&entry.key, valid_keywords());
             let (location, key) = (entry.location.clone(), entry.key.clone());
             self.errors.push(PlaybookError::Keyword { location, key, parent_kind, closest_name });

@@ -134,7 +134,8 @@ fn missing_handlers(program: &Program) -> Vec<String> {
     for handler in program.handlers.iter().filter_map(|task| program.tasks.get(*task)) {
         let role = handler.role.and_then(|role| program.roles.get(role));
         let name = handler.name.iter();
-        handler_names.extend(name.clone().zip(role).map(|(name, role)| format!("{} : {name}", role.name)));
+        handler_names
+            .extend(name.clone().zip(role).map(|(name, role)| format!("{} : {name}", role.name)));
         handler_names.extend(name.cloned().chain(handler.listen.iter().map(text_of)));
     }
     // Templates can give any name, and roles that are included during the run have further handlers.

@@ -169,7 +169,8 @@ impl Loader<'_> {
         // Names of files can use the variables of the play, but not yet those that the operator is asked for.
         let mut early_vars = Arc::clone(&vars);
         if !prompts.is_empty() {
-            Arc::make_mut(&mut early_vars).retain(|name, _| prompts.iter().all(|it| it.name != *name));
+            Arc::make_mut(&mut early_vars)
+                .retain(|name, _| prompts.iter().all(|it| it.name != *name));
         }
         let items = |key: &str| items_of(node.get(key).map(Node::value));
         let (file_vars, vars_files) =

@@ -199,8 +199,10 @@ impl Builder<'_, '_> {
         let name = entry_point.trim_end_matches(".yaml").trim_end_matches(".yml");
         let spec = specs.get(name)?;
         let options = spec.get("options").map(Node::value).filter(Value::is_object)?;
-        let description = spec.get("short_description").map(|description| text_of(&description.value()));
-        let description = description.map(|description| format!(" - {description}")).unwrap_or_default();
+        let description =
+            spec.get("short_description").map(|description| text_of(&description.value()));
+        let description =
+            description.map(|description| format!(" - {description}")).unwrap_or_default();
         let title = format!("Validating arguments against arg spec '{name}'{description}");
         let role = context.role.and_then(|role| self.program.roles.get(role));
         let context_of_role = json!({

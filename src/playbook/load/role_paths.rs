@@ -17,7 +17,8 @@ impl Builder<'_, '_> {
         let playbook = self.program.playbook_dir.clone();
         // The folder that contains the role that depends on this one.
         let parent_roles_dir = parents.first().and_then(|parent| self.program.roles.get(*parent));
-        let parent_roles_dir = parent_roles_dir.and_then(|role| role.path.parent()).map(PathBuf::from);
+        let parent_roles_dir =
+            parent_roles_dir.and_then(|role| role.path.parent()).map(PathBuf::from);
         let is_of_collection =
             |folder: &PathBuf| folder.iter().any(|part| part == "ansible_collections");
         // As in Ansible, collections have priority, starting with that of the parent role.

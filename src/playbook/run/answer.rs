@@ -111,10 +111,14 @@ impl ControllerRequest {
             (Self::RebootOrWait { call, .. }, Self::RebootOrWait { call: other_call, .. }) => {
                 call.module == other_call.module
             }
-            (Self::GlobalAction { action, .. }, Self::GlobalAction { action: other_action, .. }) => {
-                action == other_action
-            }
-            (Self::StoreFetchedFile { path, .. }, Self::StoreFetchedFile { path: other_path, .. }) => path == other_path,
+            (
+                Self::GlobalAction { action, .. },
+                Self::GlobalAction { action: other_action, .. },
+            ) => action == other_action,
+            (
+                Self::StoreFetchedFile { path, .. },
+                Self::StoreFetchedFile { path: other_path, .. },
+            ) => path == other_path,
             _ => self == other,
         }
     }
@@ -122,7 +126,10 @@ impl ControllerRequest {
     /// Whether the request is an action: it has side effects, so its answer may be used only once.
     pub(super) fn is_action(&self) -> bool {
         use ControllerRequest::{GlobalAction, RebootOrWait, RunModule, StoreFetchedFile};
-        matches!(self, RunModule { .. } | RebootOrWait { .. } | GlobalAction { .. } | StoreFetchedFile { .. })
+        matches!(
+            self,
+            RunModule { .. } | RebootOrWait { .. } | GlobalAction { .. } | StoreFetchedFile { .. }
+        )
     }
 }
 

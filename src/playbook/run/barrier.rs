@@ -46,7 +46,8 @@ impl Barrier {
             return None;
         }
         let selects = |condition: &&Value| {
-            HostSpecificSearch { scope, segment, visited: BTreeSet::new() }.is_in_condition(condition)
+            HostSpecificSearch { scope, segment, visited: BTreeSet::new() }
+                .is_in_condition(condition)
         };
         let selection: Vec<Value> = task.when.iter().filter(selects).cloned().collect();
         // Each task of a local host can change files, but hosts do not wait after every task.

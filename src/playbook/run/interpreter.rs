@@ -8,8 +8,8 @@ use super::runner::{CallId, ModuleRunner, Unreachable};
 use super::state::FatalError;
 use super::variables::HostVariables;
 use super::{
-    ControllerRequest, EndReason, HostState, Permit, Report, Segment, SegmentEnd, Status, TaskChanges,
-    Wait,
+    ControllerRequest, EndReason, HostState, Permit, Report, Segment, SegmentEnd, Status,
+    TaskChanges, Wait,
 };
 use crate::Task;
 use crate::model::Vars;
@@ -51,7 +51,9 @@ pub(super) enum Stop {
 }
 
 /// Turns an unanswered request into [`Stop::Ask`], which ends the segment. Passes all other results through.
-pub(super) fn stop_if_unanswered<T>(found: Result<T, EvalError>) -> Result<Result<T, EvalError>, Stop> {
+pub(super) fn stop_if_unanswered<T>(
+    found: Result<T, EvalError>,
+) -> Result<Result<T, EvalError>, Stop> {
     match found {
         Err(EvalError::Unanswered(request)) => Err(Stop::Ask(request)),
         other => Ok(other),
@@ -121,7 +123,8 @@ impl Interpreter<'_> {
     fn run_task(&mut self, task: &Task, at: &TaskPosition) -> Result<(), Stop> {
         let scope = self.scope(task, at);
         // A variable can name the module. If the name is wrong, the task fails later, unless `when` skips it.
-        let named = stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
+        let named =
+            stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
         let task = named.as_ref().unwrap_or(task);
         // A task that has started may continue.
         let is_begun = self.segment.state.progress.begun.as_ref() == Some(&at.position);

@@ -1,7 +1,7 @@
 //! `meta` tasks.
 
 use super::cursor::TaskPosition;
-use super::interpreter::{Interpreter, Stop, TaskResult, stop_if_unanswered, meta_action};
+use super::interpreter::{Interpreter, Stop, TaskResult, meta_action, stop_if_unanswered};
 use super::task::failed;
 use super::{Status, TaskChanges};
 use crate::Task;

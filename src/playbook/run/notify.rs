@@ -99,7 +99,8 @@ impl Interpreter<'_> {
             let role = handler.role.and_then(|role| program.roles.get(role));
             let is_of_role =
                 given_role.is_none() || given_role == role.map(|role| role.name.as_str());
-            let title = handler.name.as_ref().map(|title| self.render_handler_name(*id, &json!(title)));
+            let title =
+                handler.name.as_ref().map(|title| self.render_handler_name(*id, &json!(title)));
             if is_of_role && (title.as_deref() == Some(short) || title.as_deref() == Some(name)) {
                 named.push(at);
             }

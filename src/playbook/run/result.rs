@@ -92,7 +92,9 @@ impl Interpreter<'_> {
                     let host_facts = &self.segment.state.facts;
                     let names = facts.keys().map(String::as_str).chain(["ansible_facts"]);
                     own.extend(
-                        names.filter_map(|name| Some((name.to_owned(), host_facts.get(name)?.clone()))),
+                        names.filter_map(|name| {
+                            Some((name.to_owned(), host_facts.get(name)?.clone()))
+                        }),
                     );
                 }
             }

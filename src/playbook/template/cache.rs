@@ -21,7 +21,8 @@ impl Cache {
 
     pub fn get(&self, name: &str, nesting: usize) -> Option<Value> {
         let values = self.values();
-        let is_valid = |valid_at: Option<usize>| valid_at.is_none_or(|valid_at| valid_at == nesting);
+        let is_valid =
+            |valid_at: Option<usize>| valid_at.is_none_or(|valid_at| valid_at == nesting);
         let found = values.get(name)?.iter().find(|(valid_at, _)| is_valid(*valid_at));
         found.map(|(_, value)| value.clone())
     }

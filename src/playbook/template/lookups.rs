@@ -195,7 +195,9 @@ pub fn evaluate(
             match scope.context.answers.get(&request) {
                 Some(Answer::Value(Json::Array(items))) => items,
                 Some(Answer::Failed(cause)) => return Err(lookup_error(&cause)),
-                Some(_) => return Err(lookup_error("the operator's machine did not return a list")),
+                Some(_) => {
+                    return Err(lookup_error("the operator's machine did not return a list"));
+                }
                 None => return Err(EvalError::Unanswered(Box::new(request))),
             }
         }
@@ -224,13 +226,16 @@ pub fn subelements(terms: &[Json]) -> Result<Vec<Json>, String> {
         [Json::Object(map), path, ..] => (map.values().cloned().collect(), path),
         _ => return Err("it takes a list and the name of a key".to_owned()),
     };
-    let skip_missing = terms.get(2).is_some_and(|options| super::is_truthy(&options["skip_missing"]));
+    let skip_missing =
+        terms.get(2).is_some_and(|options| super::is_truthy(&options["skip_missing"]));
     let path = mesoform_modules::text_of(path);
     let mut pairs = Vec::new();
     for item in items {
         let found = path.split('.').try_fold(&item, |value, key| value.get(key));
         match found {
-            Some(Json::Array(children)) => pairs.extend(children.iter().map(|sub| json!([item, sub]))),
+            Some(Json::Array(children)) => {
+                pairs.extend(children.iter().map(|sub| json!([item, sub])))
+            }
             _ if skip_missing => {}
             _ => return Err(format!("could not find '{path}' key in iterated item {item}")),
         }

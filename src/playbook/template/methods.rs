@@ -124,7 +124,8 @@ fn split(text: &str, is_from_right: bool, args: &[Value]) -> Result<Value, Error
     let max_splits = max_splits.or(named.get::<Option<i64>>("maxsplit")?);
     named.assert_all_used()?;
     // Without a maximum, or with a negative one, there is no limit.
-    let max_splits = max_splits.and_then(|max_splits| usize::try_from(max_splits).ok()).unwrap_or(usize::MAX);
+    let max_splits =
+        max_splits.and_then(|max_splits| usize::try_from(max_splits).ok()).unwrap_or(usize::MAX);
     let count = max_splits.saturating_add(1);
     let mut parts: Vec<&str> = match separator.as_deref() {
         None => words(text, max_splits, is_from_right),

@@ -115,7 +115,10 @@ fn code(source: &str) -> String {
         if starts_name || is_group {
             let chain_parts = chain_parts(rest);
             let end: usize = chain_parts.iter().map(|part| part.len()).sum();
-            if chain_parts.len() > 1 && !KEYWORDS.contains(&chain_parts[0]) && is_lenient_use(&rest[end..]) {
+            if chain_parts.len() > 1
+                && !KEYWORDS.contains(&chain_parts[0])
+                && is_lenient_use(&rest[end..])
+            {
                 out.push_str(&with_optional_parents(&chain_parts));
                 before = rest[..end].chars().last().unwrap_or(' ');
                 rest = &rest[end..];

@@ -105,7 +105,7 @@ impl Sum {
 
 #[cfg(test)]
 mod tests {
-    use super::{Delimiters, rewrite_subtractions, rewrite_expression, rewrite_template};
+    use super::{Delimiters, rewrite_expression, rewrite_subtractions, rewrite_template};
 
     #[test]
     fn differences_become_calls() {

@@ -43,9 +43,15 @@ const TESTS: &[(&[&str], Test)] = &[
             _ => false,
         })
     }),
-    (&["version", "version_compare"], |value, call_args| version(value, call_args, Dialect::Modern)),
-    (&["subset", "issubset"], |value, call_args| Ok(is_subset(Some(value), call_args.values.first()))),
-    (&["superset", "issuperset"], |value, call_args| Ok(is_subset(call_args.values.first(), Some(value)))),
+    (&["version", "version_compare"], |value, call_args| {
+        version(value, call_args, Dialect::Modern)
+    }),
+    (&["subset", "issubset"], |value, call_args| {
+        Ok(is_subset(Some(value), call_args.values.first()))
+    }),
+    (&["superset", "issuperset"], |value, call_args| {
+        Ok(is_subset(call_args.values.first(), Some(value)))
+    }),
     (&["all"], |value, _| Ok(value.as_array().is_some_and(|items| items.iter().all(is_truthy)))),
     (&["any"], |value, _| Ok(value.as_array().is_some_and(|items| items.iter().any(is_truthy)))),
     (&["truthy"], |value, call_args| Ok(is_true(value, call_args))),
@@ -63,12 +69,15 @@ const TESTS: &[(&[&str], Test)] = &[
             scheme == "file" || !(host.is_empty() || host.starts_with(['/', '?', '#']))
         }))
     }),
-    (&["urn"], |value, call_args| Ok(uri(value, call_args).is_some_and(|(scheme, _)| scheme == "urn"))),
+    (&["urn"], |value, call_args| {
+        Ok(uri(value, call_args).is_some_and(|(scheme, _)| scheme == "urn"))
+    }),
 ];
 
 /// Tests that have other results in old playbooks.
-const OLD_TESTS: &[(&[&str], Test)] =
-    &[(&["version", "version_compare"], |value, call_args| version(value, call_args, Dialect::Legacy))];
+const OLD_TESTS: &[(&[&str], Test)] = &[(&["version", "version_compare"], |value, call_args| {
+    version(value, call_args, Dialect::Legacy)
+})];
 
 /// Tests of files on the operator's machine.
 const PATH_TESTS: &[&str] = &[
@@ -155,8 +164,10 @@ fn uri<'v>(value: &'v Json, call_args: &Arguments) -> Option<(String, &'v str)> 
     let (scheme, rest) =
         text.split_once(':').filter(|(scheme, _)| is_scheme(scheme)).unwrap_or(("", text));
     let scheme = scheme.to_lowercase();
-    let schemes = call_args.get(0, "schemes").and_then(Json::as_array).filter(|all| !all.is_empty());
-    let is_accepted = schemes.is_none_or(|schemes| schemes.iter().any(|allowed| *allowed == scheme));
+    let schemes =
+        call_args.get(0, "schemes").and_then(Json::as_array).filter(|all| !all.is_empty());
+    let is_accepted =
+        schemes.is_none_or(|schemes| schemes.iter().any(|allowed| *allowed == scheme));
     is_accepted.then_some((scheme, rest))
 }
 

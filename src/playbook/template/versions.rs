@@ -95,7 +95,8 @@ fn semantic(version: &str) -> Result<Semantic, String> {
     let numbers = numbers.ok().filter(|numbers| numbers.len() == 3);
     let numbers = numbers.ok_or_else(|| format!("invalid semantic version '{version}'"))?;
     let identifier = |text: &str| text.parse::<u128>().map_err(|_| text.to_owned());
-    let identifiers: Option<Vec<_>> = pre_release.map(|pre_release| pre_release.split('.').map(identifier).collect());
+    let identifiers: Option<Vec<_>> =
+        pre_release.map(|pre_release| pre_release.split('.').map(identifier).collect());
     Ok((numbers, pre_release.is_none(), identifiers.unwrap_or_default()))
 }
 

@@ -40,7 +40,8 @@ impl DataDir {
             Some(record) => record,
             None => {
                 refuse_foreign_files(path)?;
-                record::write(path, Record::new(cluster, supported.oldest())).map_err(unusable(path))?
+                record::write(path, Record::new(cluster, supported.oldest()))
+                    .map_err(unusable(path))?
             }
         };
         remove_incomplete_databases(path, &record).map_err(unusable(path))?;

@@ -52,6 +52,9 @@ mod tests {
         let put = txn(Request::RequestPut(PutRequest::default()));
         let nested = txn(Request::RequestTxn(put.clone()));
         let demands = [delete, put, nested].map(|txn| SpaceDemand::of(&Kind::Txn(txn).into()));
-        assert_eq!(demands, [SpaceDemand::NeedsLittle, SpaceDemand::NeedsSpace, SpaceDemand::NeedsSpace]);
+        assert_eq!(
+            demands,
+            [SpaceDemand::NeedsLittle, SpaceDemand::NeedsSpace, SpaceDemand::NeedsSpace]
+        );
     }
 }

@@ -66,7 +66,8 @@ fn required_level_is_recorded_before_writing() {
     cluster_level.prepare_for(FUTURE_LEVEL).unwrap();
     drop(cluster_level);
     let error = DataDir::open(dir.path(), "c").unwrap_err();
-    let expected = matches!(error, QuorumError::NewerFormat { found: FUTURE_LEVEL, known: NEWEST, .. });
+    let expected =
+        matches!(error, QuorumError::NewerFormat { found: FUTURE_LEVEL, known: NEWEST, .. });
     assert!(expected, "{error}");
     let message = error.to_string();
     let names_format = message.contains(&format!("format {FUTURE_LEVEL}"));

@@ -57,7 +57,9 @@ impl RaftLogStorage<Config> for LogStore {
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
         let vote = *vote;
-        self.write(|done| LogOp::Vote { vote, done }).await.map_err(storage_error(ErrorVerb::Write))?;
+        self.write(|done| LogOp::Vote { vote, done })
+            .await
+            .map_err(storage_error(ErrorVerb::Write))?;
         self.shared().vote = Some(vote);
         Ok(())
     }

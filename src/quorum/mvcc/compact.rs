@@ -78,7 +78,12 @@ fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<ObsoleteEven
         let last_index_in_revision =
             tables.history.get((key.as_ref(), revision))?.map(|event_index| event_index.value());
         if last_index_in_revision != Some(event_index) {
-            obsolete.push(ObsoleteEvent { key, revision, event_index, superseded_in_revision: true });
+            obsolete.push(ObsoleteEvent {
+                key,
+                revision,
+                event_index,
+                superseded_in_revision: true,
+            });
             continue;
         }
         // The last compaction has removed the predecessors of events at its own revision.
@@ -86,14 +91,23 @@ fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<ObsoleteEven
             obsolete.extend(predecessor(tables, &key, revision)?);
         }
         if is_deletion && revision < upto {
-            obsolete.push(ObsoleteEvent { key, revision, event_index, superseded_in_revision: false });
+            obsolete.push(ObsoleteEvent {
+                key,
+                revision,
+                event_index,
+                superseded_in_revision: false,
+            });
         }
     }
     Ok(obsolete)
 }
 
 /// The event of `key` before `revision`.
-fn predecessor(tables: &WriteTables<'_>, key: &Bytes, revision: u64) -> Result<Option<ObsoleteEvent>> {
+fn predecessor(
+    tables: &WriteTables<'_>,
+    key: &Bytes,
+    revision: u64,
+) -> Result<Option<ObsoleteEvent>> {
     let range = (key.as_ref(), 0)..(key.as_ref(), revision);
     let Some(row) = tables.history().range::<(&[u8], u64)>(range)?.next_back() else {
         return Ok(None);
@@ -101,5 +115,10 @@ fn predecessor(tables: &WriteTables<'_>, key: &Bytes, revision: u64) -> Result<O
     let (position, event_index) = row?;
     let (_, revision) = position.value();
     let event_index = event_index.value();
-    Ok(Some(ObsoleteEvent { key: key.clone(), revision, event_index, superseded_in_revision: false }))
+    Ok(Some(ObsoleteEvent {
+        key: key.clone(),
+        revision,
+        event_index,
+        superseded_in_revision: false,
+    }))
 }

@@ -90,7 +90,8 @@ fn read(
     if interval.is_empty() {
         return Ok(found);
     }
-    let needs_more = |found: &RangeResult| !count_only && (limit == NO_LIMIT || found.kvs.len() < limit);
+    let needs_more =
+        |found: &RangeResult| !count_only && (limit == NO_LIMIT || found.kvs.len() < limit);
     if at == tables.revision() {
         read_newest(tables, interval, &mut found, needs_more)?;
     } else {

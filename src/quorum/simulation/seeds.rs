@@ -19,7 +19,9 @@ fn budget() -> Duration {
 /// Runs the seed in `MESOFORM_SEED`. Does nothing without it.
 #[test]
 fn one_seed() {
-    let Some(seed) = std::env::var(SEED_VAR).ok().and_then(|seed| seed.parse().ok()) else { return };
+    let Some(seed) = std::env::var(SEED_VAR).ok().and_then(|seed| seed.parse().ok()) else {
+        return;
+    };
     let filter = tracing_subscriber::EnvFilter::try_from_default_env();
     tracing_subscriber::fmt()
         .with_env_filter(filter.unwrap_or_else(|_| "off".into()))

@@ -53,7 +53,8 @@ impl State {
         replay.bytes += decoded.memory_size();
         replay.batches.push(decoded);
         if replay.bytes > MAX_BYTES {
-            *replay = DefragReplay { lost: Some(LossReason::TooManyWrites), ..DefragReplay::default() };
+            *replay =
+                DefragReplay { lost: Some(LossReason::TooManyWrites), ..DefragReplay::default() };
         }
     }
 

@@ -102,7 +102,8 @@ impl RaftStateMachine<Config> for StateMachine {
         I::IntoIter: OptionalSend,
     {
         let decoded = DecodedEntries::decode(entries, self.state.cluster_level.own_levels());
-        let decoded = decoded.map_err(|error| storage_error(ErrorVerb::Read)(self.mark_outdated(error)));
+        let decoded =
+            decoded.map_err(|error| storage_error(ErrorVerb::Read)(self.mark_outdated(error)));
         self.mark_failed_on_error(&decoded);
         let decoded = decoded?;
         let write_lock = self.state.write_lock.clone().lock_owned().await;

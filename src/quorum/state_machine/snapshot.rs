@@ -67,7 +67,9 @@ fn restore(
 ) -> mvcc::Result<(i64, u32)> {
     let mut tables = WriteTables::open(transaction)?;
     match data {
-        SnapshotData::Received(received) => read_file(&mut tables, received.into_file(), supported)?,
+        SnapshotData::Received(received) => {
+            read_file(&mut tables, received.into_file(), supported)?
+        }
         SnapshotData::View(view) => copy(&mut tables, &view)?,
     }
     store_position(&mut tables, snapshot_meta)?;
@@ -98,7 +100,11 @@ fn copy(tables: &mut WriteTables<'_>, view: &ReadTables) -> mvcc::Result<()> {
     Ok(())
 }
 
-fn read_file(tables: &mut WriteTables<'_>, mut file: File, supported: LevelRange) -> mvcc::Result<()> {
+fn read_file(
+    tables: &mut WriteTables<'_>,
+    mut file: File,
+    supported: LevelRange,
+) -> mvcc::Result<()> {
     file.rewind()?;
     read_records(tables, &mut file, supported)
 }

@@ -31,7 +31,12 @@ impl Core {
         let diff = match self.state.wanted(app) {
             Some(definition) => {
                 let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
-                diff_instances(&definition, &reachable.collect::<Vec<_>>(), &ready, is_on_drained_host)
+                diff_instances(
+                    &definition,
+                    &reachable.collect::<Vec<_>>(),
+                    &ready,
+                    is_on_drained_host,
+                )
             }
             None => InstanceDiff { to_kill: ids(&instances), missing: 0 },
         };

@@ -291,7 +291,8 @@ impl Core {
         let count = wanted.map_or(0, |app| app.instances as usize);
         let version = wanted.map(|app| app.config_version());
         let is_up_to_date = |i: &Instance| self.is_ready(i) && Some(i.config_version) == version;
-        let reachable = || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
+        let reachable =
+            || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
         reachable().count() == count && reachable().all(|i| is_up_to_date(i))
     }
 }

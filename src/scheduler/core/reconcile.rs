@@ -94,7 +94,8 @@ impl Core {
     /// Asks the master for the state of all tasks on the agent.
     pub(super) fn agent_lost(&mut self, agent: &str, now: Now) {
         let all_instances = self.state.all_instances();
-        let on_agent: Vec<_> = all_instances.iter().filter(|instance| instance.agent_id == agent).collect();
+        let on_agent: Vec<_> =
+            all_instances.iter().filter(|instance| instance.agent_id == agent).collect();
         if let Some(first) = on_agent.first() {
             let (host, instances) = (&first.host, on_agent.len());
             tracing::warn!(

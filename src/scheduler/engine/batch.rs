@@ -57,7 +57,9 @@ impl Batch {
 
     /// Whether `op` cannot be in the same transaction as the existing operations.
     fn collides(&self, op: &Op) -> bool {
-        self.ops.values().any(|existing| deletes_key_of(existing, op) || deletes_key_of(op, existing))
+        self.ops
+            .values()
+            .any(|existing| deletes_key_of(existing, op) || deletes_key_of(op, existing))
     }
 }
 

@@ -206,9 +206,11 @@ impl<S: Store> Engine<S> {
                 }
             };
             let failure = match failure {
-                CommandError::NotCommitted(cause) if partly_committed.contains(&id) => CommandError::Unknown(
-                    format!("a part of it was written before an error: {cause}"),
-                ),
+                CommandError::NotCommitted(cause) if partly_committed.contains(&id) => {
+                    CommandError::Unknown(format!(
+                        "a part of it was written before an error: {cause}"
+                    ))
+                }
                 other => other,
             };
             let _ = caller.reply.send(Err(failure));

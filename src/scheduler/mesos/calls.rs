@@ -50,9 +50,9 @@ pub fn call(
             uuid: Binary(uuid),
         }),
         Effect::ReconcileAll => CallBody::Reconcile(Reconcile { tasks: Vec::new() }),
-        Effect::Reconcile(tasks) => {
-            CallBody::Reconcile(Reconcile { tasks: tasks.into_iter().map(reconcile_task).collect() })
-        }
+        Effect::Reconcile(tasks) => CallBody::Reconcile(Reconcile {
+            tasks: tasks.into_iter().map(reconcile_task).collect(),
+        }),
     };
     Some(body)
 }

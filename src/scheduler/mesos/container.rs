@@ -46,7 +46,9 @@ fn docker(
     let network_name = app.networks.iter().find_map(|network| network.name.clone());
     let network = match app.networks.first().map(|network| network.mode) {
         Some(NetworkMode::Bridge) => DockerNetwork::Bridge,
-        Some(NetworkMode::Container) if network_name.as_deref() == Some(NO_NETWORK) => DockerNetwork::None,
+        Some(NetworkMode::Container) if network_name.as_deref() == Some(NO_NETWORK) => {
+            DockerNetwork::None
+        }
         Some(NetworkMode::Container) => DockerNetwork::User,
         Some(NetworkMode::Host) | None => DockerNetwork::Host,
     };

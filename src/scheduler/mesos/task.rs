@@ -101,7 +101,11 @@ fn discovery(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> DiscoveryInfo {
 
 /// The entries of one port: one for each container network in which it is reachable, or one for the
 /// host.
-fn discovery_entries(app: &AppDefinition, assigned: &AssignedPort<'_>, protocol: &str) -> Vec<Port> {
+fn discovery_entries(
+    app: &AppDefinition,
+    assigned: &AssignedPort<'_>,
+    protocol: &str,
+) -> Vec<Port> {
     let Some(number) = assigned.client_port() else { return Vec::new() };
     let port = |scope: &[(&str, &str)]| {
         let mut all = assigned.port.labels.clone();

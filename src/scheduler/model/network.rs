@@ -69,7 +69,8 @@ impl Network {
 }
 
 fn is_valid_name(name: &str) -> bool {
-    let is_lowercase_or_digit = |c: Option<char>| c.is_some_and(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
+    let is_lowercase_or_digit =
+        |c: Option<char>| c.is_some_and(|c| c.is_ascii_lowercase() || c.is_ascii_digit());
     name.len() <= 63
         && is_lowercase_or_digit(name.chars().next())
         && is_lowercase_or_digit(name.chars().last())

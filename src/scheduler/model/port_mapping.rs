@@ -48,7 +48,8 @@ impl PortMapping {
 
     /// Whether the container port is one that the image exposes.
     pub fn is_exposed(&self) -> bool {
-        self.container_port == 0 && self.labels.get(EXPOSED_LABEL).is_some_and(|value| value == "true")
+        self.container_port == 0
+            && self.labels.get(EXPOSED_LABEL).is_some_and(|value| value == "true")
     }
 
     /// Reads the list `portMappings`.

@@ -138,8 +138,11 @@ fn load(path: &Path) -> Result<KeyFile, KeyFileError> {
     match russh::keys::decode_secret_key(&text, None) {
         Ok(key) if !key.is_encrypted() => {
             let public = Some(key.public_key().clone());
-            let private =
-                if can_sign(&key) { Private::Unencrypted(Arc::new(key)) } else { Private::External };
+            let private = if can_sign(&key) {
+                Private::Unencrypted(Arc::new(key))
+            } else {
+                Private::External
+            };
             Ok(file(public, private))
         }
         Ok(_) | Err(KeyError::KeyIsEncrypted) => {

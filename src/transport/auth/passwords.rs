@@ -7,7 +7,7 @@ use russh::MethodKind;
 use russh::client::{AuthResult, KeyboardInteractiveAuthResponse, Prompt as Question};
 
 use super::Prompt;
-use super::login::{RESPONSE_TIMEOUT, Login, LoginResult, with_timeout};
+use super::login::{Login, LoginResult, RESPONSE_TIMEOUT, with_timeout};
 use crate::obstacle::Obstacle;
 use crate::one_line::one_line;
 

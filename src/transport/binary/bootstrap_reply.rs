@@ -57,7 +57,9 @@ async fn read_reply(
         }
         Err(format!("the login shell prints more than {MAX_LOGIN_OUTPUT} bytes"))
     };
-    timeout(REPLY_TIMEOUT, reading).await.unwrap_or_else(|_| Err("the host does not answer".to_owned()))
+    timeout(REPLY_TIMEOUT, reading)
+        .await
+        .unwrap_or_else(|_| Err("the host does not answer".to_owned()))
 }
 
 /// Why there is no [`BootstrapReply`].
@@ -149,8 +151,9 @@ mod tests {
                 ChannelEnd::new("h1".into(), StderrTail::default());
             let stdin = ChannelWriter::new(tokio::io::sink());
             let mut channel = Channel { stdin, stdout: ChannelReader { inner, exit_watcher }, end };
-            let reply =
-                timeout(REPLY_TIMEOUT * 2, next_message(&mut channel)).await.expect("no time limit");
+            let reply = timeout(REPLY_TIMEOUT * 2, next_message(&mut channel))
+                .await
+                .expect("no time limit");
             let Ok(Err(BootstrapFailure::NoMessage(cause))) = reply else { panic!("{expected}") };
             assert!(cause.contains(expected), "{cause}");
         }

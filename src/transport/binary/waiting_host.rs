@@ -44,7 +44,11 @@ impl<'a> WaitingHost<'a> {
     ///
     /// # Errors
     /// The connection or the host's disk failed. A failed download is [`FetchResult::Failed`].
-    pub async fn fetch(mut self, from: &BinaryUrl, time_limit: Duration) -> Result<FetchResult<'a>> {
+    pub async fn fetch(
+        mut self,
+        from: &BinaryUrl,
+        time_limit: Duration,
+    ) -> Result<FetchResult<'a>> {
         let BinaryUrl { authority, path } = from;
         self.send_instruction(&format!("fetch {authority} {path} {}", time_limit.as_secs().max(1)))
             .await;

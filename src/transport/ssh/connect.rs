@@ -69,7 +69,9 @@ fn backoff(failures: u32, is_dropped: bool) -> Duration {
     if is_dropped {
         return Duration::from_millis(rand::random_range(100..500) * u64::from(failures));
     }
-    Duration::from_secs(2_u32.saturating_pow(failures - 1).saturating_sub(1).min(MAX_BACKOFF_SECS).into())
+    Duration::from_secs(
+        2_u32.saturating_pow(failures - 1).saturating_sub(1).min(MAX_BACKOFF_SECS).into(),
+    )
 }
 
 async fn attempt(

@@ -238,7 +238,11 @@ fn is_put_of(change: &Change, state: &FoundKey) -> bool {
 }
 
 /// Checks that no response has a revision whose changes were requested only later.
-fn check_no_future_revisions(calls: &[Call], timeline: &Timeline, sent_at: &[u64]) -> Result<(), Violation> {
+fn check_no_future_revisions(
+    calls: &[Call],
+    timeline: &Timeline,
+    sent_at: &[u64],
+) -> Result<(), Violation> {
     let mut responses: Vec<(i64, u64, &Call)> = calls
         .iter()
         .filter_map(|call| call.response().map(|(at, response)| (response.revision(), at, call)))

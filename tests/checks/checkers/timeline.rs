@@ -30,7 +30,8 @@ impl Timeline {
     }
 
     fn push(&mut self, key_event: KeyEvent) -> Result<(), Violation> {
-        let wrong = |rule, reason: &str| Err(Violation::new(rule, format!("{key_event:?} {reason}")));
+        let wrong =
+            |rule, reason: &str| Err(Violation::new(rule, format!("{key_event:?} {reason}")));
         if self.newest() > key_event.revision {
             return wrong(Rule::WatchOrdered, "comes after a newer revision");
         }

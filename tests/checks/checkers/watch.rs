@@ -98,8 +98,9 @@ fn is_repeated(session: &Session, event: &KeyEvent) -> bool {
 /// Checks that events are in the timeline and were requested.
 fn check_events(watch: &Watch, session: &Session, timeline: &Timeline) -> Result<(), Violation> {
     for (event, previous) in session.received.iter().flat_map(|received| &received.events) {
-        let wrong =
-            |reason: String| Err(Violation::new(Rule::WatchCorrect, format!("{event:?}: {reason}")));
+        let wrong = |reason: String| {
+            Err(Violation::new(Rule::WatchCorrect, format!("{event:?}: {reason}")))
+        };
         if !timeline.of(event.revision).contains(event) {
             return wrong(format!("{:?} happened instead", timeline.of(event.revision)));
         }
@@ -163,7 +164,12 @@ fn check_none_missing(
 }
 
 /// The events of the watched keys from the revision `from` to `upto`.
-fn expected_events<'t>(watch: &Watch, timeline: &'t Timeline, from: i64, upto: i64) -> Vec<&'t KeyEvent> {
+fn expected_events<'t>(
+    watch: &Watch,
+    timeline: &'t Timeline,
+    from: i64,
+    upto: i64,
+) -> Vec<&'t KeyEvent> {
     let all = timeline.all().iter();
     all.filter(|event| (from..=upto).contains(&event.revision) && watch.keys.contain(&event.key))
         .collect()

@@ -52,7 +52,8 @@ fn apply_steps(steps: &[Step]) -> Store {
             _ => Outcome::Done { at: now + step.after, response: store.apply(&request) },
         };
         if let Outcome::Done { response, .. } = &outcome {
-            seen_revisions.extend(response.found().iter().map(|found| (found.key.clone(), found.modified)));
+            seen_revisions
+                .extend(response.found().iter().map(|found| (found.key.clone(), found.modified)));
         }
         store.calls.push(Call { client: 0, sent_at: now - step.before, request, outcome });
     }
@@ -63,7 +64,8 @@ fn request(step: &Step, number: usize, seen_revisions: &[(String, i64)]) -> Clie
     let key = format!("k{}", step.key);
     let put =
         |key: &str| Change::Put { key: key.to_owned(), value: format!("v{number}"), lease: 0 };
-    let guard = seen_revisions.iter().rev().filter(|(guarded, _)| *guarded == key).nth(step.guard_age);
+    let guard =
+        seen_revisions.iter().rev().filter(|(guarded, _)| *guarded == key).nth(step.guard_age);
     let guard = Some(guard.cloned().unwrap_or((key.clone(), 0)));
     match step.kind {
         0 => ClientRequest::Read { keys: Keys::One(key), serializable: false, revision: 0 },

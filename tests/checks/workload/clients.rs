@@ -101,7 +101,11 @@ fn random_request(
         43..45 => {
             let newest = revisions.get(NEWEST).copied().unwrap_or(1).max(1);
             let revision = newest - i64::try_from(rng.between(0, 50)).unwrap().min(newest - 1);
-            ClientRequest::Read { keys: Keys::Prefix(CLIENT_KEY_PREFIX.into()), serializable: false, revision }
+            ClientRequest::Read {
+                keys: Keys::Prefix(CLIENT_KEY_PREFIX.into()),
+                serializable: false,
+                revision,
+            }
         }
         45..70 => write(vec![put(key(index))]),
         70..78 => write(vec![Change::Delete { key: key(index) }]),

@@ -1,7 +1,9 @@
 use super::channel::GrpcChannel;
 use super::lease_clients::lease_key;
 use super::requests::{key_event, range_of, send_and_classify, send_request};
-use super::test_run::{ELECTION_KEYS, FENCED_KEY, CLIENT_KEY_PREFIX, LAST_KEY, LEASED_KEY_PREFIX, TestRun};
+use super::test_run::{
+    CLIENT_KEY_PREFIX, ELECTION_KEYS, FENCED_KEY, LAST_KEY, LEASED_KEY_PREFIX, TestRun,
+};
 use crate::{
     Call, Change, ClientRequest, ClientResponse, KeyEvent, Keys, LeaseHistory, Outcome,
     TEST_TIMEOUT, Timeline, Violation, Watch, check_fence, check_keys, check_lease,
@@ -107,7 +109,8 @@ fn summarize(
     leases: usize,
     fenced: usize,
 ) -> RunSummary {
-    let count_calls = |wanted: fn(&Outcome) -> bool| calls.iter().filter(|c| wanted(&c.outcome)).count();
+    let count_calls =
+        |wanted: fn(&Outcome) -> bool| calls.iter().filter(|c| wanted(&c.outcome)).count();
     RunSummary {
         done: count_calls(|outcome| matches!(outcome, Outcome::Done { .. })),
         failed: count_calls(|outcome| *outcome == Outcome::Failed),
@@ -132,8 +135,11 @@ fn with_end_time(test_run: &TestRun, lease: LeaseHistory) -> LeaseHistory {
 
 /// Waits until all leased keys are deleted.
 async fn wait_for_lease_expiry(grpc_channel: &GrpcChannel) -> Result<(), Failure> {
-    let read =
-        ClientRequest::Read { keys: Keys::Prefix(LEASED_KEY_PREFIX.into()), serializable: false, revision: 0 };
+    let read = ClientRequest::Read {
+        keys: Keys::Prefix(LEASED_KEY_PREFIX.into()),
+        serializable: false,
+        revision: 0,
+    };
     let all_deleted = async {
         while !send_request(grpc_channel, &read).await.is_ok_and(|found| found.found().is_empty()) {
             sleep(Duration::from_millis(50)).await;

@@ -25,7 +25,8 @@ fn expiring_certificates_are_warnings() {
             certificate("ca", now, ca),
         ];
         let operator_certs = [certificate("operator", now, operator), certificate("ca", now, ca)];
-        let health = Health::of(&spec(), &reports).with_certificates(&reports, &operator_certs, now);
+        let health =
+            Health::of(&spec(), &reports).with_certificates(&reports, &operator_certs, now);
         let messages =
             |all: &[HealthProblem]| all.iter().map(ToString::to_string).collect::<Vec<_>>();
         (messages(&health.problems), messages(&health.warnings))

@@ -124,7 +124,11 @@ fn tls(reader: &mut Reader, folder: &Path, is_tls: bool, origin: &Origin) -> Opt
             None
         }
         (Some(cert), None) => {
-            reader.spec_errors.add(&cert.origin, format!("{CERT} is set without {KEY}"), "set both");
+            reader.spec_errors.add(
+                &cert.origin,
+                format!("{CERT} is set without {KEY}"),
+                "set both",
+            );
             None
         }
         (None, Some(key)) => {

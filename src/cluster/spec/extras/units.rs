@@ -31,7 +31,9 @@ impl ExtrasReader<'_> {
             _ => self.content(var, name, item)?,
         };
         let is_valid_key = |key: &&String| matches!(key.as_str(), "content" | "src" | "enabled");
-        if let Some(key) = item.as_object().and_then(|map| map.keys().find(|key| !is_valid_key(key))) {
+        if let Some(key) =
+            item.as_object().and_then(|map| map.keys().find(|key| !is_valid_key(key)))
+        {
             let cause = format!("{name} in {UNITS} has the unknown key {key:?}");
             self.report_invalid(var, cause, "valid keys are content, src, enabled");
         }
@@ -83,7 +85,8 @@ impl ExtrasReader<'_> {
         if units.iter().any(|unit| unit.name == name) {
             return Some(name.to_owned());
         }
-        let service_name = name.strip_prefix("mesoform-").and_then(|name| name.strip_suffix(".service"));
+        let service_name =
+            name.strip_prefix("mesoform-").and_then(|name| name.strip_suffix(".service"));
         match service_name.unwrap_or(name).parse::<Service>() {
             Ok(service) => Some(service.name().to_owned()),
             Err(_) => {

@@ -63,7 +63,11 @@ impl Server {
     }
 }
 
-async fn serve(mut stream: TcpStream, responses: Vec<MockResponse>, recorded: Arc<Mutex<Vec<String>>>) {
+async fn serve(
+    mut stream: TcpStream,
+    responses: Vec<MockResponse>,
+    recorded: Arc<Mutex<Vec<String>>>,
+) {
     let mut request = Vec::new();
     while !request.ends_with(b"\r\n\r\n") {
         if stream.read_buf(&mut request).await.unwrap_or(0) == 0 {

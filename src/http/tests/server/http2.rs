@@ -131,7 +131,9 @@ async fn endless_headers_end_the_connection() {
 
 #[tokio::test]
 async fn pings_do_not_keep_an_idle_connection_open() {
-    let api = api(Limits { idle_anonymous: SHORT_TIMEOUT, drain: SHORT_TIMEOUT, ..Limits::default() }).await;
+    let api =
+        api(Limits { idle_anonymous: SHORT_TIMEOUT, drain: SHORT_TIMEOUT, ..Limits::default() })
+            .await;
     let mut stream = connect(&api, &[]).await;
     stream.write_all(&frame(HEADERS, END_HEADERS | END_STREAM, 1, &get("/ping"))).await.unwrap();
     let (mut reader, mut writer) = stream.into_split();
@@ -148,9 +150,13 @@ async fn pings_do_not_keep_an_idle_connection_open() {
 /// With a window of a few bytes, the server can never send the whole response.
 #[tokio::test]
 async fn a_client_that_opens_no_window_is_disconnected() {
-    let api =
-        api(Limits { stall: SHORT_TIMEOUT, idle_anonymous: SHORT_TIMEOUT, drain: SHORT_TIMEOUT, ..Limits::default() })
-            .await;
+    let api = api(Limits {
+        stall: SHORT_TIMEOUT,
+        idle_anonymous: SHORT_TIMEOUT,
+        drain: SHORT_TIMEOUT,
+        ..Limits::default()
+    })
+    .await;
     // SETTINGS_INITIAL_WINDOW_SIZE (4) is 2 bytes.
     let tiny_window = [0, 4, 0, 0, 0, 2];
     for path in ["/ping", "/endless"] {

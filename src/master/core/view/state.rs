@@ -62,7 +62,10 @@ impl Core {
         let frameworks_with_agents = self.frameworks.values().zip(&agents_of_frameworks);
         for ((framework, (_, agents)), rendered) in frameworks_with_agents.zip(&mut frameworks) {
             rendered["slave_ids"] = json!(agents);
-            add_task_counts(framework.tasks.values().map(|task| Self::visible_state(task)), rendered);
+            add_task_counts(
+                framework.tasks.values().map(|task| Self::visible_state(task)),
+                rendered,
+            );
             if let Some(rendered) = rendered.as_object_mut() {
                 for list in ["tasks", "unreachable_tasks", "completed_tasks", "offers", "executors"]
                 {

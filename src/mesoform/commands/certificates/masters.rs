@@ -57,6 +57,7 @@ async fn request_from(
         let text = String::from_utf8_lossy(&bytes);
         bail!("{status}: {}", text.chars().take(300).collect::<String>());
     }
-    let response: RenewAnswer = serde_json::from_slice(&bytes).context("the response is invalid")?;
+    let response: RenewAnswer =
+        serde_json::from_slice(&bytes).context("the response is invalid")?;
     Ok(response.chain_pem)
 }

@@ -58,7 +58,8 @@ impl EnrolmentClient {
 
     async fn join_through(&self, endpoint: &str, body: String) -> anyhow::Result<EnrolmentAnswer> {
         let url = format!("{}{JOIN_PATH}", endpoint.trim_end_matches('/'));
-        let (status, bytes) = certificate_request::post(&self.0, &url, body, MAX_RESPONSE_SIZE).await?;
+        let (status, bytes) =
+            certificate_request::post(&self.0, &url, body, MAX_RESPONSE_SIZE).await?;
         let text = || String::from_utf8_lossy(&bytes).chars().take(MAX_MESSAGE).collect::<String>();
         match status {
             StatusCode::ACCEPTED => Ok(EnrolmentAnswer::Wait(text())),

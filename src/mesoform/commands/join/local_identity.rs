@@ -10,7 +10,8 @@ pub fn name_and_address(endpoints: &[String]) -> Result<(String, IpAddr)> {
     if matches!(name.as_str(), "" | "localhost" | "(none)") {
         return Err(Error::other("this machine has no host name yet"));
     }
-    let mut last_error = Error::other("cannot determine the local address: no join endpoint is set");
+    let mut last_error =
+        Error::other("cannot determine the local address: no join endpoint is set");
     for endpoint in endpoints {
         match address_to(endpoint.trim_start_matches("https://").trim_end_matches('/')) {
             Ok(address) => return Ok((name, address)),

@@ -66,7 +66,9 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
         };
         let (view, error, detail) = match view {
             Ok(view) => (Some(view), None, None),
-            Err(error) => (None, Some(describe_error(&error, state.started_at)), Some(all_causes(&error))),
+            Err(error) => {
+                (None, Some(describe_error(&error, state.started_at)), Some(all_causes(&error)))
+            }
         };
         let UnitState { active, status, .. } = state;
         let found = ServiceReport {
@@ -250,7 +252,10 @@ mod tests {
         let expected = "no answer within 2 s; it was started at 2026-12-19 12:00:00 UTC";
         assert_eq!(describe_error(&TimedOut.into(), Some(started_at)), expected);
         let settings = anyhow::anyhow!("no such file").context("/etc/mesoform/quorum.yml");
-        assert_eq!(describe_error(&settings, Some(started_at)), "/etc/mesoform/quorum.yml: no such file");
+        assert_eq!(
+            describe_error(&settings, Some(started_at)),
+            "/etc/mesoform/quorum.yml: no such file"
+        );
     }
 
     #[tokio::test]

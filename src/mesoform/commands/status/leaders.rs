@@ -70,7 +70,11 @@ fn leading(reports: &Reports, service: Service) -> Vec<&str> {
 }
 
 /// The leader that other instances name, if the leader itself was not queried.
-fn leader_reported_by_followers(spec: &ClusterSpec, reports: &Reports, service: Service) -> Option<String> {
+fn leader_reported_by_followers(
+    spec: &ClusterSpec,
+    reports: &Reports,
+    service: Service,
+) -> Option<String> {
     let queried = |host: &str| reports.contains_key(host);
     let by_hostname = |hostname: &str| {
         let host = spec.hosts.iter().find(|host| host.hostname == hostname);

@@ -27,7 +27,8 @@ impl Interpreter<'_> {
         let path = destination(&args, &source, &self.segment.host)?;
         // The task is evaluated twice. The first time, `slurp` reads the file, and the task asks the operator's machine
         // to store it (below). The second time, the answer is cached under this request with an empty `content`.
-        let request = ControllerRequest::StoreFetchedFile { path: path.clone(), content: String::new() };
+        let request =
+            ControllerRequest::StoreFetchedFile { path: path.clone(), content: String::new() };
         match self.answer(request) {
             Ok(Answer::Value(Value::Object(result))) => return Ok(result),
             Ok(other) => return Ok(unexpected(&other)),

@@ -31,7 +31,9 @@ impl Interpreter<'_> {
         };
         let rendered = |scope: &Arc<Scope>| -> Result<String> {
             match scope.render(&json!(template)) {
-                Err(EvalError::Undefined(cause) | EvalError::Failed(cause)) => Err(invalid_module(&cause)),
+                Err(EvalError::Undefined(cause) | EvalError::Failed(cause)) => {
+                    Err(invalid_module(&cause))
+                }
                 name => Ok(short_name(text_of(&name?).trim())),
             }
         };

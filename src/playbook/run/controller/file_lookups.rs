@@ -55,7 +55,8 @@ impl Controller<'_> {
         if terms.is_empty() {
             terms.push(options.clone().into());
         }
-        let has_skip_option = |options: &Map<String, Value>| options.get("skip").is_some_and(is_truthy);
+        let has_skip_option =
+            |options: &Map<String, Value>| options.get("skip").is_some_and(is_truthy);
         let mut skip_missing = has_skip_option(options);
         let mut candidates: Vec<PathBuf> = Vec::new();
         for term in &terms {
@@ -101,8 +102,9 @@ impl Controller<'_> {
         options: &Map<String, Value>,
     ) -> Result<Vec<Value>> {
         let (key, term_options) = key_and_options(term, options)?;
-        let option =
-            |name: &str, default: &str| term_options.get(name).map_or_else(|| default.to_owned(), text_of);
+        let option = |name: &str, default: &str| {
+            term_options.get(name).map_or_else(|| default.to_owned(), text_of)
+        };
         let is_enabled = |name: &str| term_options.get(name).and_then(truth_of) == Some(true);
         let path = self.find_path(task, "files", &option("file", "ansible.ini"))?;
         let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
@@ -148,8 +150,9 @@ impl Controller<'_> {
         options: &Map<String, Value>,
     ) -> Result<Value> {
         let (key, term_options) = key_and_options(term, options)?;
-        let option =
-            |name: &str, default: &str| term_options.get(name).map_or_else(|| default.to_owned(), text_of);
+        let option = |name: &str, default: &str| {
+            term_options.get(name).map_or_else(|| default.to_owned(), text_of)
+        };
         let column = |name: &str, default: &str| {
             let number = option(name, default).parse::<usize>();
             number.map_err(|_| format!("{name} must be a number"))

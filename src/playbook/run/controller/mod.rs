@@ -252,7 +252,11 @@ impl<'a> Controller<'a> {
         }
         names.sort();
         for name in names {
-            let inner = if relative_path.is_empty() { name.clone() } else { format!("{relative_path}/{name}") };
+            let inner = if relative_path.is_empty() {
+                name.clone()
+            } else {
+                format!("{relative_path}/{name}")
+            };
             let path = path.join(&name);
             self.attach(&path, &inner, files, decrypts, follows_links, depth + 1)?;
         }

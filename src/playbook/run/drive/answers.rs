@@ -98,7 +98,8 @@ impl Run<'_> {
         facts: &FactsByHost,
         controller: &Controller<'_>,
     ) -> Answer {
-        let ControllerRequest::RunModule { host: other, call, user: remote_user, .. } = request else {
+        let ControllerRequest::RunModule { host: other, call, user: remote_user, .. } = request
+        else {
             return Answer::Failed(
                 "only module calls can be delegated to a host; this is a bug".to_owned(),
             );

@@ -4,8 +4,8 @@ use super::connection::reboot_or_wait;
 use super::{Event, Hosts, Observer};
 use crate::model::Vars;
 use crate::run::{
-    Answer, Answers, CommonData, Controller, ControllerRequest, Cursor, SegmentEnd, EndReason, HostState,
-    Permit, Position, Recap, Report, ReportQueue, Segment, interpret,
+    Answer, Answers, CommonData, Controller, ControllerRequest, Cursor, EndReason, HostState,
+    Permit, Position, Recap, Report, ReportQueue, Segment, SegmentEnd, interpret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Sender, channel};

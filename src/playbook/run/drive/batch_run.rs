@@ -178,7 +178,9 @@ impl<'a> BatchRun<'a> {
             _ => None,
         });
         let is_slow = |request: &ControllerRequest| match request {
-            ControllerRequest::RunModule { call, .. } => SLOW_MODULES.contains(&call.module.as_str()),
+            ControllerRequest::RunModule { call, .. } => {
+                SLOW_MODULES.contains(&call.module.as_str())
+            }
             _ => false,
         };
         std::thread::scope(|scope| {

@@ -375,8 +375,11 @@ impl Run<'_> {
         // Hosts run ahead of each other unless a playbook asks for Ansible's default strategy.
         let is_linear = matches!(play.strategy.as_deref(), Some("debug" | "linear"));
         let asks_before_tasks = self.asks_before_tasks.load(Ordering::Relaxed);
-        let is_stepwise =
-            has_fatal_tasks || percentage.is_some() || has_few_forks || is_linear || asks_before_tasks;
+        let is_stepwise = has_fatal_tasks
+            || percentage.is_some()
+            || has_few_forks
+            || is_linear
+            || asks_before_tasks;
         Ok(Limits { is_stepwise, any_errors_fatal, max_fail_percentage: percentage })
     }
 }

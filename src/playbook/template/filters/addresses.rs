@@ -11,7 +11,10 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("ipmath", |value, call_args| {
         let address = Address::read(&value).ok_or("ipmath takes an address")?;
         let number = call_args.number(0, "amount").ok_or("ipmath takes a number")?;
-        let sum = address.ip.checked_add_signed(number.into()).filter(|sum| *sum <= address.max_address());
+        let sum = address
+            .ip
+            .checked_add_signed(number.into())
+            .filter(|sum| *sum <= address.max_address());
         Ok(address.text(sum.ok_or("ipmath: there is no such address")?).into())
     }),
     ("ipsubnet", subnet),
@@ -232,7 +235,9 @@ fn subnet(value: Json, call_args: &Arguments) -> Result<Json, String> {
     if address.is_single() {
         return Ok(subnet.with_length(subnet.network()));
     }
-    let Some(extra_bits) = length.checked_sub(address.prefix_length()) else { return Ok(json!(false)) };
+    let Some(extra_bits) = length.checked_sub(address.prefix_length()) else {
+        return Ok(json!(false));
+    };
     let count = 1u128.checked_shl(extra_bits).ok_or("ipsubnet: there are too many subnets")?;
     let Some(index) = list(call_args.get(1, "index")).first().and_then(Json::as_i64) else {
         return Ok(count.to_string().into());

@@ -11,8 +11,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("combine", combine),
     ("dict2items", |value, call_args| {
         let map = value.as_object().ok_or("dict2items requires a dictionary")?;
-        let name =
-            |at, name: &str, default: &str| call_args.text(at, name).unwrap_or_else(|| default.to_owned());
+        let name = |at, name: &str, default: &str| {
+            call_args.text(at, name).unwrap_or_else(|| default.to_owned())
+        };
         let (key, item) = (name(0, "key_name", "key"), name(1, "value_name", "value"));
         Ok(map.iter().map(|(k, v)| json!({ key.clone(): k, item.clone(): v })).collect())
     }),
@@ -21,7 +22,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
         let keeps_order = true;
         selections(&list(Some(&value)), size.unwrap_or(2), keeps_order)
     }),
-    ("dict_kv", |value, call_args| Ok(json!({ call_args.text(0, "key").unwrap_or_default(): value }))),
+    ("dict_kv", |value, call_args| {
+        Ok(json!({ call_args.text(0, "key").unwrap_or_default(): value }))
+    }),
     ("difference", |value, call_args| {
         let other = list(call_args.get(0, "b"));
         Ok(set(list(Some(&value)).into_iter().filter(|item| !other.contains(item))).into())
@@ -39,8 +42,9 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(set(list(Some(&value)).into_iter().filter(|item| other.contains(item))).into())
     }),
     ("items2dict", |value, call_args| {
-        let name =
-            |at, name: &str, default: &str| call_args.text(at, name).unwrap_or_else(|| default.to_owned());
+        let name = |at, name: &str, default: &str| {
+            call_args.text(at, name).unwrap_or_else(|| default.to_owned())
+        };
         let (key, item) = (name(0, "key_name", "key"), name(1, "value_name", "value"));
         let pair = |entry: Json| Some((text_of(entry.get(&key)?), entry.get(&item)?.clone()));
         let map: Option<Map<String, Json>> = list(Some(&value)).into_iter().map(pair).collect();
@@ -62,8 +66,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("product", |value, call_args| {
         let mut rows = vec![Vec::new()];
-        for list in
-            std::iter::once(list(Some(&value))).chain(call_args.values.iter().map(|v| list(Some(v))))
+        for list in std::iter::once(list(Some(&value)))
+            .chain(call_args.values.iter().map(|v| list(Some(v))))
         {
             let with = |row: &Vec<Json>| {
                 list.iter()
@@ -128,8 +132,10 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("zip_longest", |value, call_args| {
         let fill = call_args.named.get("fillvalue").cloned().unwrap_or_default();
-        let lists: Vec<Vec<Json>> =
-            std::iter::once(&value).chain(&call_args.values).map(|value| list(Some(value))).collect();
+        let lists: Vec<Vec<Json>> = std::iter::once(&value)
+            .chain(&call_args.values)
+            .map(|value| list(Some(value)))
+            .collect();
         let longest = lists.iter().map(Vec::len).max().unwrap_or(0);
         let row = |at: usize| -> Vec<Json> {
             lists.iter().map(|list| list.get(at).unwrap_or(&fill).clone()).collect()
@@ -225,7 +231,8 @@ fn flatten(value: &Json, levels: i64, skip: bool, flat: &mut Vec<Json>) {
 
 fn combine(value: Json, call_args: &Arguments) -> Result<Json, String> {
     let is_recursive = call_args.named.get("recursive").is_some_and(is_truthy);
-    let list_merge = call_args.named.get("list_merge").map_or_else(|| "replace".to_owned(), text_of);
+    let list_merge =
+        call_args.named.get("list_merge").map_or_else(|| "replace".to_owned(), text_of);
     let first = list_of_maps(value)?;
     let mut merged = Map::new();
     for map in first.into_iter().chain(

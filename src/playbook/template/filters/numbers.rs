@@ -15,8 +15,10 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("float", |value, call_args| {
         let number = value.as_f64().or_else(|| value.as_str()?.trim().parse().ok());
-        Ok(number
-            .map_or_else(|| call_args.get(0, "default").cloned().unwrap_or(json!(0.0)), |n| json!(n)))
+        Ok(number.map_or_else(
+            || call_args.get(0, "default").cloned().unwrap_or(json!(0.0)),
+            |n| json!(n),
+        ))
     }),
     ("human_readable", |value, call_args| {
         let mut size = value
@@ -59,7 +61,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("int", |value, call_args| {
         let default = call_args.get(0, "default").cloned().unwrap_or(json!(0));
-        let base = call_args.number(1, "base").and_then(|base| u32::try_from(base).ok()).unwrap_or(10);
+        let base =
+            call_args.number(1, "base").and_then(|base| u32::try_from(base).ok()).unwrap_or(10);
         let number = match &value {
             Json::Bool(truth) => Some(i64::from(*truth)),
             Json::Number(number) => number.as_i64().or_else(|| number.as_f64().map(|n| n as i64)),

@@ -79,7 +79,10 @@ fn extract(key: &Value, container: &Value, more: Option<Value>) -> Result<Value,
 }
 
 /// Returns a generator of random numbers below a limit: Python's if there is a seed, otherwise the task's.
-fn random_generator<'a>(scope: &'a Arc<ScopeData>, seed: Option<&Json>) -> Box<dyn FnMut(u64) -> u64 + 'a> {
+fn random_generator<'a>(
+    scope: &'a Arc<ScopeData>,
+    seed: Option<&Json>,
+) -> Box<dyn FnMut(u64) -> u64 + 'a> {
     match seed.filter(|seed| !seed.is_null()) {
         Some(seed) => {
             let mut random = PythonRandom::new(seed);

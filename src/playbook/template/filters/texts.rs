@@ -126,15 +126,21 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("sha1", |value, _| Ok(mesoform_modules::sha1_hex(text_of(&value).as_bytes()).into())),
     ("string", |value, _| Ok(python_text(&value).into())),
     ("to_json", |value, call_args| {
-        let indent =
-            call_args.named.get("indent").and_then(Json::as_u64).and_then(|n| usize::try_from(n).ok());
-        let keeps_unicode = call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
+        let indent = call_args
+            .named
+            .get("indent")
+            .and_then(Json::as_u64)
+            .and_then(|n| usize::try_from(n).ok());
+        let keeps_unicode =
+            call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
         let is_sorted = call_args.named.get("sort_keys").is_some_and(is_truthy);
         Ok(JsonStyle { indent, is_sorted, keeps_unicode }.write(&value).into())
     }),
     ("to_nice_json", |value, call_args| {
-        let indent = call_args.number(0, "indent").and_then(|n| usize::try_from(n).ok()).unwrap_or(4);
-        let keeps_unicode = call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
+        let indent =
+            call_args.number(0, "indent").and_then(|n| usize::try_from(n).ok()).unwrap_or(4);
+        let keeps_unicode =
+            call_args.named.get("ensure_ascii").is_some_and(|ascii| !is_truthy(ascii));
         let is_sorted = call_args.get(1, "sort_keys").is_none_or(is_truthy);
         Ok(JsonStyle { indent: Some(indent), is_sorted, keeps_unicode }.write(&value).into())
     }),
@@ -180,7 +186,12 @@ pub const FILTERS: &[(&str, Filter)] = &[
 ];
 
 /// A value as YAML, with the named arguments of PyYAML.
-fn yaml(value: &Json, call_args: &Arguments, indent: i64, default_flow_style: Option<bool>) -> String {
+fn yaml(
+    value: &Json,
+    call_args: &Arguments,
+    indent: i64,
+    default_flow_style: Option<bool>,
+) -> String {
     let indent =
         usize::try_from(indent).ok().filter(|indent| (2..10).contains(indent)).unwrap_or(2);
     let width = call_args.named.get("width").and_then(Json::as_f64);
@@ -246,8 +257,9 @@ fn comment(value: Json, call_args: &Arguments) -> Result<Json, String> {
         "xml" => ("<!--", " - ", "-->"),
         other => return Err(format!("there is no comment style '{other}'")),
     };
-    let option =
-        |name: &str, default: &str| call_args.named.get(name).map_or_else(|| default.to_owned(), text_of);
+    let option = |name: &str, default: &str| {
+        call_args.named.get(name).map_or_else(|| default.to_owned(), text_of)
+    };
     let count = |name: &str| option(name, "1").parse::<usize>().unwrap_or(0).min(MAX_COUNT);
     let newline = option("newline", "\n");
     let line =

@@ -6,7 +6,8 @@ use std::cmp::Ordering;
 
 /// Calls a function.
 pub(super) fn call(name: &str, arguments: &[Expression], value: &Value) -> Result<Value> {
-    let invalid_call = || format!("json_query: {name}() does not exist, or its arguments are wrong");
+    let invalid_call =
+        || format!("json_query: {name}() does not exist, or its arguments are wrong");
     let (mut values, mut key) = (Vec::new(), None);
     for argument in arguments {
         match argument {

@@ -81,7 +81,9 @@ impl Expression {
                 Value::Object(fields.iter().map(field).collect::<Result<Map<_, _>>>()?)
             }
             Self::Chain(operands) => operands[1].evaluate(&operands[0].evaluate(value)?)?,
-            Self::Project(items, operands) => project(items, &operands[0].evaluate(value)?, &operands[1])?,
+            Self::Project(items, operands) => {
+                project(items, &operands[0].evaluate(value)?, &operands[1])?
+            }
             Self::Not(inner) => (!is_true(&inner.evaluate(value)?)).into(),
             Self::And(operands) => match operands[0].evaluate(value)? {
                 left if is_true(&left) => operands[1].evaluate(value)?,
@@ -121,7 +123,8 @@ fn slice(items: &[Value], [start, end, step]: [Option<i64>; 3]) -> Result<Vec<Va
         Some(at) => at.min(upper_bound),
         None => default,
     };
-    let (first, last) = if step > 0 { (lower_bound, upper_bound) } else { (upper_bound, lower_bound) };
+    let (first, last) =
+        if step > 0 { (lower_bound, upper_bound) } else { (upper_bound, lower_bound) };
     let (mut at, end) = (bound(start, first), bound(end, last));
     let mut found = Vec::new();
     while (step > 0 && at < end) || (step < 0 && at > end) {

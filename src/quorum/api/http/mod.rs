@@ -45,7 +45,9 @@ async fn refuse_cross_origin_and_reword_errors(request: Request, next: Next) -> 
     let response = next.run(request).await;
     match Status::from_header_map(response.headers()) {
         Some(status) if status.code() != Code::Ok => {
-            describe_unknown_method(&path, reword_decode_error(status)).into_http::<Body>().into_response()
+            describe_unknown_method(&path, reword_decode_error(status))
+                .into_http::<Body>()
+                .into_response()
         }
         _ => response,
     }

@@ -112,7 +112,8 @@ async fn reported_levels(cluster: &mut Cluster) -> Vec<u32> {
 async fn kill_member_that_raises_level(cluster: &mut Cluster) {
     let logged = async {
         loop {
-            let raising = (0..cluster.len()).find(|index| cluster.has_logged(*index, LEVEL_RAISE_MESSAGE));
+            let raising =
+                (0..cluster.len()).find(|index| cluster.has_logged(*index, LEVEL_RAISE_MESSAGE));
             if let Some(index) = raising {
                 return index;
             }

@@ -65,7 +65,8 @@ impl Request {
     fn record(&mut self, answer: Vec<String>) {
         if self.has_intended_difference() {
             self.answer.retain(|line| !line.starts_with(ETCD_MARKER));
-            let answer: Vec<String> = answer.iter().map(|line| format!("{ETCD_MARKER}{line}")).collect();
+            let answer: Vec<String> =
+                answer.iter().map(|line| format!("{ETCD_MARKER}{line}")).collect();
             self.answer.splice(0..0, answer);
         } else {
             self.answer = answer;
@@ -118,8 +119,11 @@ pub async fn compare(subject: &str, engine: &Engine) {
                 } else if answer != wanted {
                     let (wanted, answer) = (wanted.join("\n  "), answer.join("\n  "));
                     let text = &request.text;
-                    writeln!(mismatches, "{case}: {text}\n wanted\n  {wanted}\n found\n  {answer}\n")
-                        .unwrap();
+                    writeln!(
+                        mismatches,
+                        "{case}: {text}\n wanted\n  {wanted}\n found\n  {answer}\n"
+                    )
+                    .unwrap();
                 }
             }
         }

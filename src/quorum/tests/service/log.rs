@@ -21,8 +21,11 @@ const MAX_FILE_BYTES: u64 = 2 * 2 * (2 * PURGE_THRESHOLD + 4 * VALUE_BYTES) + MI
 
 #[tokio::test]
 async fn log_file_is_limited() {
-    let tuning =
-        Tuning { bytes_to_snapshot: PURGE_THRESHOLD, bytes_to_keep: VALUE_BYTES, ..Tuning::default() };
+    let tuning = Tuning {
+        bytes_to_snapshot: PURGE_THRESHOLD,
+        bytes_to_keep: VALUE_BYTES,
+        ..Tuning::default()
+    };
     let mut cluster = Cluster::tuned(1, tuning).await;
     cluster.start(1).await;
     let mut client = cluster.client(1);
@@ -37,7 +40,10 @@ async fn log_file_is_limited() {
     }
     let written = VALUE_COUNT * VALUE_BYTES;
     println!("{written} bytes were written, and the log's file had {largest} at most");
-    assert!(largest <= MAX_FILE_BYTES, "{written} bytes were written, and the log's file has {largest}");
+    assert!(
+        largest <= MAX_FILE_BYTES,
+        "{written} bytes were written, and the log's file has {largest}"
+    );
     cluster.kill(1);
     cluster.start(1).await;
     let mut client = cluster.client(1);

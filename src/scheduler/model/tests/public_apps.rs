@@ -31,7 +31,11 @@ async fn public_definitions_are_accepted_or_refused_with_the_fields_name() {
         }
         assert_eq!(response.status, StatusCode::UNPROCESSABLE_ENTITY, "{name}: {}", response.body);
         for field in refused {
-            assert!(response.body.contains(field), "{name} does not name {field}: {}", response.body);
+            assert!(
+                response.body.contains(field),
+                "{name} does not name {field}: {}",
+                response.body
+            );
         }
     }
 }

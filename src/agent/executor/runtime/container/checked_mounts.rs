@@ -64,7 +64,8 @@ pub async fn create(
     }
     let folder = folder(&container.name);
     let sandbox = sandbox.to_owned();
-    let work = move || in_host_namespace(move || CheckedMounts::new(folder, &volumes, &sandbox, &policy));
+    let work =
+        move || in_host_namespace(move || CheckedMounts::new(folder, &volumes, &sandbox, &policy));
     let mounts = tokio::task::spawn_blocking(work).await;
     mounts.map_err(|error| error.to_string())?.map_err(mount_error)?.map(Some)
 }
@@ -78,7 +79,9 @@ fn mount_error(error: io::Error) -> String {
 
 /// Runs `work` in the host's mount namespace, where the engine runs: systemd gives each executor its own namespace.
 /// If root may not open the host's namespace, as in a container, the engine is assumed to share the executor's.
-fn in_host_namespace<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
+fn in_host_namespace<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> io::Result<T> {
     let enter = move || -> io::Result<T> {
         if let Ok(host) = File::open("/proc/1/ns/mnt") {
             // setns(2) refuses a thread that shares its root and working directory with others.
@@ -211,7 +214,8 @@ mod tests {
         let mount_checked = |source: &Source| {
             let volume = Mount { source: source.clone(), target: "/x".into(), read_only: false };
             let (folder, sandbox, policy) = (folder(&name), sandbox.clone(), policy.clone());
-            in_host_namespace(move || CheckedMounts::new(folder, &[volume], &sandbox, &policy)).unwrap()
+            in_host_namespace(move || CheckedMounts::new(folder, &[volume], &sandbox, &policy))
+                .unwrap()
         };
         let new = dir.path().join("new/folder");
         assert_eq!(mount_checked(&Source::Host(new.clone())).unwrap().paths.len(), 1);

@@ -199,7 +199,8 @@ impl Cluster {
     pub fn unblock_all(&self, close_connections: bool) {
         for link in self.members.iter().flat_map(|member| &member.links) {
             link.set(|state| {
-                state.reset_count += u64::from(close_connections && !(state.outgoing && state.incoming));
+                state.reset_count +=
+                    u64::from(close_connections && !(state.outgoing && state.incoming));
                 (state.outgoing, state.incoming) = (true, true);
             });
         }

@@ -52,7 +52,9 @@ pub fn command(settings: &QuorumSettings, levels: LevelRange) -> Command {
     let path = settings.data_dir.with_extension("json");
     std::fs::write(&path, serde_json::to_vec(settings).unwrap()).unwrap();
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args([VOTER_PROCESS, "--exact", "--nocapture", "--test-threads=1"]).env(SETTINGS_VAR, path);
+    command
+        .args([VOTER_PROCESS, "--exact", "--nocapture", "--test-threads=1"])
+        .env(SETTINGS_VAR, path);
     command.env(NEWEST_LEVEL_VAR, levels.newest().to_string());
     command
 }
