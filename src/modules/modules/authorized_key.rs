@@ -157,8 +157,10 @@ impl Key {
     }
 }
 
-/// The file with the wanted keys added, changed or, for `state: absent`, removed. `exclusive` removes everything else.
+/// The file with the wanted keys added, changed or, for `state: absent`, removed. With `state: present`, `exclusive` removes
+/// everything else.
 fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
+    let exclusive = exclusive && state != "absent";
     let mut new = String::new();
     let mut missing: Vec<&Key> = wanted.iter().collect();
     for line in old.split_inclusive('\n') {
@@ -208,6 +210,8 @@ mod tests {
             edited(old, &[key("ssh-ed25519 C d")], "present", exclusive),
             "ssh-ed25519 C d\n"
         );
+        let remaining = edited(old, &[key("ssh-rsa BBB")], "absent", exclusive);
+        assert_eq!(remaining, "# mine\nssh-rsa AAA a@b\n", "the other keys still get in");
         assert_eq!(edited("", &[key("ssh-rsa A b c")], "present", with_others), "ssh-rsa A b c\n");
         // The last line has no newline, and two spaces follow the type.
         let odd = "ssh-rsa AAA a\nssh-rsa  BBB b";
