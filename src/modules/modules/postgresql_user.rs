@@ -22,7 +22,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     // Only in versions before 4.0 of the collection.
     Argument::text("priv"),
     Argument::flag("fail_on_user").default("yes").aliases(&["fail_on_role"]),
-    // Ignored: the server always gets a hash.
+    // Ignored: the server always stores a hash.
     Argument::flag("encrypted"),
 ];
 

@@ -237,7 +237,7 @@ impl System {
     /// Finds a program in `PATH` or in the standard system folders. `None` if it is not installed.
     pub fn which(&self, program: &str) -> Option<PathBuf> {
         let process_path = std::env::var("PATH").unwrap_or_default();
-        let task_path = self.environment.iter().find(|(name, _)| name == "PATH");
+        let task_path = self.environment.iter().rfind(|(name, _)| name == "PATH");
         let folders = task_path.map_or(process_path, |(_, path)| path.clone());
         let standard_folders =
             ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];

@@ -86,6 +86,9 @@ impl System {
             match self.lstat(&path)? {
                 Some(FileState { kind: FileKind::Link(target), .. }) => {
                     let folder = path.parent().unwrap_or(Path::new("/"));
+                    // `..` starts at the real folder, which differs if a parent is a symlink, such as `/lib`.
+                    let real_folder = target.starts_with("..").then(|| fs::canonicalize(folder));
+                    let folder = real_folder.and_then(io::Result::ok).unwrap_or(folder.to_owned());
                     path = super::absolute(&folder.join(target));
                 }
                 _ => return Ok(Some(path)),

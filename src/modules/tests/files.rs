@@ -272,3 +272,15 @@ fn replace_changes_the_section_that_ansible_changes() {
     assert_eq!(replace(json!({"after": "m", "before": "m"})), "a\nm\nb\nm\na\n");
     assert_eq!(replace(json!({"after": "m", "before": ""})), "a\nm\nb\nm\nb\n");
 }
+
+#[test]
+fn relative_symlinks_in_a_symlinked_folder_are_followed() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = |name: &str| folder.path().join(name);
+    fs::create_dir_all(path("usr/lib")).unwrap();
+    fs::write(path("usr/target"), "a\n").unwrap();
+    std::os::unix::fs::symlink("usr/lib", path("lib")).unwrap();
+    std::os::unix::fs::symlink("../target", path("usr/lib/link")).unwrap();
+    run("lineinfile", json!({ "path": path("lib/link"), "line": "b" }));
+    assert_eq!(fs::read_to_string(path("usr/target")).unwrap(), "a\nb\n");
+}
