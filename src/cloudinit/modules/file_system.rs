@@ -162,12 +162,12 @@ fn location(fields: &mut Fields<'_>) -> Option<Location> {
     let Some(node) = fields.node_or_null("partition") else {
         return Some(Location::FreePartition { by_label: false });
     };
-    let word = node.word().unwrap_or_default().to_lowercase();
-    match (word.as_str(), word.parse()) {
-        ("any", _) => Some(Location::FreePartition { by_label: false }),
-        ("auto", _) => Some(Location::FreePartition { by_label: true }),
-        ("none" | "", _) => Some(Location::WholeDisk),
-        (_, Ok(number)) => Some(Location::of(number)),
+    let word = node.word().map(|word| word.to_lowercase());
+    match (word.as_deref(), word.as_deref().map(str::parse)) {
+        (Some("any"), _) => Some(Location::FreePartition { by_label: false }),
+        (Some("auto"), _) => Some(Location::FreePartition { by_label: true }),
+        (Some("none" | ""), _) => Some(Location::WholeDisk),
+        (_, Some(Ok(number))) => Some(Location::of(number)),
         _ => {
             wrong_type(fields.errors, node, &fields.at("partition"), "auto, any, none or a number");
             None

@@ -134,7 +134,8 @@ fn wrong_disk_settings_are_refused() {
     let text = "#cloud-config\ndisk_setup:\n  ephemeral0: {layout: true}\n  /dev/sdb: {table_type: bsd, layout: true}\n  \
                 sdc: {layout: [60, 60, 10]}\n  sdd: {layout: [half]}\nfs_setup:\n  - {filesystem: ext4}\n  \
                 - {device: sdb}\n  - {device: sdb, cmd: 'mkfs %(size)s'}\n  \
-                - {device: sdb, filesystem: ext4, partition: first}\n";
+                - {device: sdb, filesystem: ext4, partition: first}\n  \
+                - {device: sdb, filesystem: ext4, partition: [1]}\n";
     let wanted = [
         "d.yaml:3: disk_setup: ephemeral0: ephemeral0 is not a disk of this host; add the device: \
          device_aliases: {ephemeral0: /dev/sdb}",
@@ -148,6 +149,7 @@ fn wrong_disk_settings_are_refused() {
         "d.yaml:10: fs_setup[2]: cmd contains an unknown placeholder; use %(device)s, and \
          %(label)s and %(filesystem)s if they are set; write %% for a literal %",
         "d.yaml:11: fs_setup[3]: partition is a text; it must be auto, any, none or a number",
+        "d.yaml:12: fs_setup[4]: partition is a list; it must be auto, any, none or a number",
     ];
     assert_eq!(errors(text), wanted);
 }
