@@ -328,13 +328,17 @@ fn formatted(format: &str, number: i64) -> Result<String, String> {
     // `format!` panics with a larger width.
     let width = usize::from(rest[..kind].parse::<u16>().unwrap_or(0));
     let is_padded = rest.starts_with('0');
+    let (sign, magnitude) = (if number < 0 { "-" } else { "" }, number.unsigned_abs());
     let digits = match &rest[kind..=kind] {
-        "x" => format!("{number:x}"),
-        "X" => format!("{number:X}"),
-        "o" => format!("{number:o}"),
-        "d" | "i" | "s" => number.to_string(),
+        "x" => format!("{magnitude:x}"),
+        "X" => format!("{magnitude:X}"),
+        "o" => format!("{magnitude:o}"),
+        "d" | "i" | "s" => magnitude.to_string(),
         _ => return Err(bad()),
     };
-    let padded = if is_padded { format!("{digits:0>width$}") } else { format!("{digits:>width$}") };
+    let padded = match is_padded {
+        true => format!("{sign}{digits:0>0$}", width.saturating_sub(sign.len())),
+        false => format!("{:>width$}", format!("{sign}{digits}")),
+    };
     Ok(format!("{before}{padded}{}", &rest[kind + 1..]))
 }

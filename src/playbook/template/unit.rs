@@ -32,6 +32,7 @@ fn variables_are_rendered_when_they_are_used() {
         ("{{ '10.1.2.3/8' | ansible.utils.ipaddr('network') }}", json!("10.0.0.0")),
         ("{{ query('sequence', 'start=9223372036854775806 count=2') | length }}", json!(2)),
         ("{{ query('sequence', 'start=2 end=0 stride=-1') }}", json!(["2", "1", "0"])),
+        ("{{ lookup('sequence', 'start=-5 end=-5 format=%03d') }}", json!("-05")),
         ("{{ query('sequence', 'count=0') }}", json!([])),
         ("{{ query('dict', {'a': 1}) }}", json!([{"key": "a", "value": 1}])),
         ("{{ '%s-%02d' % ('a', n) }}", json!("a-01")),
