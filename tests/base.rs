@@ -48,7 +48,9 @@ pub(crate) struct Containers {
 
 pub(crate) fn containers() -> Containers {
     let lines = output_lines("tests/rig/containers", &[]);
-    let [.., folder, docker_image] = &lines[..] else { panic!("two lines, not {lines:?}") };
+    let [.., folder, docker_image] = &lines[..] else {
+        panic!("expected two lines from tests/rig/containers, got {lines:?}")
+    };
     Containers { folder: folder.into(), docker_image: docker_image.into() }
 }
 

@@ -25,7 +25,7 @@ impl StepValidator<'_> {
                 self.check_path(path).and_then(|()| self.check_ownership(ownership))
             }
             Step::Link { path, target } => {
-                self.check_path(path).and_then(|()| self.check_text(target))
+                self.check_path(path).and_then(|()| self.check_path_characters(target))
             }
             Step::Binary { path, sha256, .. } => {
                 self.check_path(path).and_then(|()| self.check_digest(sha256))
@@ -108,14 +108,14 @@ impl StepValidator<'_> {
         if path.parent().is_none() {
             return invalid("is the root folder");
         }
-        self.check_text(path)
+        self.check_path_characters(path)
     }
 
     fn check_home(&self, home: &Path) -> Result<(), PlanError> {
         if home == Path::new("/") { Ok(()) } else { self.check_path(home) }
     }
 
-    fn check_text(&self, path: &Path) -> Result<(), PlanError> {
+    fn check_path_characters(&self, path: &Path) -> Result<(), PlanError> {
         let invalid = |cause| Err(PlanError::Path { step: self.number, path: path.into(), cause });
         match path.to_str() {
             None => invalid("is not UTF-8"),

@@ -14,7 +14,7 @@ pub struct MasterSettings {
     pub http: HttpSettings,
     /// The port for the cluster's agents and scheduler (5055), always with mutual TLS.
     pub listen_agents: SocketAddr,
-    /// `host:port` of this port for other hosts.
+    /// The `host:port` at which other hosts reach `listen_agents`.
     pub advertise_agents: String,
     pub quorum: QuorumClientSettings,
     pub pki: PkiPaths,

@@ -35,8 +35,12 @@ impl NotifySockets {
         let failed = |source| SuperviseError::Io { path: folder.clone(), source };
         let length = folder.as_os_str().len() + "/.sock".len() + longest_name;
         if length > MAX_PATH_LENGTH {
-            let temporary =
-                tempfile::Builder::new().prefix("mesoform-").tempdir().map_err(failed)?;
+            let private = PermissionsExt::from_mode(0o700);
+            let temporary = tempfile::Builder::new()
+                .prefix("mesoform-")
+                .permissions(private)
+                .tempdir()
+                .map_err(failed)?;
             return Ok(Self { folder: temporary.path().to_owned(), _temporary: Some(temporary) });
         }
         std::fs::create_dir_all(&folder).map_err(failed)?;

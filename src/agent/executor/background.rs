@@ -1,4 +1,4 @@
-//! The executor's second thread, for async work: engines, fetching, health checks.
+//! The executor's second thread, for async work: calls of the container engine, downloads, health checks.
 
 use std::io;
 use std::time::Duration;

@@ -20,7 +20,7 @@ const ISSUER_WARNING_PERIOD: Duration = LIFETIME;
 const SEE_RENEWAL_LOGS: &str = "see `journalctl -u mesoform-certificates` there; `mesoform up` renews expiring certificates \
      in the meantime";
 
-const RUN_UP: &str = "`mesoform up` renews it while all services run";
+const RUN_UP: &str = "`mesoform up` renews it without downtime";
 const RUN_UP_WITH_KEY: &str = "run `mesoform up` on the machine that has the key of the cluster's CA \
     (ca.key); if the key is lost, replace the CA: `mesoform backup -o FILE`, `mesoform down`, \
     move the cluster's folder away, `mesoform restore FILE`";
@@ -166,7 +166,7 @@ fn expiry_of(view: &CertificateView, warning_period: Duration, now: Timestamp) -
     (expires_at.duration_since(now) <= warning_period).then_some(Expiry::ExpiresSoon(expires_at))
 }
 
-/// For example "the certificates of quorum and agent end on 2026-12-03 (in 13 days)", with the
+/// For example "the certificates of quorum and agent expire on 2026-12-03 (in 13 days)", with the
 /// earliest date.
 fn expiry_message(found: &[(&CertificateView, Expiry)], now: Timestamp) -> Option<String> {
     let (first, is_expired) = found
@@ -187,10 +187,10 @@ fn expiry_message(found: &[(&CertificateView, Expiry)], now: Timestamp) -> Optio
     if is_expired {
         return Some(format!("the {noun} {roles} expired on {day}"));
     }
-    let ends = if is_single { "ends" } else { "end" };
+    let expires = if is_single { "expires" } else { "expire" };
     let days = match first.duration_since(now).as_hours() / 24 {
         1 => "one day".to_owned(),
         days => format!("{days} days"),
     };
-    Some(format!("the {noun} {roles} {ends} on {day} (in {days})"))
+    Some(format!("the {noun} {roles} {expires} on {day} (in {days})"))
 }

@@ -73,8 +73,8 @@ pub(crate) struct SlotTable {
     handshaking: BTreeMap<SlotId, (ClientNetwork, Instant)>,
     /// The same connections by network, oldest first. Networks without connections are removed.
     by_network: HashMap<ClientNetwork, VecDeque<SlotId>>,
-    /// Connections in `handshaking` for which there is no slot. They are about to get a response
-    /// with status 503.
+    /// Connections that have finished the handshake, but got no connection slot. They stay in `handshaking` until they
+    /// have got a response with status 503.
     rejected: BTreeSet<SlotId>,
     assigned: HashMap<SlotId, Holder>,
     /// Number of assigned slots of clients without a certificate.
@@ -138,7 +138,7 @@ impl SlotTable {
         if now >= until { Ok(*oldest) } else { Err(until) }
     }
 
-    /// The minimum age for eviction, if `largest` is the number of handshakes of the same network.
+    /// The minimum age for evicting a handshake from a network with `largest` pending handshakes.
     fn eviction_age(&self, largest: usize) -> Duration {
         match largest {
             0 | 1 => EVICTION_AGE_ONE_PER_NETWORK,
@@ -147,7 +147,7 @@ impl SlotTable {
         }
     }
 
-    /// Assigns a slot after the handshake. If there is none, the connection keeps its handshake
+    /// Assigns a connection slot after the handshake. If none is free, the connection keeps its handshake
     /// slot, and is the first to be evicted.
     pub(crate) fn assign(&mut self, id: SlotId, client_kind: ClientKind) -> Result<(), SlotsFull> {
         let Some((network, _)) = self.handshaking.get(&id).copied() else {

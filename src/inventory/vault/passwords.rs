@@ -107,9 +107,11 @@ impl VaultPasswords {
             (0, _) => "there is no password for Ansible Vault; name a file with it in \
                 ANSIBLE_VAULT_PASSWORD_FILE"
                 .to_owned(),
-            (_, 0) => "none of the vault passwords fits".to_owned(),
+            (_, 0) => "none of the vault passwords is correct".to_owned(),
             (count, failed) if failed == count => failures.join("; "),
-            _ => format!("none of the readable vault passwords fits; {}", failures.join("; ")),
+            _ => {
+                format!("none of the readable vault passwords is correct; {}", failures.join("; "))
+            }
         })
     }
 
@@ -239,7 +241,7 @@ mod tests {
     use std::path::PathBuf;
 
     /// Encrypted with the password `sesame`.
-    const PLAIN: &str = include_str!("../tests/fixtures/vault/group_vars/all/vault.yml");
+    const UNLABELLED: &str = include_str!("../tests/fixtures/vault/group_vars/all/vault.yml");
     /// Encrypted with the password `mellon`, which has the label `dev`.
     const LABELLED: &str = include_str!("../tests/fixtures/vault/labelled.yml");
     /// Encrypted with the password ` mellon `.
@@ -270,11 +272,11 @@ mod tests {
     #[test]
     fn unreadable_files_only_matter_if_nothing_else_fits() {
         let some = passwords(&["/none/such", "FOLDER/password", "dev@/none/other"]);
-        assert!(some.decrypt(PLAIN).is_ok());
+        assert!(some.decrypt(UNLABELLED).is_ok());
         let error = some.decrypt(LABELLED).unwrap_err();
-        assert!(error.starts_with("none of the readable vault passwords fits; "), "{error}");
+        assert!(error.starts_with("none of the readable vault passwords is correct; "), "{error}");
         assert!(error.contains("/none/such: ") && error.contains("/none/other: "), "{error}");
-        let none = passwords(&["/none/such"]).decrypt(PLAIN).unwrap_err();
+        let none = passwords(&["/none/such"]).decrypt(UNLABELLED).unwrap_err();
         assert!(none.starts_with("the vault password file /none/such: "), "{none}");
     }
 
@@ -283,7 +285,7 @@ mod tests {
         let ids = ["dev@prompt", "FOLDER/password"];
         let with = |answer| passwords(&ids).with_prompt(answer);
         let unasked = with(|question| panic!("{question}"));
-        assert!(unasked.decrypt(PLAIN).is_ok(), "files come before prompts");
+        assert!(unasked.decrypt(UNLABELLED).is_ok(), "files come before prompts");
         let answering = with(|question| {
             assert_eq!(question, "Vault password (dev): ");
             Some("mellon".to_owned())

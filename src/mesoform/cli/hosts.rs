@@ -21,7 +21,7 @@ pub enum HostsAction {
         #[command(flatten)]
         options: MachineOptions,
     },
-    /// Switch machines on or off, or restart them, without asking the operating system
+    /// Switch machines on or off, or restart them, without a clean shutdown
     Power {
         state: Power,
         /// Hosts, or ids of machines

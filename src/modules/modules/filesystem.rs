@@ -9,6 +9,8 @@ pub struct Filesystem;
 
 /// The exit code of `blkid` for a device with signatures of more than one file system.
 const BLKID_AMBIGUOUS: i32 = 8;
+/// The types that `blkid` reports under another name.
+const BLKID_NAMES: [(&str, &str); 2] = [("lvm", "LVM2_member"), ("ext4dev", "ext4")];
 
 /// A type, the program that creates it, its option to overwrite another file system, and its option for the UUID.
 const KINDS: &[(&str, &str, Option<&str>, Option<&str>)] = &[
@@ -75,7 +77,7 @@ impl Module for Filesystem {
         }
         let name = arguments.value("fstype");
         let force = arguments.flag("force");
-        let is_same = existing == name || (name == "lvm" && existing == "LVM2_member");
+        let is_same = existing == name || BLKID_NAMES.contains(&(name.as_str(), existing.as_str()));
         // As in Ansible, `force` does not replace a file system of the same type if the task resizes it or sets its
         // UUID.
         if is_same && arguments.flag("resizefs") {
@@ -89,7 +91,7 @@ impl Module for Filesystem {
             let command = set_uuid_command(&name, uuid, &device).ok_or_else(|| {
                 ModuleError::new(format!(
                     "this module cannot change the UUID of '{device}', which has the file system {name} already; use \
-                     'command' with its program, such as 'swaplabel -U'"
+                     the module 'command' to run a tool such as 'swaplabel -U'"
                 ))
             })?;
             let output = system.change(&command)?;
@@ -171,7 +173,7 @@ fn grow(name: &str, path: &Path, system: &System) -> Result<Outcome> {
         "lvm" => {
             let query = ["--noheadings", "--nosuffix", "--units", "b", "-o", "pv_size", &device];
             let shown = system.query(&Command::new("pvs").args(query))?.text();
-            // Metadata, and less than one extent.
+            // Allows for LVM's metadata and a partial extent.
             (Command::new("pvresize").args([&device]), shown.trim().parse().ok(), 8 << 20)
         }
         other => {

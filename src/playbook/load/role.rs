@@ -35,7 +35,7 @@ impl Builder<'_, '_> {
         (roles, steps)
     }
 
-    /// A role and its parents, for the roles that it includes.
+    /// Returns a role and its ancestors, as the `parents` of the roles that it includes.
     pub(super) fn with_parents(&self, role: Option<usize>) -> Vec<usize> {
         let path = |role: usize| self.program.roles.get(role).map(|role| &role.path);
         let parents = role.and_then(|role| self.program.roles.get(role)).map(|role| &role.parents);
@@ -71,7 +71,7 @@ impl Builder<'_, '_> {
         let may_repeat = may_repeat.unwrap_or_else(|| {
             let allow_duplicates = meta.as_ref().and_then(|meta| meta.get("allow_duplicates"));
             let allows_duplicates = allow_duplicates.map(Node::value) == Some(json!(true));
-            // Old versions ran a role as often as a play named it.
+            // Old versions of Ansible ran a role as often as a play named it.
             allows_duplicates || (self.reads_old_playbook() && parents.is_empty())
         });
         let names = [&files.tasks, &files.handlers, &files.defaults, &files.vars];
@@ -112,7 +112,7 @@ impl Builder<'_, '_> {
             params: Arc::new(params),
             parents: parents.to_vec(),
             dependencies: Vec::new(),
-            // Tasks see the path, also on other machines and in other folders.
+            // The path is absolute, since tasks may use it from another working directory.
             path: std::path::absolute(&path).unwrap_or_else(|_| path.clone()),
             block: None,
             identity,

@@ -186,7 +186,7 @@ impl Builder<'_, '_> {
         let mut args = call.args.clone();
         add_module_defaults(&mut args, &call.name, &inner.module_defaults);
         self.remove_ignored_arguments(&call, &action, &mut args);
-        self.ask_for_md5_sum(&action, &mut args);
+        self.enable_md5_in_result(&action, &mut args);
         self.check_arguments(&call, &action, &args);
         let is_selected = self.loader.options.tags.selects(&inner.tags);
         let looped = self.read_loop(node, entries);

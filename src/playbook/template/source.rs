@@ -4,9 +4,9 @@ use super::blocks::{Delimiters, map_blocks, raw_length, with_brackets};
 use super::{mutable, rewrite, subtraction};
 use crate::words::quote_after;
 
-/// Rewrites what minijinja reads differently from Jinja2 with Ansible: lists and mappings that templates change
-/// (`mutable`), lists without brackets (`with_brackets`), names of collections, Python's `%` and undefined parents
-/// (`rewrite`), and differences of times (`subtraction`).
+/// Rewrites what minijinja reads differently from Jinja2 with Ansible: in-place mutation of lists and dicts
+/// (`mutable`), lists without brackets (`with_brackets`), collection-qualified names, Python's `%` and attribute access on
+/// undefined values (`rewrite`), and datetime subtraction (`subtraction`).
 pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
     let text = match text.contains(delimiters.block[0]) {
         true => {

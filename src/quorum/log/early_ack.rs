@@ -32,20 +32,20 @@ pub struct Flushed {
 impl LogStore {
     /// Enables early acknowledgement for the entries that the voter `own_id` writes as the leader.
     pub fn acknowledge_early(&mut self, own_id: u64) {
-        self.early_author = Some(own_id);
+        self.early_ack_node_id = Some(own_id);
     }
 
     /// Whether this voter has written all `entries` as the current leader.
     pub(super) fn may_acknowledge_early(&self, entries: &[Entry]) -> bool {
-        let Some(own_id) = self.early_author else { return false };
+        let Some(own_id) = self.early_ack_node_id else { return false };
         let vote = self.shared().vote;
         let Some(vote) = vote.filter(|vote| vote.committed && vote.leader_id.node_id == own_id)
         else {
             return false;
         };
         entries.iter().all(|entry| {
-            let author = &entry.log_id.leader_id;
-            let own = author.term == vote.leader_id.term && author.node_id == own_id;
+            let leader = &entry.log_id.leader_id;
+            let own = leader.term == vote.leader_id.term && leader.node_id == own_id;
             own && !matches!(entry.payload, EntryPayload::Membership(_))
         })
     }

@@ -40,7 +40,7 @@ pub struct LogStore {
     /// The size of all entries.
     byte_size: Arc<watch::Sender<u64>>,
     /// The voter whose entries are acknowledged early (see [`super::early_ack`]).
-    pub(super) early_author: Option<u64>,
+    pub(super) early_ack_node_id: Option<u64>,
     /// How much of the log is on disk.
     pub(super) flushed: watch::Receiver<Flushed>,
 }
@@ -108,7 +108,7 @@ impl LogStore {
         let shared = Arc::new(Mutex::new(shared));
         let op_sender =
             OpSender::start_writer(log_writer, queue, ops).map_err(|e| fail(e.to_string()))?;
-        let (watermark, early_author) = (None, None);
+        let (watermark, early_ack_node_id) = (None, None);
         Ok(Self {
             database,
             shared,
@@ -116,7 +116,7 @@ impl LogStore {
             fsyncs,
             watermark,
             byte_size,
-            early_author,
+            early_ack_node_id,
             flushed,
         })
     }

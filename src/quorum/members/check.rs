@@ -12,7 +12,7 @@ fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// The voters after the promotion of the learner `id`. `in_sync` tells whether it has the log; `alive` are the
+/// The voters after the promotion of the learner `id`. `in_sync` tells whether it has caught up with the leader; `alive` are the
 /// members that have answered recently.
 ///
 /// # Errors

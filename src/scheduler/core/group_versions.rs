@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// Maximum number of stored versions.
 const MAX_VERSIONS: usize = 25;
-/// Maximum size of a record, in bytes, which fits into a transaction. With more than about 10,000
+/// Maximum size of a stored group version, in bytes. It must fit into one transaction. With more than about 10,000
 /// apps, no versions are stored.
 const MAX_BYTES: usize = 1 << 20;
 

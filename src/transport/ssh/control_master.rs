@@ -1,5 +1,5 @@
-//! Connections that the installed `ssh` holds open (`ControlMaster`). Their login may have taken a second factor or
-//! Kerberos, so `ssh` uses them for further commands.
+//! Runs commands over a connection that the installed `ssh` holds open (`ControlMaster`), since a new login may need a
+//! second factor or Kerberos.
 
 use std::path::PathBuf;
 use std::process::Stdio;

@@ -31,23 +31,25 @@ fn expiring_certificates_are_warnings() {
             |all: &[HealthProblem]| all.iter().map(ToString::to_string).collect::<Vec<_>>();
         (messages(&health.problems), messages(&health.warnings))
     };
-    let up = "; `mesoform up` renews it while all services run";
+    let up = "; `mesoform up` renews it without downtime";
     let none = Vec::<String>::new();
     assert_eq!(messages_for([21, 90], [90, 3650]), (none.clone(), none.clone()));
     assert_eq!(
         messages_for([20, 19], [90, 3650]).1,
-        [format!("m1: the certificates of quorum and agent end on 2026-12-09 (in 19 days){up}")]
+        [format!("m1: the certificates of quorum and agent expire on 2026-12-09 (in 19 days){up}")]
     );
     assert_eq!(
         messages_for([-1, 1], [90, 3650]),
         (
             vec![format!("m1: the certificate of the agent expired on 2026-11-19{up}")],
-            vec![format!("m1: the certificate of the quorum ends on 2026-11-21 (in one day){up}")]
+            vec![format!(
+                "m1: the certificate of the quorum expires on 2026-11-21 (in one day){up}"
+            )]
         )
     );
     let (problems, warnings) = messages_for([90, 90], [3, 300]);
     assert_eq!(problems, none);
-    assert!(warnings[0].starts_with("the certificate of the operator ends on 2026-11-23"));
+    assert!(warnings[0].starts_with("the certificate of the operator expires on 2026-11-23"));
     assert!(warnings[1].starts_with(
         "the cluster's CA expires on 2027-09-16, and all certificates \
         with it; plan"

@@ -35,13 +35,16 @@ impl OmittedParts {
         let mut parts = Vec::new();
         if !self.settings.is_empty() {
             parts.push(format!(
-                "the settings are not included because of the size limit; hosts get them with \
-                 their certificates: {}",
+                "the settings are not included because of the size limit; these hosts receive them when their \
+                 certificates are issued: {}",
                 list_hosts(&self.settings)
             ));
         }
         if let Some(size_error) = &self.size_error {
-            parts.push(format!("without a token: {}\n{size_error}", list_hosts(&self.tokens)));
+            parts.push(format!(
+                "the join token is not included for these hosts: {}\n{size_error}",
+                list_hosts(&self.tokens)
+            ));
         }
         parts
     }
@@ -69,7 +72,10 @@ mod tests {
         }
         let parts = omitted.warnings().join("\n");
         assert!(parts.contains("certificates: h0, h1, h2, h3, h4 and 2 more\n"), "{parts}");
-        assert!(parts.ends_with("without a token: m1, m2\nm1: 9 bytes more"), "{parts}");
+        assert!(
+            parts.ends_with("not included for these hosts: m1, m2\nm1: 9 bytes more"),
+            "{parts}"
+        );
         assert_eq!(omitted.tokens(), 2);
     }
 }

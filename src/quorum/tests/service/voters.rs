@@ -178,7 +178,7 @@ async fn leases_expire_without_renewal_and_survive_leader_changes() {
         revision = client.put_with(put).await.unwrap();
     }
     let mut watch = client.watch("left", revision + 1).await;
-    // The client renews the lease at a follower, while the leader measures its time.
+    // The client renews the lease at a follower, while the leader tracks its TTL.
     let renewals = {
         let mut client = client.clone();
         tokio::spawn(async move {
@@ -206,7 +206,7 @@ async fn leases_expire_without_renewal_and_survive_leader_changes() {
 }
 
 #[tokio::test]
-async fn acknowledged_writes_survive_the_leader() {
+async fn acknowledged_writes_survive_leader_crash() {
     let mut cluster = Cluster::up(3).await;
     let mut acknowledged = 0;
     for round in 0..3 {
@@ -256,7 +256,7 @@ async fn wiped_member_joins_with_new_id() {
     assert_eq!(returned.get("a").await.unwrap().as_deref(), Some("1"));
     let cluster_of = |status: mesoform_etcd::pb::StatusResponse| status.header.unwrap().cluster_id;
     assert_eq!(cluster_of(returned.status().await), cluster_of(client.status().await));
-    // The returned member votes: without another one, the two are still a majority.
+    // The member that has rejoined is a voter: if another member is down, the remaining two are still a majority.
     cluster.kill(2);
     client.retry_put("b", "2").await;
     assert_eq!(returned.get("b").await.unwrap().as_deref(), Some("2"));

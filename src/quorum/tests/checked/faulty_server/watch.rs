@@ -9,7 +9,7 @@ use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
-/// One in this number of responses is wrong.
+/// The server injects a fault once in this many responses.
 const FAULT_INTERVAL: u64 = 15;
 
 #[async_trait]
