@@ -21,6 +21,7 @@ impl Document {
     pub fn parse(file: &str, text: &str) -> Result<Self, DocumentErrors> {
         let errors = ErrorCollector::default();
         let id = mesoform_plan::sha256_hex(text);
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         let mut modules = Vec::new();
         if is_cloud_config(text, &errors)
             && let Some(node) = yaml::document(text, &errors)
@@ -38,14 +39,14 @@ impl Document {
     }
 }
 
-/// Checks the first line, which identifies the format.
+/// Checks the first line that is not empty, which identifies the format. Like cloud-init, ignores its letter case.
 fn is_cloud_config(text: &str, errors: &ErrorCollector) -> bool {
-    let first = text.lines().next().unwrap_or_default().trim_end();
+    let first = text.trim_start().lines().next().unwrap_or_default().trim_end();
     let (cause, cure) = match first {
         _ if text.len() > MAX_DOCUMENT_SIZE => {
             ("the document has more than 4 MiB", "download the files with runcmd")
         }
-        "#cloud-config" => return true,
+        _ if first.eq_ignore_ascii_case("#cloud-config") => return true,
         "## template: jinja" | "## template:jinja" => {
             ("cloud-init templates are not supported", "write the rendered document")
         }

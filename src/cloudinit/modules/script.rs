@@ -33,6 +33,12 @@ fn line(item: &Node, location: &str, errors: &ErrorCollector) -> Option<String> 
             });
             Some(quoted.collect::<Vec<_>>().join(" "))
         }
+        Value::Map(_) => {
+            let cause =
+                format!("{location} has a colon and a space, so YAML reads it as a mapping");
+            errors.add(item.line, cause, "put the whole command in quotes");
+            None
+        }
         _ => {
             wrong_type(errors, item, location, "a text, or a list of words");
             None

@@ -153,3 +153,18 @@ fn wrong_disk_settings_are_refused() {
     ];
     assert_eq!(errors(text), wanted);
 }
+
+#[test]
+fn command_with_a_colon_needs_quotes() {
+    let wanted = "d.yaml:3: runcmd[0] has a colon and a space, so YAML reads it as a mapping; put the whole command in quotes";
+    assert_eq!(errors("#cloud-config\nruncmd:\n  - echo state: ready\n"), [wanted]);
+}
+
+#[test]
+fn header_is_found_as_editors_save_it() {
+    for header in ["\u{feff}#cloud-config\n", "\n#cloud-config\n", "\u{feff}\r\n#Cloud-Config \r\n"]
+    {
+        let document = Document::parse("d.yaml", &format!("{header}runcmd: [date]\n")).unwrap();
+        assert_eq!(document.modules().len(), 1, "{header:?}");
+    }
+}
