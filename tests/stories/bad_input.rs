@@ -7,8 +7,9 @@ use std::time::Duration;
 use mesoform_tests::{Cluster, FileListing, Host, Rig, Run, eventually};
 use serde_json::Value;
 
+use crate::certificates_renew_themselves::install_certificates;
 use crate::lost_connection::FIND_INCOMPLETE_FILES;
-use crate::suggested_commands::commands_for;
+use crate::suggested_commands::{commands_for, run_mesoform};
 
 const THREE_HOSTS: &str = "[masters]\nh1 zoo_id=1\nh2 zoo_id=2\nh3 zoo_id=3\n\n[agents]\nh[1:3]\n";
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -194,8 +195,19 @@ fn unsuitable_host_is_refused() {
     fs::rename(&operator_dir, rig.dir().join("second")).unwrap();
     fs::rename(&first_folder, &operator_dir).unwrap();
     run(&["up"]).expect_success().expect_output("0 changes");
-    fs::rename(&operator_dir, &first_folder).unwrap();
-    fs::rename(rig.dir().join("second"), &operator_dir).unwrap();
+
+    // Only the first operator can renew the CA of a master, and `status` tells the second one so.
+    let swap_folders = |current: &str, next: &str| {
+        fs::rename(&operator_dir, rig.dir().join(current)).unwrap();
+        fs::rename(rig.dir().join(next), &operator_dir).unwrap();
+    };
+    install_certificates(h1, &operator_dir, &["issuer"], 30);
+    swap_folders("first", "second");
+    let renew = commands_for(&theirs, "on the machine that has the key").remove(0);
+    swap_folders("second", "first");
+    run_mesoform(&theirs, &renew).expect_success();
+    swap_folders("first", "second");
+    assert!(!theirs.expect_healthy().has_output("expires on"));
 
     // The key of the CA is lost: backup, `down` and `restore` are the documented way to a new CA.
     let file = rig.dir().join("backup").display().to_string();

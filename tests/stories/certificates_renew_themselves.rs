@@ -2,6 +2,7 @@
 //! renew them through the masters without an operator or an interruption. After all have expired, `up` renews them.
 
 use std::fs;
+use std::path::Path;
 use std::time::Duration;
 
 use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
@@ -37,16 +38,23 @@ fn certificates_renew_themselves() {
     services_restart(&cluster, &web, &tasks);
     rig.log("all services have restarted");
 
-    // The certificates are replaced by ones that are valid for ten days, without restarts.
     let pids = pids(&hosts);
+    install_certificates(&hosts[0], &cluster.operator_dir(), &SERVICES, 10);
+    run_suggested_commands(&cluster, &hosts, |status| {
+        status.success() && !status.has_output("expire on")
+    });
+    assert!(SERVICES.iter().all(|role| is_long_lived(&hosts[0], role)));
+    rig.log("`up` has renewed certificates that expire soon");
+
+    // The certificates are replaced by ones that are valid for ten days, without restarts.
     for host in &hosts {
-        install_certificates(host, &cluster, &SERVICES, 10);
+        install_certificates(host, &cluster.operator_dir(), &SERVICES, 10);
     }
     for host in &hosts {
         expect_certificates_in_use(host);
         assert!(SERVICES.iter().all(|role| !is_long_lived(host, role)), "{}", host.name());
     }
-    cluster.expect_healthy().expect_output("end on");
+    cluster.expect_healthy().expect_output("expire on");
     rig.log("ten days are left");
 
     // `status` reports masters that cannot sign.
@@ -99,7 +107,12 @@ fn certificates_renew_themselves() {
     // As after a long time without power.
     for host in &hosts {
         host.run("systemctl stop 'mesoform-certificates.*'").expect_success();
-        install_certificates(host, &cluster, &[&SERVICES[..], &["issuer"]].concat(), 0);
+        install_certificates(
+            host,
+            &cluster.operator_dir(),
+            &[&SERVICES[..], &["issuer"]].concat(),
+            0,
+        );
     }
     for host in &hosts {
         let units = SERVICES.map(|service| format!("mesoform-{service}")).join(" ");
@@ -131,13 +144,14 @@ fn up_replaces_missing_certificates(cluster: &Cluster<'_>, hosts: &[Host]) {
     assert_eq!(self::pids(hosts), pids, "nothing was restarted");
 }
 
-/// Replaces the certificates of these roles by ones that are valid for this number of days.
+/// Replaces the certificates of these roles by ones that are valid for this number of days. `operator_dir` has the
+/// key of the CA.
 #[track_caller]
-fn install_certificates(host: &Host, cluster: &Cluster, roles: &[&str], days: u32) {
+pub fn install_certificates(host: &Host, operator_dir: &Path, roles: &[&str], days: u32) {
     let ca_folder = host.root().join("root/ca");
     fs::create_dir(&ca_folder).unwrap();
     for file in ["ca.crt", "ca.key"] {
-        fs::copy(cluster.operator_dir().join(file), ca_folder.join(file)).unwrap();
+        fs::copy(operator_dir.join(file), ca_folder.join(file)).unwrap();
     }
     for role in roles {
         let path = format!("/etc/mesoform/pki/{role}");

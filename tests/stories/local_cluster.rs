@@ -44,6 +44,7 @@ fn local_cluster() {
     let end = up.process.wait(TIMEOUT).expect_success();
     rig.log(&format!("Ctrl-C ended it after {:.1} s in all", end.took.as_secs_f32()));
     assert_eq!(user.processes(), [""; 0], "some processes are left");
+    user.run("./mesoform status --data-dir data").expect_output("`mesoform up` starts it again");
 
     let mut up = user.start_local_cluster("--data-dir data");
     up.expect_up();

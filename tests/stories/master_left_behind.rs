@@ -1,8 +1,9 @@
 //! The host of the leading master is removed from the inventory while the master still runs. `up
-//! --prune` explains the problem. Then `down` removes another master.
+//! --prune` explains the problem. Both solutions that it suggests work.
 
 use mesoform_tests::Rig;
 
+use crate::suggested_commands::{commands_for, run_mesoform};
 use crate::voters::leading_host;
 
 #[test]
@@ -31,7 +32,14 @@ fn master_left_behind() {
     removed[0].run("systemctl disable --now mesoform-scheduler mesoform-quorum").expect_success();
     others.run(&["up", "--prune"]).expect_success();
     others.expect_healthy();
+
+    // The other suggestion: add the host to the inventory again, and remove it with `down`.
+    let leader = leading_host(&others, &hosts, "leading_master").name();
+    let last: Vec<&str> = left.iter().copied().filter(|name| *name != leader).collect();
+    let commands =
+        commands_for(&cluster_of(&last.join("\n")), &format!("the master on {leader} leads, but"));
+    let down = run_mesoform(&cluster_of(&left.join("\n")), &commands[1]).expect_success();
     // The output also names a removed host that had no agent.
-    let down = others.run(&["down", "-l", left[0], "--yes"]).expect_success();
-    down.expect_output(&format!("{} was removed from the cluster", left[0]));
+    down.expect_output(&format!("{leader} was removed from the cluster"));
+    cluster_of(&last.join("\n")).expect_healthy();
 }

@@ -8,7 +8,6 @@ use mesoform_tests::{App, Cluster, Host, Rig, Task, eventually};
 use serde_json::Value;
 
 use crate::suggested_commands::{commands_for, run_mesoform};
-use crate::voters::leading_host;
 
 const TIMEOUT: Duration = Duration::from_secs(180);
 const MASTER_PORT: u16 = 5050;
@@ -136,8 +135,10 @@ fn tear_down_disconnected_framework(cluster: &Cluster<'_>, hosts: &[Host]) {
         found.is_some()
     });
     let form = advice.split_whitespace().find(|word| word.starts_with("frameworkId=")).unwrap();
-    let leader = leading_host(cluster, hosts, "leading_master");
-    let request = cluster.request("POST", leader, MASTER_PORT, "/master/teardown").body(form);
+    let url = advice.rsplit(' ').next().unwrap();
+    let path_on = |host: &Host| url.strip_prefix(&format!("{}:{MASTER_PORT}", host.address()));
+    let (leader, path) = hosts.iter().find_map(|host| Some((host, path_on(host)?))).expect(url);
+    let request = cluster.request("POST", leader, MASTER_PORT, path).body(form);
     cluster.send(&request).expect_status(200);
 }
 

@@ -3,7 +3,8 @@
 use std::slice;
 use std::time::Duration;
 
-use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
+use mesoform_tests::{App, Cluster, Host, Rig, Run, eventually};
+use serde_json::json;
 
 use crate::quorum_grows_and_shrinks::id_of;
 use crate::voters::{leading_host, lose_disks, start_voters, stop_voters};
@@ -58,6 +59,13 @@ fn suggested_commands() {
     run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("an agent that hung runs again");
 
+    hosts.iter().for_each(|host| host.service("master").stop());
+    let show_log = commands_for(&cluster, "the leading scheduler is not connected").remove(0);
+    let log = leading_host(&cluster, &hosts, "leading_scheduler").run(&show_log).expect_success();
+    assert!(log.has_output("master"), "{log}");
+    run_suggested_commands(&cluster, &hosts, is_healthy);
+    rig.log("the masters run again");
+
     h3.run(WRONG_CLOCK).expect_success();
     assert!(cluster.status().has_output("h3: its clock is"));
     run_suggested_commands(&cluster, &hosts, is_healthy);
@@ -85,11 +93,26 @@ fn suggested_commands() {
     // The agent of h3 is not in the inventory any more.
     web.scale(3).expect_status(200);
     web.expect_answers(3);
+    let on_h3 = create_single_instance_on(&cluster, h3);
     let fewer = cluster_with("h[1:2]");
     assert!(fewer.status().has_output("warning: the agent on h3 receives tasks"));
-    run_suggested_commands(&fewer, &hosts, is_healthy);
+    on_h3.expect_no_gap(|| run_suggested_commands(&fewer, &hosts, is_healthy));
     assert_ne!(h3.service("agent").state(), "active");
     assert_eq!(web.answering().len(), 3, "its instance was replaced before it ended");
+}
+
+/// Creates an app with a health check whose only instance runs on this host, and may move to another one.
+fn create_single_instance_on<'a>(cluster: &'a Cluster<'a>, host: &Host) -> App<'a> {
+    let mut definition = App::web_with_check("/single", 3);
+    definition["constraints"] = json!([["hostname", "UNIQUE"]]);
+    let app = cluster.create_app("/single", &definition);
+    app.expect_healthy(3);
+    for task in app.expect_running(3).iter().filter(|task| task.host != host.name()) {
+        let path = format!("/v2/apps/single/tasks/{}?scale=true&force=true", task.id);
+        cluster.call_api("DELETE", &path, None).expect_status(200);
+    }
+    assert_eq!(app.expect_running(1)[0].host, host.name());
+    app
 }
 
 /// A voter is removed from the quorum, but not from the inventory. Then another one, which also loses its data: it joins

@@ -25,8 +25,8 @@ impl Health {
             |problem: &HealthProblem| problem.permanent && problem.service == Some(Service::Master);
         if !self.scheduler_connected && !self.problems.iter().any(is_unlisted_master) {
             let message = "the leading scheduler is not connected to a master";
-            let cure = "see `journalctl -u mesoform-scheduler` on its host";
-            self.problems.push(HealthProblem::new(message, cure).with_service(Service::Scheduler));
+            let cure = format!("see `journalctl -u mesoform-scheduler` on {host}");
+            self.problems.push(HealthProblem::new(message, &cure).with_service(Service::Scheduler));
         }
         if let Some(cause) = &view.refused {
             let message = format!("the leading scheduler refuses changes: {cause}");

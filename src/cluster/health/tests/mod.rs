@@ -77,7 +77,7 @@ fn each_problem_has_a_cure() {
             "connected_master: \"m1:5055\"",
             "apps: 0",
             "the leading scheduler is not connected to a master; see `journalctl -u \
-             mesoform-scheduler` on its host",
+             mesoform-scheduler` on m1",
         ),
         (
             "connected_master: \"m1:5055\"",
