@@ -129,4 +129,14 @@ mod tests {
             assert_eq!(started.load(Ordering::Relaxed), expected);
         }
     }
+
+    #[test]
+    fn images_are_kept_for_less_time_if_the_disk_of_the_engine_is_fuller() {
+        let max_age = |data_dir| {
+            let (socket, kind, version) = Default::default();
+            max_image_age(&EngineInfo { socket, kind, version, data_dir, selinux: false })
+        };
+        assert_eq!(max_age(None), gc::max_age(0.0));
+        assert!(max_age(Some(env!("CARGO_MANIFEST_DIR").into())) < max_age(None));
+    }
 }

@@ -125,6 +125,14 @@ async fn an_image_is_pulled_and_its_container_runs_and_is_removed() {
     let sandbox = harness.agent.sandboxes().remove(0);
     assert_eq!((&request["Image"], &request["WorkingDir"]), (&json!("app:1"), &Value::Null));
     assert_eq!(request["HostConfig"]["Init"], true);
+    // Without these fields, the engine uses its default capabilities and its system call filter.
+    for field in ["CapAdd", "CapDrop", "SecurityOpt"] {
+        assert!(
+            request["HostConfig"][field].as_array().is_none_or(Vec::is_empty),
+            "{field}: {request}"
+        );
+    }
+    assert_ne!(request["HostConfig"]["Privileged"], true);
     assert_eq!(
         request["HostConfig"]["Binds"][0],
         format!("{}:/mnt/mesos/sandbox:rw", sandbox.display())

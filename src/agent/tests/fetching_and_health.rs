@@ -44,10 +44,12 @@ fn exit_of(mut agent: ExecutorClient) -> (Exit, Option<String>) {
 
 #[test]
 fn files_are_fetched_before_the_task_starts() {
-    let mut task = Task::shell("ls -l stdout run; ./run");
+    let mut task = Task::shell("ls -l stdout bin/start; bin/start");
     let source = task.dir.path().join("run");
     std::fs::write(&source, "#!/bin/sh\necho fetched\n").unwrap();
-    let run = CommandUri { executable: Some(true), ..uri(source.display().to_string()) };
+    let output_file = Some("bin/start".to_owned());
+    let run =
+        CommandUri { executable: Some(true), output_file, ..uri(source.display().to_string()) };
     task.file.uris = vec![run];
     let mut task = task.start();
     assert_eq!(task.wait_for_outcome(), Outcome::Code(0), "{}", task.read("stderr"));

@@ -162,9 +162,11 @@ mod tests {
         let (options, spec_errors) = read(
             "ansible_ssh_host=10.0.0.7 ansible_port=2222 ansible_user=ann ansible_ssh_pass=geheim \
              ansible_ssh_private_key_file=/keys/one ansible_become=yes ansible_become_pass=sesame \
-             ansible_ssh_common_args=\"-o ProxyCommand='ssh -W %h:%p jump' -J a,b\" ansible_timeout=30",
+             ansible_ssh_common_args=\"-o ProxyCommand='ssh -W %h:%p jump' -J a,b\" ansible_timeout=30 \
+             ansible_ssh_retries=3",
         );
         assert_eq!(spec_errors, "");
+        assert_eq!(options.retries, Some(3));
         assert_eq!(options.address.as_deref(), Some("10.0.0.7"));
         assert_eq!((options.port, options.user.as_deref()), (Some(2222), Some("ann")));
         assert_eq!(options.key, Some("/keys/one".into()));

@@ -97,10 +97,11 @@ async fn create(
     if path.is_dir() {
         return Ok(path.to_owned());
     }
-    fs::create_dir_all(CACHE).map_err(MachineError::file(CACHE))?;
-    let folder = File::open(CACHE).map_err(MachineError::file(CACHE))?;
+    let cache = path.parent().unwrap_or(path);
+    fs::create_dir_all(cache).map_err(MachineError::file(cache))?;
+    let folder = File::open(cache).map_err(MachineError::file(cache))?;
     let _lock = Flock::lock(folder, FlockArg::LockExclusiveNonblock)
-        .map_err(|_| MachineError::Busy(CACHE.into()))?;
+        .map_err(|_| MachineError::Busy(cache.into()))?;
     let new = path.with_extension("new");
     remove_incomplete(&new)?;
     fs::create_dir_all(&new).map_err(MachineError::file(&new))?;
@@ -173,5 +174,29 @@ mod tests {
         remove_incomplete(&image).unwrap();
         assert!(!image.exists());
         remove_incomplete(&image).unwrap();
+    }
+
+    #[tokio::test]
+    async fn image_is_created_once_with_progress() {
+        let cache = tempfile::tempdir().unwrap();
+        let events = std::sync::Mutex::new(Vec::new());
+        let report = |event: Event| {
+            events.lock().unwrap().push(match event {
+                Event::Progress { name, text } => format!("{name}: {text}"),
+                Event::Notice(text) => text,
+            });
+        };
+        let command = |to: &Path| {
+            let mut command = Command::new("sh");
+            command.args(["-c", "echo I: unpacking; touch file"]).current_dir(to);
+            command
+        };
+        for _ in 0..2 {
+            let image = create(&cache.path().join("debian"), &report, command).await.unwrap();
+            assert!(image.join("file").exists());
+        }
+        let events = events.into_inner().unwrap();
+        assert!(events[0].starts_with("creating the base image"), "{events:?}");
+        assert_eq!(events[1..], ["base image: unpacking"]);
     }
 }

@@ -138,4 +138,17 @@ mod tests {
         assert_eq!(preferred([v6, v4, other].into_iter()), Some(v4));
         assert_eq!(preferred([v6].into_iter()), Some(v6));
     }
+
+    #[test]
+    fn https_checks_of_a_definition_use_tls_and_its_options() {
+        let fields = serde_json::json!({ "cmd": "x", "healthChecks": [{ "protocol": "HTTPS", "ignoreHttp1xx": true }] });
+        let id = AppId::parse("/web").unwrap();
+        let update = crate::model::AppUpdate::read(&fields).unwrap();
+        let app = update.apply_to(crate::model::AppDefinition::with_defaults(id.clone())).unwrap();
+        let (instance, check) =
+            (InstanceId::new(&id, uuid::Uuid::nil()), Arc::new(app.health_checks[0].clone()));
+        let probe = Probe { instance, index: 0, check, host: "h1".to_owned(), port: Some(443) };
+        let probe = health_probe(&probe, ([127, 0, 0, 1], 443).into());
+        assert!(matches!(probe, mesoform_health::Probe::Http { tls: true, ignore_1xx: true, .. }));
+    }
 }

@@ -31,6 +31,24 @@ fn list_output_is_identical() {
     }
 }
 
+/// The inventories in `../shared/inputs`. If the folder is missing, the test is not run; in CI, it fails.
+#[test]
+fn inventories_of_users_are_identical() {
+    let Some(ansible) = Ansible::find() else { return };
+    let inputs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/inputs");
+    let Ok(cases) = std::fs::read_dir(&inputs) else {
+        assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "{} is missing", inputs.display());
+        return eprintln!("NOT RUN: {} is missing", inputs.display());
+    };
+    let files = cases.filter_map(|case| case.unwrap().path().join("hosts.ini").canonicalize().ok());
+    let sources: Vec<String> = files.map(|file| file.to_str().unwrap().to_owned()).collect();
+    assert!(!sources.is_empty(), "{} has no inventories", inputs.display());
+    let arguments: Vec<_> = sources.iter().map(|source| vec!["-i", source, "--list"]).collect();
+    for (source, theirs) in sources.iter().zip(ansible.inventories(&arguments)) {
+        assert_same_lines(&load(source, &[]).list_json(), &theirs, source);
+    }
+}
+
 #[test]
 fn graph_output_is_identical() {
     let Some(ansible) = Ansible::find() else { return };

@@ -92,3 +92,16 @@ fn user_and_key_of_the_command_line_are_used() {
     let key = folder.call("status -i hosts.ini --private-key no-key");
     assert!(format!("{key:?}").contains("the private key no-key cannot be used"), "{key:?}");
 }
+
+#[test]
+fn ssh_configuration_is_read_without_openssh() {
+    let folder = Folder::with("[masters]\nm1 ansible_ssh_common_args='-F config'\n");
+    let proxy = "ProxyCommand echo Permission denied for %r at %h >&2; exit 1";
+    let config = format!("Match originalhost m1\n  User ann\n  HostName 127.0.0.1\n  {proxy}\n");
+    std::fs::write(folder.path().join("config"), config).unwrap();
+    // The only program is the shell for the proxy command.
+    std::os::unix::fs::symlink("/bin/sh", folder.path().join("sh")).unwrap();
+    let mut command = folder.command("status -i hosts.ini");
+    let status = CommandOutput::of(command.env("PATH", folder.path())).expect_code(UNREACHABLE);
+    assert!(format!("{status:?}").contains("Permission denied for ann at 127.0.0.1"), "{status:?}");
+}

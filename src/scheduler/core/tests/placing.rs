@@ -1,5 +1,6 @@
 use super::simulation::Simulation;
 use crate::core::Input;
+use crate::model::AppId;
 use serde_json::{Value, json};
 
 /// Launches an app with one constraint, and returns the hosts of its instances. h1 and h3 are in rack r1, h2 and h4 in
@@ -72,6 +73,39 @@ fn a_port_outside_the_offer_is_never_assigned() {
         .create(json!({ "id": "/web", "cmd": "x", "ports": [80], "requirePorts": true }))
         .offers()
         .expect_launches(0);
+    let now = simulation.now();
+    let reason = simulation.core.view(now).waiting(now.wall).next().unwrap().reason;
+    assert!(reason.contains("needs port 80, which is not free; free ports: 31000"), "{reason}");
+}
+
+#[test]
+fn apps_with_accepted_roles_run_only_on_agents_with_such_a_role() {
+    let mut simulation = Simulation::with_agents(2);
+    simulation.create(
+        json!({ "id": "/web", "cmd": "x", "instances": 2, "acceptedResourceRoles": ["public"] }),
+    );
+    let mut offers = simulation.make_offers();
+    offers[1].attributes.insert("role".to_owned(), "public".to_owned());
+    simulation.input(Input::Offers(offers));
+    let hosts = simulation.hosts("/web");
+    assert!(!hosts.is_empty() && hosts.iter().all(|host| host == "h2"), "{hosts:?}");
+}
+
+#[test]
+fn a_fixed_host_port_is_used_once_on_each_host() {
+    let mut simulation = Simulation::with_agents(2);
+    let mappings = json!([{ "containerPort": 80, "hostPort": 31005 }]);
+    let container =
+        json!({ "docker": { "image": "nginx", "network": "BRIDGE", "portMappings": mappings } });
+    simulation.create(json!({ "id": "/web", "instances": 3, "container": container }));
+    let mut offers = simulation.make_offers();
+    for offer in &mut offers {
+        offer.attributes.insert("containerizers".to_owned(), "docker".to_owned());
+    }
+    simulation.input(Input::Offers(offers));
+    assert_eq!(simulation.hosts("/web"), ["h1", "h2"]);
+    let id = AppId::parse("/web").unwrap();
+    assert!(simulation.state().instances_of(&id).all(|instance| instance.ports == [31005]));
 }
 
 #[test]

@@ -152,3 +152,11 @@ fn only_unreserved_resources_of_an_offer_are_used() {
         ["@region:eu", "@zone:eu-1", "gen:2.5", "rack:r1", "range:[1-2]", "set:{a,b}"]
     );
 }
+
+#[test]
+fn the_options_of_fetch_are_passed_to_the_agent() {
+    let fetch = json!([{ "uri": "file:///a.tgz", "destPath": "b", "cache": true, "extract": false, "executable": true }]);
+    let command = task(json!({ "cmd": "x", "fetch": fetch }), &[31000]).command.unwrap();
+    let expected = json!([{ "value": "file:///a.tgz", "output_file": "b", "cache": true, "extract": false, "executable": true }]);
+    assert_eq!(json!(command.uris), expected);
+}

@@ -1,7 +1,9 @@
 use std::process::Command;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use mesoform_transport::{Auth, Connection, Prompt, Secret, TransportError};
+use tokio::net::{TcpListener, TcpStream};
 
 use crate::kit::{Agent, authorize, generate_key, run};
 use crate::sshd_or_return;
@@ -204,4 +206,27 @@ async fn silent_host_is_unreachable() {
     target.address = "no-such-host.invalid".to_owned();
     let nameless = sshd.open(&target).await.unwrap_err().to_string();
     assert!(nameless.contains("mesoform up") && nameless.contains("ansible_host"), "{nameless}");
+}
+
+/// The time-out is for the TCP connection. A slow host may take longer for the key exchange.
+#[tokio::test]
+async fn host_that_is_slower_than_the_timeout_is_reached() {
+    let sshd = sshd_or_return!();
+    let mut target = sshd.target();
+    target.timeout = Duration::from_secs(8);
+    let delay = target.timeout + Duration::from_millis(200);
+    let relay = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (relay_port, sshd_port) = (relay.local_addr().unwrap().port(), target.port);
+    sshd.write_known_hosts(
+        &sshd.known_hosts().replace(&format!(":{sshd_port} "), &format!(":{relay_port} ")),
+    );
+    target.port = relay_port;
+    tokio::spawn(async move {
+        let (mut client, _) = relay.accept().await.unwrap();
+        tokio::time::sleep(delay).await;
+        let mut server = TcpStream::connect(("127.0.0.1", sshd_port)).await.unwrap();
+        let _ = tokio::io::copy_bidirectional(&mut client, &mut server).await;
+    });
+    let connection = sshd.open(&target).await.unwrap();
+    assert_eq!(connection.exec("echo hello", b"").await.unwrap().text(), "hello");
 }
