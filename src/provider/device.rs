@@ -64,6 +64,8 @@ pub struct NewDevice {
 /// The order of a machine that the provider has accepted and still works on. It may not list the machine yet.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QueuedOrder {
+    /// As in the response to the order. `None` if the provider does not tell it.
+    pub id: Option<String>,
     /// When the provider accepted it.
     pub created: Option<Timestamp>,
     /// `None` if the provider does not tell them.

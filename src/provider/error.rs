@@ -50,6 +50,11 @@ impl ProviderError {
         matches!(self, Self::Refused { status: 404 | 410, .. })
     }
 
+    /// Whether the provider may have carried out at least a part of the request.
+    pub fn may_have_changed_machines(&self) -> bool {
+        matches!(self, Self::Lost { .. } | Self::NotCreated { .. } | Self::Failed { .. })
+    }
+
     /// Whether the token has no access to the machine or other resource of the request.
     pub fn is_forbidden(&self) -> bool {
         matches!(self, Self::Token { status: 403, .. })

@@ -30,5 +30,5 @@ pub use http::{Client, Cures, Endpoint, Retries};
 pub use labels::{HostKeys, Labels};
 pub use metal::Metal;
 pub use order::{Account, Order, ProviderKind, counted_hosts, orders};
-pub use provider::{Capabilities, Provider, ProviderFuture};
+pub use provider::{Capabilities, OnAccepted, Provider, ProviderFuture};
 pub use user_data::UserData;

@@ -5,6 +5,9 @@ use std::time::Duration;
 /// The result of a request to a provider.
 pub type ProviderFuture<'a, T> = BoxFuture<'a, Result<T, ProviderError>>;
 
+/// Receives the ids of all parts of an order, as in [`QueuedOrder::id`].
+pub type OnAccepted<'a> = &'a mut (dyn FnMut(Vec<String>) + Send);
+
 /// The API of a provider, for one account or project.
 ///
 /// To add a provider:
@@ -24,11 +27,17 @@ pub trait Provider: Send + Sync {
     /// The machine with this id of the provider.
     fn get<'a>(&'a self, id: &'a str) -> ProviderFuture<'a, Device>;
 
-    /// Orders machines, if possible in one request, and does not wait until they are running.
+    /// Orders machines, if possible in one request, and does not wait until they are running. Calls `on_accepted` as soon
+    /// as the provider has accepted all of them, unless an id is unknown.
     ///
     /// # Errors
-    /// [`ProviderError::Lost`] if the provider may still have created some of them.
-    fn create<'a>(&'a self, devices: &'a [NewDevice]) -> ProviderFuture<'a, ()>;
+    /// [`ProviderError::Lost`] if the provider may still have created some of them, and [`ProviderError::NotCreated`] if
+    /// it has accepted at least a part of the order. Other errors mean that no machine was ordered.
+    fn create<'a>(
+        &'a self,
+        devices: &'a [NewDevice],
+        on_accepted: OnAccepted<'a>,
+    ) -> ProviderFuture<'a, ()>;
 
     /// The orders of the account that the provider still works on. The result may contain orders of others.
     fn queued_orders(&self) -> ProviderFuture<'_, Vec<QueuedOrder>>;

@@ -38,6 +38,8 @@ struct State {
     holds_servers: bool,
     /// Number of requests for the list of running actions.
     action_lists: usize,
+    /// The maximum number of servers.
+    quota: Option<usize>,
 }
 
 struct Server {
@@ -137,6 +139,16 @@ impl Hetzner {
         names
     }
 
+    /// Refuses new servers while the project has this many.
+    pub fn set_quota(&self, servers: usize) {
+        self.inner.state().quota = Some(servers);
+    }
+
+    /// The body of the request that created a server.
+    pub fn order(&self, name: &str) -> Value {
+        self.inner.state().servers.iter().find(|one| one.name() == name).unwrap().order.clone()
+    }
+
     /// Adds a public key that the project has already.
     pub fn add_key(&self, name: &str, public_key: &str) {
         let mut state = self.inner.state();
@@ -216,6 +228,9 @@ impl Inner {
         let mut state = self.state();
         if state.servers.iter().any(|server| server.order["name"] == body["name"]) {
             return error(409, "uniqueness_error", "server name is already used");
+        }
+        if state.quota.is_some_and(|quota| state.servers.len() >= quota) {
+            return error(403, "resource_limit_exceeded", "server limit exceeded");
         }
         if body["ssh_keys"].as_array().is_none_or(Vec::is_empty) {
             return error(422, "invalid_input", "the fake sends no passwords");

@@ -30,6 +30,12 @@ struct Inner {
     holds_batches: AtomicBool,
     /// Number of requests for the list of batches.
     batch_lists: AtomicUsize,
+    /// Number of requests for a single batch.
+    batch_reads: AtomicUsize,
+    /// The maximum number of machines.
+    quota: AtomicUsize,
+    /// Replaces the host key in the next report of a machine.
+    wrong_host_key: Mutex<Option<String>>,
     /// The host for whose next batch there is no hardware.
     sold_out: Mutex<Option<String>>,
     faults: PlannedFaults,
@@ -37,6 +43,8 @@ struct Inner {
     nulls: AtomicBool,
     /// The installation of the next machine fails.
     fail_next: AtomicBool,
+    /// New machines run without being installed first.
+    installs_at_once: AtomicBool,
     /// Reported by each new machine.
     host_key: Mutex<Option<String>>,
     /// The host whose machine is deleted after the next page of a list.
@@ -77,10 +85,14 @@ impl Metal {
             batches: Mutex::default(),
             holds_batches: false.into(),
             batch_lists: AtomicUsize::new(0),
+            batch_reads: AtomicUsize::new(0),
+            quota: AtomicUsize::new(usize::MAX),
+            wrong_host_key: Mutex::default(),
             sold_out: Mutex::default(),
             faults: PlannedFaults::default(),
             nulls: false.into(),
             fail_next: false.into(),
+            installs_at_once: false.into(),
             host_key: Mutex::default(),
             delete_after_next_page: Mutex::default(),
         };
@@ -114,6 +126,11 @@ impl Metal {
         self.inner.fail_next.store(true, Ordering::Relaxed);
     }
 
+    /// Lets new machines run at once, so that clients need not wait.
+    pub fn install_at_once(&self) {
+        self.inner.installs_at_once.store(true, Ordering::Relaxed);
+    }
+
     /// Lets the API accept orders for several machines, and create the machines only after [`Self::release_orders`].
     pub fn hold_orders(&self) {
         self.inner.holds_batches.store(true, Ordering::Relaxed);
@@ -124,6 +141,35 @@ impl Metal {
         for batch in self.inner.batches().iter_mut().filter(|batch| batch.is_queued()) {
             assert!(self.inner.carry_out(batch).is_ok());
         }
+    }
+
+    /// Lets the held orders fail, and the API carry out new ones at once.
+    pub fn cancel_orders(&self) {
+        self.inner.holds_batches.store(false, Ordering::Relaxed);
+        for batch in self.inner.batches().iter_mut().filter(|batch| batch.is_queued()) {
+            batch.fail("The order was cancelled");
+        }
+    }
+
+    /// Adds a held order of another client of the project.
+    pub fn add_order(&self, hostname: &str) {
+        let order = json!({ "plan": "c3.small.x86", "hostnames": [hostname], "quantity": 1 });
+        self.inner.batches().push(Batch::new(uuid(), &order));
+    }
+
+    /// Whether a client has received the response to its order, and has asked for the result.
+    pub fn order_was_polled(&self) -> bool {
+        self.inner.batch_reads.load(Ordering::Relaxed) > 0
+    }
+
+    /// Refuses new machines while the project has this many.
+    pub fn set_quota(&self, machines: usize) {
+        self.inner.quota.store(machines, Ordering::Relaxed);
+    }
+
+    /// Replaces the host key in the next report that a machine sends to the metadata service.
+    pub fn replace_next_reported_key(&self, key: &str) {
+        *self.inner.wrong_host_key.lock().unwrap() = Some(key.to_owned());
     }
 
     /// Number of machines that were ordered together, and do not exist yet.
@@ -206,9 +252,13 @@ impl Inner {
             }
             ("POST", ["user-state"]) => {
                 let text = |name: &str| request.body[name].as_str().unwrap_or_default();
+                let message = match self.wrong_host_key.lock().unwrap().take() {
+                    Some(key) => format!("mesoform host key: {key}"),
+                    None => text("message").to_owned(),
+                };
                 let mut devices = self.devices();
                 if let Some(device) = devices.iter_mut().find(|one| one.address == request.from) {
-                    device.add_user_state(text("state"), text("message"));
+                    device.add_user_state(text("state"), &message);
                 }
                 Some(Reply::Json(200, json!({})))
             }
@@ -246,6 +296,7 @@ impl Inner {
                 Reply::Json(200, json!({ "batches": batches }))
             }
             ("GET", ["batches", id]) => {
+                self.batch_reads.fetch_add(1, Ordering::Relaxed);
                 let batches = self.batches();
                 let found = batches.iter().find(|batch| batch.id() == *id);
                 found.map_or_else(not_found, |batch| Reply::Json(200, batch.response()))
@@ -313,19 +364,23 @@ impl Inner {
             let errors = json!({ "errors": [format!("{} is not a valid plan", order["plan"])] });
             return Err(Reply::Json(422, errors));
         }
+        if self.devices().len() >= self.quota.load(Ordering::Relaxed) {
+            return Err(Reply::Json(422, json!({ "errors": ["Device quota exceeded"] })));
+        }
         let user_data = order["userdata"].as_str().unwrap_or_default();
         let fails = self.fail_next.swap(false, Ordering::Relaxed);
         let address = match fails {
             true => Ipv4Addr::UNSPECIFIED,
             false => self.machines.start(hostname, user_data),
         };
+        let runs = self.installs_at_once.load(Ordering::Relaxed);
         let mut device = Device {
             id: uuid(),
             address,
             order: order.clone(),
             hostname: hostname.to_owned(),
             responses: 0,
-            state: fails.then_some("failed"),
+            state: fails.then_some("failed").or(runs.then_some("active")),
             events: Vec::new(),
         };
         device.add_event(if fails { "Provision failed: no disk" } else { "Provision started" });

@@ -1,6 +1,6 @@
 use super::confirm::{Confirmation, confirm};
 use super::hosts::describe;
-use super::machines::{Machines, to_run_error};
+use super::machines::Machines;
 use super::run::{OperatorDirUse, RunSettings, Scope, finish, inventory, until_interrupted};
 use crate::cli::{DownArgs, OutputFormat};
 use crate::exit::{CommandError, Exit};
@@ -8,7 +8,7 @@ use crate::render::{self, count, seconds};
 use mesoform_cluster::{
     EtcdSpec, Removals, Run, RunError, RunEvent, RunObserver, down, drain, resolve, undrain,
 };
-use mesoform_provider::Device;
+use mesoform_provider::{Device, FleetError};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -48,11 +48,16 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     }
     let output = args.output;
     // If hosts remain, instances move to them first, and hosts that are not machines lose their services.
-    if selected.is_some() || !others.is_empty() {
+    let removes_services = selected.is_some() || !others.is_empty();
+    if removes_services {
         // The question about the machines also names the other hosts.
         let yes = args.yes || !devices.is_empty();
         remove(DownArgs { destroy: false, yes, ..args }).await.map_err(with_remedy)?;
     }
+    let to_run_error = |error: FleetError| match removes_services {
+        true => RunError::Failed(error.to_string()),
+        false => machines.to_run_error(error),
+    };
     machines.fleet.delete_all(&machines.found, &devices).await.map_err(to_run_error)?;
     let hosts: Vec<&str> = devices.iter().map(|device| device.labels.host.as_str()).collect();
     match output.output {

@@ -128,7 +128,7 @@ async fn change_machines(
     for (host, _) in hosts.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
         print_change(host, done, options)?;
     }
-    FleetError::combine(results).map_err(|error| to_run_error(error).into())
+    FleetError::combine(results).map_err(|error| machines.to_run_error(error).into())
 }
 
 fn print_change(host: &str, done: &str, options: &MachineOptions) -> std::io::Result<()> {

@@ -5,13 +5,17 @@ use anyhow::{Context as _, bail};
 use mesoform_artifact::NamedBinaries;
 use mesoform_cluster::{ClusterSpec, HostSpec, RunError, RunEvent, RunObserver, resolve};
 use mesoform_inventory::{Host, Inventory};
-use mesoform_provider::{Device, Estimate, Fleet, FleetError, Found, ProviderError, State, Timing};
+use mesoform_provider::{Device, Estimate, Fleet, FleetError, Found, State, Timing};
 use std::collections::BTreeSet;
-use std::time::Instant;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Time limit for the list of machines after an error, which may be that the provider does not answer.
+const LIST_LIMIT: Duration = Duration::from_secs(10);
 
 /// The machines of a cluster.
 pub struct Machines {
-    pub fleet: Fleet,
+    pub fleet: Arc<Fleet>,
     pub found: Found,
 }
 
@@ -43,12 +47,20 @@ impl Machines {
             return Ok(None);
         };
         let found = fleet.find().await.map_err(to_run_error)?;
-        Ok(Some(Self { fleet, found }))
+        Ok(Some(Self { fleet: Arc::new(fleet), found }))
     }
 
     /// Whether the inventory sets a provider for a host.
     pub fn may_exist(inventory: &Inventory) -> bool {
         inventory.hosts().any(|host| host.var("mesoform_provider").is_some())
+    }
+
+    /// Converts the error of a command that changes several machines. It may have changed the others.
+    pub fn to_run_error(&self, error: FleetError) -> RunError {
+        match self.fleet.has_changed_machines() {
+            true => RunError::Failed(error.to_string()),
+            false => to_run_error(error),
+        }
     }
 
     /// Reports hosts without a machine, which the command ignores.
@@ -286,6 +298,39 @@ async fn run_phase<T>(
     Ok(result)
 }
 
+/// Completes an error of `up`. If the run has changed machines, its exit code must not mean that nothing was changed, and
+/// the operator must learn which machines cost money.
+pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyhow::Error {
+    let is_interrupted = matches!(error.downcast_ref(), Some(CommandError::Interrupted(_)));
+    if is_interrupted || !fleet.has_changed_machines() {
+        return error;
+    }
+    let found = tokio::time::timeout(LIST_LIMIT, fleet.find()).await.ok().and_then(Result::ok);
+    let hosts = |found: Found| found.devices().map(|(_, one)| one.labels.host.clone()).collect();
+    after_changes(&error, found.map(hosts)).into()
+}
+
+/// `hosts`: those with a machine, or `None` if the provider has not listed them.
+fn after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> RunError {
+    const CURE: &str =
+        "the next `mesoform up` continues with them, and `mesoform down --destroy` deletes them";
+    let costs = match hosts {
+        Some(hosts) if hosts.is_empty() => String::new(),
+        Some(hosts) => {
+            format!("\nthese machines exist and cost money: {}; {CURE}", hosts.join(", "))
+        }
+        None => format!(
+            "\nthe machines that were ordered cost money; `mesoform hosts list` shows them, {CURE}"
+        ),
+    };
+    // The phases over SSH do not know about the machines.
+    let cause = format!("{error:#}").replace("nothing was changed", "no host was set up");
+    match error.downcast_ref() {
+        Some(RunError::Unreachable(_)) => RunError::Unreachable(cause + &costs),
+        _ => RunError::Failed(cause + &costs),
+    }
+}
+
 /// Converts an error. Whether machines may have changed determines the exit code.
 pub fn to_run_error(error: FleetError) -> RunError {
     let message = error.to_string();
@@ -302,13 +347,23 @@ fn may_have_changed_machines(error: &FleetError) -> bool {
         | FleetError::NotReady { .. }
         | FleetError::NotListed { .. }
         | FleetError::StillQueued { .. }
-        | FleetError::Multiple(_)
-        | FleetError::Provider(
-            ProviderError::Lost { .. }
-            | ProviderError::NotCreated { .. }
-            | ProviderError::Failed { .. },
-        ) => true,
+        | FleetError::Multiple(_) => true,
+        FleetError::Provider(error) => error.may_have_changed_machines(),
         FleetError::OfHost { error, .. } => may_have_changed_machines(error),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn error_after_changes_does_not_say_that_nothing_was_changed() {
+        let refused = RunError::Refused("nothing was changed: one host is not ready".into()).into();
+        let failed = RunError::Failed("no host was set up: one host is not ready".into());
+        assert_eq!(after_changes(&refused, Some(Vec::new())), failed);
+        let not_listed = after_changes(&refused, None).to_string();
+        assert!(not_listed.contains("cost money; `mesoform hosts list` shows"), "{not_listed}");
     }
 }

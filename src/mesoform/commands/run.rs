@@ -29,7 +29,7 @@ pub fn inventory(sources: &[String], extra_vars: &[String]) -> anyhow::Result<In
 
 /// Loads the inventory, and reports its notices. The error contains all errors in the inventory, and in the cluster
 /// that it describes.
-fn checked_inventory(
+pub fn checked_inventory(
     sources: &[String],
     extra_vars: &[String],
     observer: &dyn RunObserver,
@@ -160,27 +160,33 @@ impl Scope {
         Ok(scope)
     }
 
-    /// Same as [`Self::of`], but first creates missing machines. `binaries` are those that the operator named.
+    /// Same as [`Self::of`], but first creates missing machines. `machines` are those of the inventory, and `binaries`
+    /// those that the operator named.
     ///
     /// # Errors
     /// Same as [`Self::of`], or machines cannot be created.
     pub async fn created(
+        inventory: Inventory,
+        machines: Option<Machines>,
         options: &InventoryOptions,
         creation: Creation,
         binaries: &NamedBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<CreatedScope> {
-        let inventory = checked_inventory(&options.inventory, &options.extra_vars, observer)?;
-        let Some(machines) = Machines::find(&inventory).await? else {
+        let Some(machines) = machines else {
             let scope = Self::read(&inventory, options)?;
             report_ignored_settings(&inventory, &scope.spec, observer);
             let cluster = scope.spec.name.clone();
             return Ok(CreatedScope { cluster, scope: Some(scope), to_create: 0 });
         };
+        if !creation.check && (creation.replace_failed || !machines.found.missing().is_empty()) {
+            // Finds mistakes in keys, passwords and `--limit` before machines cost money.
+            Self::read(&inventory, options)?;
+        }
         let has_limit = options.limit.is_some();
         let Completed { machines, to_create } =
             machines.create_missing(creation, has_limit, binaries, observer).await?;
-        let scope = Self::with_machines(&machines, &inventory, options)?;
+        let mut scope = Self::with_machines(&machines, &inventory, options)?;
         report_ignored_settings(&inventory, &scope.spec, observer);
         let cluster = scope.spec.name.clone();
         if creation.check {
@@ -190,7 +196,7 @@ impl Scope {
         machines.check_private_addresses(&inventory)?;
         // Replaces the host keys of new machines.
         let machines = machines.log_in(&scope.spec, observer).await?;
-        let scope = Self::with_machines(&machines, &inventory, options)?;
+        machines.put_host_keys(&mut scope.spec);
         Ok(CreatedScope { cluster, scope: Some(scope), to_create })
     }
 

@@ -1,14 +1,18 @@
 use super::confirm::{Confirmation, confirm};
-use super::machines::Creation;
-use super::run::{CreatedScope, OperatorDirUse, RunSettings, Scope, finish, until_interrupted};
+use super::machines::{Creation, Machines, with_existing_machines};
+use super::run::{
+    CreatedScope, OperatorDirUse, RunSettings, Scope, checked_inventory, finish, until_interrupted,
+};
 use super::warnings;
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
 use mesoform_artifact::NamedBinaries;
-use mesoform_cluster::{ClusterSpec, RunSummary, Service, up};
+use mesoform_cluster::{ClusterSpec, RunObserver, RunSummary, Service, up};
+use mesoform_inventory::Inventory;
 use serde::Serialize;
 use serde_json::json;
+use std::sync::Arc;
 
 /// `mesoform up -i INV`: creates or updates a cluster on the hosts of an inventory.
 pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
@@ -19,9 +23,26 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
 /// Same as [`run`], with these binaries instead of those that `args` names.
 pub async fn run_with(args: UpArgs, binaries: NamedBinaries) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
+    let inventory = checked_inventory(&args.hosts.inventory, &args.hosts.extra_vars, &*observer)?;
+    let machines = Machines::find(&inventory).await?;
+    let fleet = machines.as_ref().map(|machines| Arc::clone(&machines.fleet));
+    match (set_up(args, binaries, inventory, machines, observer).await, fleet) {
+        (Err(error), Some(fleet)) => Err(with_existing_machines(error, &fleet).await),
+        (result, _) => result,
+    }
+}
+
+/// Creates the missing machines, sets the hosts up, and prints the summary.
+async fn set_up(
+    args: UpArgs,
+    binaries: NamedBinaries,
+    inventory: Inventory,
+    machines: Option<Machines>,
+    observer: Arc<dyn RunObserver>,
+) -> anyhow::Result<Exit> {
     let creation = Creation { check: args.check, replace_failed: args.replace_failed };
     let CreatedScope { cluster, scope, to_create } =
-        Scope::created(&args.hosts, creation, &binaries, &*observer).await?;
+        Scope::created(inventory, machines, &args.hosts, creation, &binaries, &*observer).await?;
     let Some(scope) = scope else {
         // Ends the live progress.
         drop(observer);

@@ -1,4 +1,5 @@
 use super::queue::may_create;
+use super::state_file::FleetState;
 use crate::order::{Order, ProviderKind};
 use crate::setup::SetupDocuments;
 use crate::{Device, FleetError, NewDevice, OneTimeKey, Provider, ProviderError, State, UserData};
@@ -32,13 +33,11 @@ impl AccountOrders {
         self.orders.iter().filter(|order| !has(order)).collect()
     }
 
-    /// Whether the provider still works on an order that may create one of these machines. `since`: when the last order
-    /// was sent, if its result is unknown.
+    /// Whether the provider still works on an order that may create one of these machines.
     pub async fn is_queued(
         &self,
         missing: &[&Order],
-        cluster_id: &str,
-        since: Option<Timestamp>,
+        state: &FleetState,
     ) -> Result<bool, ProviderError> {
         let orders = match self.provider.queued_orders().await {
             Ok(orders) => orders,
@@ -49,11 +48,11 @@ impl AccountOrders {
                 | ProviderError::Malformed { .. },
             ) => return Ok(false),
             // Without an earlier order, the list is not necessary.
-            Err(_) if since.is_none() => return Ok(false),
+            Err(_) if state.unconfirmed_order.is_none() => return Ok(false),
             Err(error) => return Err(error),
         };
         let missing: Vec<&NewDevice> = missing.iter().map(|order| &order.device).collect();
-        Ok(orders.iter().any(|order| may_create(order, &missing, cluster_id, since)))
+        Ok(orders.iter().any(|order| may_create(order, &missing, state)))
     }
 
     /// The price to append to a description, or nothing if the provider does not publish it.

@@ -39,7 +39,9 @@ impl Fleet {
     /// The provider refuses the request, there is no such machine, or the machines were created from another folder.
     pub async fn delete(&self, found: &Found, host: &str) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
-        Ok(account.provider.delete(device).await?)
+        let deleted = account.provider.delete(device).await;
+        self.record_result(&deleted);
+        Ok(deleted?)
     }
 
     /// Deletes these machines, which [`Self::find`] found. A machine that cannot be deleted does not stop the others, since
@@ -52,6 +54,7 @@ impl Fleet {
         let mut results = Vec::new();
         for (account, device) in found.devices().filter(|(_, device)| devices.contains(device)) {
             let deleted = self.accounts[account].provider.delete(device).await;
+            self.record_result(&deleted);
             let with_host = |error| FleetError::Provider(error).on_host(&device.labels.host);
             results.push(deleted.map_err(with_host));
         }
@@ -69,7 +72,7 @@ impl Fleet {
         }
         for account in &self.accounts {
             let orders: Vec<&Order> = account.orders.iter().collect();
-            if account.is_queued(&orders, &state.id, state.unconfirmed_order).await? {
+            if account.is_queued(&orders, &state).await? {
                 return Err(FleetError::StillQueued { service: account.kind.service() });
             }
         }
@@ -81,12 +84,15 @@ impl Fleet {
     pub async fn act(&self, found: &Found, host: &str, action: Action) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         if action != Action::Reinstall {
-            return Ok(account.provider.act(device, action, account.keys(device)).await?);
+            let result = account.provider.act(device, action, account.keys(device)).await;
+            self.record_result(&result);
+            return Ok(result?);
         }
         // The labels change first. Otherwise they would name the old host key if the run were interrupted.
         let labels = labels_after_reinstallation(account, device).await?;
         account.provider.label(device, &labels).await?;
         let result = account.provider.act(device, action, account.keys(device)).await;
+        self.record_result(&result);
         let is_refused =
             result.as_ref().is_err_and(|error| !matches!(error, ProviderError::Lost { .. }));
         let restored = match is_refused {

@@ -15,12 +15,13 @@ pub use estimates::Estimate;
 pub use found::Found;
 
 use crate::order::orders;
-use crate::{Device, Event, FleetConfigError, FleetError};
+use crate::{Device, Event, FleetConfigError, FleetError, ProviderError};
 use account_orders::AccountOrders;
 use mesoform_cluster::{ClusterSpec, RunEvent, RunObserver};
 use mesoform_inventory::Inventory;
 use state_file::{FleetState, StateFile};
 use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The hosts of an inventory that are machines of providers.
 pub struct Fleet {
@@ -29,6 +30,7 @@ pub struct Fleet {
     file: StateFile,
     timing: Timing,
     accounts: Vec<AccountOrders>,
+    has_changed_machines: AtomicBool,
 }
 
 impl Fleet {
@@ -54,7 +56,7 @@ impl Fleet {
             }
         }
         let (spec, file) = (spec.clone(), StateFile::in_dir(&spec.state_dir));
-        let fleet = Self { spec, file, timing, accounts };
+        let fleet = Self { spec, file, timing, accounts, has_changed_machines: false.into() };
         Ok((!fleet.accounts.is_empty()).then_some(fleet))
     }
 
@@ -71,6 +73,22 @@ impl Fleet {
             found.add(index, &hosts, devices);
         }
         Ok(found)
+    }
+
+    /// Whether earlier calls may have created, changed or deleted a machine. A later error does not tell this.
+    pub fn has_changed_machines(&self) -> bool {
+        self.has_changed_machines.load(Ordering::Relaxed)
+    }
+
+    fn record_change(&self) {
+        self.has_changed_machines.store(true, Ordering::Relaxed);
+    }
+
+    /// Records a change, unless the provider has refused the request with this result.
+    fn record_result(&self, result: &Result<(), ProviderError>) {
+        if result.as_ref().err().is_none_or(ProviderError::may_have_changed_machines) {
+            self.record_change();
+        }
     }
 
     /// The hosts of the inventory with a provider.

@@ -7,7 +7,7 @@ use super::state_file::{self, FleetState};
 use super::{Fleet, Found, report};
 use crate::order::Order;
 use crate::setup::SetupDocuments;
-use crate::{FleetError, ProviderError, login};
+use crate::{FleetError, NewDevice, ProviderError, login};
 use futures::StreamExt as _;
 use mesoform_artifact::NamedBinaries;
 use mesoform_cluster::{RunEvent, RunObserver};
@@ -41,18 +41,15 @@ impl Fleet {
         }
         // An interrupted run may have ordered machines from any of the accounts.
         let interrupted = state.time_since_interruption();
-        let begin = Some(jiff::Timestamp::now());
         for account in &self.accounts {
             let creation = Creation::new(self.timing, interrupted);
-            let created =
-                self.create_in_account(account, creation, binaries, &mut state, observer).await;
-            created.map_err(|error| after_order(error, state.unconfirmed_order >= begin))?;
+            self.create_in_account(account, creation, binaries, &mut state, observer).await?;
         }
-        let has_ordered = state.unconfirmed_order >= begin;
-        if state.unconfirmed_order.take().is_some() {
+        if state.unconfirmed_order.is_some() {
+            state.end_orders();
             self.file.write(&state)?;
         }
-        self.wait(observer).await.map_err(|error| after_order(error, has_ordered))
+        self.wait(observer).await
     }
 
     async fn create_in_account(
@@ -73,7 +70,7 @@ impl Fleet {
             let mut step = creation.next(missing.is_empty(), begin.elapsed());
             let needs_empty_queue = matches!(step, Step::Create | Step::NotListed);
             if needs_empty_queue && !std::mem::take(&mut queue_was_empty) {
-                if !account.is_queued(&missing, &state.id, state.unconfirmed_order).await? {
+                if !account.is_queued(&missing, state).await? {
                     // The provider may have created the machines after it had returned the list, so list them again.
                     queue_was_empty = true;
                     continue;
@@ -98,11 +95,11 @@ impl Fleet {
                         SetupDocuments::for_orders(&self.spec, &missing, binaries, observer);
                     let orders = account.complete(&missing, &state.id, setup.await?.as_ref())?;
                     // After an interruption here, the next run first waits for these machines.
-                    state.unconfirmed_order = Some(jiff::Timestamp::now());
+                    let earlier_ids = state.begin_order();
                     self.file.write(state)?;
                     let text = format!("ordered from {}", account.kind.service());
                     missing.iter().for_each(|order| report(observer, &order.host, text.clone()));
-                    match account.provider.create(&orders).await {
+                    match self.order(account, &orders, earlier_ids, state).await {
                         Ok(()) => {
                             creation.accepted(begin.elapsed());
                             lost_response = None;
@@ -115,7 +112,7 @@ impl Fleet {
                             lost_response = Some(error);
                         }
                         Err(error) => {
-                            state.unconfirmed_order = None;
+                            state.end_orders();
                             self.file.write(state)?;
                             return Err(self.name_missing(account, &state.id, error).await);
                         }
@@ -123,6 +120,24 @@ impl Fleet {
                 }
             }
         }
+    }
+
+    /// Sends an order, and adds its ids to the state as soon as the provider tells them.
+    async fn order(
+        &self,
+        account: &AccountOrders,
+        devices: &[NewDevice],
+        earlier_ids: Option<Vec<String>>,
+        state: &mut FleetState,
+    ) -> Result<(), ProviderError> {
+        let mut record_ids = |ids: Vec<String>| {
+            state.order_ids = earlier_ids.clone().map(|earlier| [earlier, ids].concat());
+            // Without the ids, the next run recognises the order by its time.
+            let _ = self.file.write(state);
+        };
+        let result = account.provider.create(devices, &mut record_ids).await;
+        self.record_result(&result);
+        result
     }
 
     /// Adds the hosts without a machine to the error of an order that was carried out in part.
@@ -218,6 +233,7 @@ impl Fleet {
             Some((host, provider, order.sets_itself_up, device, connections.get(host)?))
         });
         let logins = new.map(|(host, provider, sets_itself_up, device, options)| async move {
+            self.record_change();
             let done = login::first_login(&**provider, device, options, sets_itself_up, observer);
             done.await.map_err(|error| match error {
                 FleetError::Provider(_) => error.on_host(host),
@@ -228,14 +244,6 @@ impl Fleet {
             futures::stream::iter(logins).buffer_unordered(MAX_LOGINS).collect().await;
         FleetError::combine(results)?;
         self.find().await
-    }
-}
-
-/// An error of a provider means that nothing was changed, unless this run has ordered machines before.
-fn after_order(error: FleetError, has_ordered: bool) -> FleetError {
-    match error {
-        FleetError::Provider(_) if has_ordered => FleetError::Failed(error.to_string()),
-        error => error,
     }
 }
 

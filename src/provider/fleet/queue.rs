@@ -1,33 +1,31 @@
 //! Decides whether an order that the provider still works on belongs to the cluster. No IO.
 
+use super::state_file::FleetState;
 use crate::{NewDevice, QueuedOrder};
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 
 /// How much the clocks of the operator and the provider may differ.
 const MAX_CLOCK_DIFFERENCE: SignedDuration = SignedDuration::from_mins(10);
 
-/// Whether the order may create one of the `missing` machines. `since`: when the cluster's last order was sent, if its
-/// result is unknown.
-pub(super) fn may_create(
-    order: &QueuedOrder,
-    missing: &[&NewDevice],
-    cluster_id: &str,
-    since: Option<Timestamp>,
-) -> bool {
+/// Whether the order may create one of the `missing` machines.
+pub(super) fn may_create(order: &QueuedOrder, missing: &[&NewDevice], state: &FleetState) -> bool {
     if let Some(labels) = &order.labels {
         let is_same = |device: &&NewDevice| {
             (&device.labels.cluster, &device.labels.host) == (&labels.cluster, &labels.host)
         };
-        return labels.cluster_id == cluster_id && missing.iter().any(is_same);
+        return labels.cluster_id == state.id && missing.iter().any(is_same);
     }
     if let Some(hostname) = &order.hostname {
         return missing.iter().any(|device| device.hostname == *hostname);
     }
     // The published API of Equinix Metal describes no machine before it exists.
+    if let (Some(id), Some(ids)) = (&order.id, &state.order_ids) {
+        return ids.contains(id);
+    }
     let is_later = |since| {
         order.created.is_none_or(|created| created.duration_until(since) <= MAX_CLOCK_DIFFERENCE)
     };
-    since.is_some_and(is_later)
+    state.unconfirmed_order.is_some_and(is_later)
 }
 
 #[cfg(test)]
@@ -56,7 +54,9 @@ mod tests {
             purchase: Purchase::OnDemand,
             ends: None,
         };
-        may_create(order, &[&device], ID, since.map(|time| time.parse().unwrap()))
+        let unconfirmed_order = since.map(|time| time.parse().unwrap());
+        let state = FleetState { id: ID.to_owned(), unconfirmed_order, order_ids: None };
+        may_create(order, &[&device], &state)
     }
 
     #[test]
@@ -69,7 +69,7 @@ mod tests {
             (Labels::default(), false),
         ] {
             let hostname = Some("m1".to_owned());
-            let order = QueuedOrder { labels: Some(labels), hostname, created: None };
+            let order = QueuedOrder { labels: Some(labels), hostname, ..QueuedOrder::default() };
             assert_eq!(may_create_m1(&order, Some("2026-01-01T00:00:00Z")), expected, "{order:?}");
         }
         for (hostname, expected) in [("m1", true), ("m2", false)] {

@@ -1,5 +1,5 @@
-//! `machines.json` in the operator's folder: the cluster id in the machines' labels, and when the last incomplete order
-//! was sent.
+//! `machines.json` in the operator's folder: the cluster id in the machines' labels, and the orders whose result is
+//! unknown.
 
 use crate::FleetError;
 use jiff::{SignedDuration, Timestamp};
@@ -26,9 +26,27 @@ pub(super) struct FleetState {
     /// When machines were ordered; removed when the result is known.
     #[serde(rename = "creating", default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed_order: Option<Timestamp>,
+    /// The provider's ids of all orders whose result is unknown. `None` if a response has not arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub order_ids: Option<Vec<String>>,
 }
 
 impl FleetState {
+    /// Records an order before it is sent. Returns the ids of the earlier orders whose result is unknown, or `None` if
+    /// some of these ids are unknown.
+    pub fn begin_order(&mut self) -> Option<Vec<String>> {
+        let earlier = self.order_ids.take();
+        match self.unconfirmed_order.replace(Timestamp::now()) {
+            Some(_) => earlier,
+            None => Some(Vec::new()),
+        }
+    }
+
+    /// Records that the results of all orders are known.
+    pub fn end_orders(&mut self) {
+        (self.unconfirmed_order, self.order_ids) = (None, None);
+    }
+
     /// How long ago a run was interrupted while it ordered machines. Zero if the clock was set back since.
     pub fn time_since_interruption(&self) -> Option<Duration> {
         let since = self.unconfirmed_order?.duration_until(Timestamp::now());
@@ -77,9 +95,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn ids_of_orders_are_unknown_after_a_lost_response() {
+        let mut state = FleetState::default();
+        assert_eq!(state.begin_order(), Some(Vec::new()));
+        state.order_ids = Some(vec!["first".to_owned()]);
+        assert_eq!(state.begin_order(), Some(vec!["first".to_owned()]));
+        assert_eq!(state.begin_order(), None, "the second order got no response");
+        state.end_orders();
+        assert_eq!(state.begin_order(), Some(Vec::new()));
+    }
+
+    #[test]
     fn order_is_recent_if_the_clock_was_set_back() {
         let ordered = Timestamp::now() + SignedDuration::from_hours(1);
-        let state = FleetState { id: String::new(), unconfirmed_order: Some(ordered) };
+        let state = FleetState { unconfirmed_order: Some(ordered), ..FleetState::default() };
         assert_eq!(state.time_since_interruption(), Some(Duration::ZERO));
     }
 }

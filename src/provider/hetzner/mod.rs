@@ -9,8 +9,8 @@ pub(crate) use cures::CURES;
 
 use crate::http::Call;
 use crate::{
-    Action, Capabilities, Client, Device, Event, Labels, NewDevice, Provider, ProviderError,
-    ProviderFuture, QueuedOrder,
+    Action, Capabilities, Client, Device, Event, Labels, NewDevice, OnAccepted, Provider,
+    ProviderError, ProviderFuture, QueuedOrder,
 };
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -43,6 +43,20 @@ impl Hetzner {
     ) -> Result<Vec<Value>, ProviderError> {
         let query = [query, &[("per_page", PER_PAGE)]].concat();
         self.client.pages(path, &query, name, read::page).await
+    }
+
+    /// Returns the response. `known`: the keys of the previous server, and their ids.
+    async fn create_one<'d>(
+        &self,
+        device: &'d NewDevice,
+        known: &mut (&'d [String], Vec<u64>),
+    ) -> Result<Value, ProviderError> {
+        // Most servers have the same keys.
+        if known.0 != device.keys {
+            *known = (&device.keys, self.add_missing_keys(&device.keys).await?);
+        }
+        let body = write::server(device, &known.1);
+        self.client.call(Call::post("/servers", Some(&body))).await
     }
 
     async fn server_action(
@@ -121,23 +135,29 @@ impl Provider for Hetzner {
     }
 
     /// Sends one request per server. Names are unique in a project, so a repeated request creates no second server.
-    fn create<'a>(&'a self, devices: &'a [NewDevice]) -> ProviderFuture<'a, ()> {
+    fn create<'a>(
+        &'a self,
+        devices: &'a [NewDevice],
+        on_accepted: OnAccepted<'a>,
+    ) -> ProviderFuture<'a, ()> {
         Box::pin(async move {
-            // The keys of the previous server, and their ids.
-            let mut known: (&[String], Vec<u64>) = (&[], Vec::new());
-            let mut actions = Vec::new();
+            let mut keys: (&[String], Vec<u64>) = (&[], Vec::new());
+            let mut responses = Vec::new();
             for device in devices {
-                // Most servers have the same keys.
-                if known.0 != device.keys {
-                    known = (&device.keys, self.add_missing_keys(&device.keys).await?);
+                match self.create_one(device, &mut keys).await {
+                    Err(error) if !responses.is_empty() => {
+                        return Err(self.client.incomplete(error));
+                    }
+                    response => responses.push(response?),
                 }
-                let body = write::server(device, &known.1);
-                let response = self.client.call(Call::post("/servers", Some(&body))).await?;
-                actions.push(response["action"].clone());
+            }
+            let id = |response: &Value| Some(response["server"]["id"].as_u64()?.to_string());
+            if let Some(ids) = responses.iter().map(id).collect::<Option<Vec<String>>>() {
+                on_accepted(ids);
             }
             let mut causes = Vec::new();
-            for (device, action) in devices.iter().zip(&actions) {
-                let cause = self.wait_for_action(action).await?;
+            for (device, response) in devices.iter().zip(&responses) {
+                let cause = self.wait_for_action(&response["action"]).await?;
                 causes.extend(cause.map(|cause| format!("{}: {cause}", device.labels.host)));
             }
             if causes.is_empty() {
@@ -149,7 +169,7 @@ impl Provider for Hetzner {
         })
     }
 
-    /// Each server is created by an action.
+    /// Each server is created by an action. The id of an order is that of its server.
     fn queued_orders(&self) -> ProviderFuture<'_, Vec<QueuedOrder>> {
         Box::pin(async move {
             let running =
@@ -157,12 +177,13 @@ impl Provider for Hetzner {
             let servers: Vec<_> = running.iter().flat_map(read::created_servers).collect();
             let mut orders = Vec::new();
             for (created, server) in servers {
-                let labels = match self.get(&server.to_string()).await {
+                let id = server.to_string();
+                let labels = match self.get(&id).await {
                     Ok(device) => Some(device.labels),
                     Err(error) if error.is_missing() => None,
                     Err(error) => return Err(error),
                 };
-                orders.push(QueuedOrder { created, labels, hostname: None });
+                orders.push(QueuedOrder { id: Some(id), created, labels, hostname: None });
             }
             Ok(orders)
         })

@@ -130,6 +130,18 @@ impl Client {
         ProviderError::Lost { service, request, cause }
     }
 
+    /// Converts an error that came after the provider had accepted other machines of the same order.
+    pub(crate) fn incomplete(&self, error: ProviderError) -> ProviderError {
+        let (cause, cure) = match error {
+            ProviderError::Lost { .. } => return error,
+            ProviderError::Refused { status, cause, cure, .. } => {
+                (format!("{cause} (HTTP {status})"), cure)
+            }
+            error => (error.to_string(), None),
+        };
+        ProviderError::NotCreated { service: self.service(), cause, cure }
+    }
+
     /// What the operator can do about an error that the provider reports after it has accepted a request.
     pub(crate) fn cure(&self, cause: &str) -> Option<&'static str> {
         cure::for_cause(self.endpoint.cures, cause)
@@ -152,7 +164,7 @@ impl Client {
         let body =
             body(response).await.map_err(|cause| (AttemptFailure::Lost, self.lost(call, cause)))?;
         if !status.is_success() {
-            let cause = cause(status, &body);
+            let cause = cause(status, self.without_token(&body).as_bytes());
             // The API answers 503 if it has no free hardware. Other 5xx can come from a proxy, and the API may still carry
             // out the request.
             let is_refused = status == StatusCode::SERVICE_UNAVAILABLE && is_from_api(&body);
@@ -174,6 +186,15 @@ impl Client {
             Err(_) if !call.idempotent => Ok(Value::Null),
             read => read.map_err(|error| self.malformed(&call.name(), &error.to_string())),
         })
+    }
+
+    /// The error of a service or a proxy may repeat the headers of the request.
+    fn without_token(&self, body: &[u8]) -> String {
+        let text = String::from_utf8_lossy(body);
+        match self.endpoint.token.expose() {
+            "" => text.into_owned(),
+            token => text.replace(token, "(token)"),
+        }
     }
 
     fn url(&self, call: &Call<'_>) -> String {

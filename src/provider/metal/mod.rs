@@ -8,8 +8,8 @@ pub(crate) use cures::CURES;
 
 use crate::http::Call;
 use crate::{
-    Action, Capabilities, Client, Device, Event, Labels, NewDevice, Provider, ProviderError,
-    ProviderFuture, Purchase, QueuedOrder,
+    Action, Capabilities, Client, Device, Event, Labels, NewDevice, OnAccepted, Provider,
+    ProviderError, ProviderFuture, Purchase, QueuedOrder,
 };
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -50,8 +50,28 @@ impl Metal {
         self.client.call(Call::post(&path, Some(&body))).await.map(drop)
     }
 
+    /// Sends one request per machine. These requests create no batches.
+    async fn create_each(
+        &self,
+        devices: &[NewDevice],
+        on_accepted: OnAccepted<'_>,
+    ) -> Result<(), ProviderError> {
+        for (index, device) in devices.iter().enumerate() {
+            match self.create_one(device).await {
+                Err(error) if index > 0 => return Err(self.client.incomplete(error)),
+                result => result?,
+            }
+        }
+        on_accepted(Vec::new());
+        Ok(())
+    }
+
     /// Sends one request with a batch per machine, since machines of a batch have the same tags and user-data.
-    async fn create_batch(&self, devices: &[NewDevice]) -> Result<(), ProviderError> {
+    async fn create_batch(
+        &self,
+        devices: &[NewDevice],
+        on_accepted: OnAccepted<'_>,
+    ) -> Result<(), ProviderError> {
         let path = format!("/projects/{}/devices/batch", self.project);
         let batch = |device| {
             let mut body = write::device(device);
@@ -63,6 +83,9 @@ impl Metal {
         let response = self.client.call(Call::post(&path, Some(&body))).await?;
         let batches = response["batches"].as_array().into_iter().flatten();
         let ids: Vec<String> = batches.filter_map(|batch| read::text(batch, "id")).collect();
+        if ids.len() == devices.len() {
+            on_accepted(ids.clone());
+        }
         let (begin, mut causes, mut all_ended) = (Instant::now(), Vec::new(), true);
         for id in ids {
             let errors = self.wait_for_batch(&id, begin).await;
@@ -148,22 +171,20 @@ impl Provider for Metal {
         })
     }
 
-    fn create<'a>(&'a self, devices: &'a [NewDevice]) -> ProviderFuture<'a, ()> {
+    fn create<'a>(
+        &'a self,
+        devices: &'a [NewDevice],
+        on_accepted: OnAccepted<'a>,
+    ) -> ProviderFuture<'a, ()> {
         Box::pin(async move {
-            match devices {
-                [] => Ok(()),
-                [one] => self.create_one(one).await,
-                several => match self.create_batch(several).await {
+            if devices.len() > 1 {
+                match self.create_batch(devices, &mut *on_accepted).await {
                     // Some compatible services have no batches.
-                    Err(ProviderError::Refused { status: 404 | 405, .. }) => {
-                        for device in several {
-                            self.create_one(device).await?;
-                        }
-                        Ok(())
-                    }
-                    result => result,
-                },
+                    Err(ProviderError::Refused { status: 404 | 405, .. }) => {}
+                    result => return result,
+                }
             }
+            self.create_each(devices, on_accepted).await
         })
     }
 

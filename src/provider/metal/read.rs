@@ -57,6 +57,7 @@ pub(super) fn queued_order(batch: &Value) -> Option<QueuedOrder> {
     // These fields are not in the published API, but compatible services may repeat the order.
     let has_tags = batch["tags"].as_array().is_some_and(|tags| !tags.is_empty());
     Some(QueuedOrder {
+        id: text(batch, "id"),
         created: time(batch, "created_at"),
         labels: has_tags.then(|| tags(batch).0),
         hostname: batch["hostnames"][0].as_str().map(str::to_owned),

@@ -1,8 +1,10 @@
 //! Hosts that are machines of a cloud provider, with a fake of its API on loopback. No command contacts a host.
 
-use crate::kit::{CommandOutput, Folder, HOST_FAILED, REFUSED};
-use mesoform_tests::clouds::{ApiFault, Metal};
+use crate::kit::{CommandOutput, Folder, HOST_FAILED, REFUSED, UNREACHABLE};
+use mesoform_tests::clouds::{ApiFault, Hetzner, Metal};
 use mesoform_tests::eventually;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -12,15 +14,37 @@ const CLUSTER_ID: &str = "0123456789ab";
 /// The public SSH key of the operator, which is also used as host key.
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILIG2T/B0l0gaqj3puu510tu9N1OkQ4znY3LYuEm5zCF ann";
+/// Lets each SSH connection fail without using the network. After this message, the connection is not tried again.
+const NO_SSH: &str =
+    r#"ansible_ssh_common_args='-F none -o "ProxyCommand=echo Permission denied >&2"'"#;
+const TOKEN_VARIABLES: [&str; 3] = ["METAL_AUTH_TOKEN", "PACKET_AUTH_TOKEN", "HCLOUD_TOKEN"];
 
 /// An operator's folder with a cluster of three hosts.
 fn operator(metal: &Metal) -> Folder {
     let (url, project) = (metal.url(), Metal::PROJECT);
-    let folder = Folder::with_binaries(&format!(
+    operator_with(&format!(
         "[masters]\nm[1:3]\n[all:vars]\nmesoform_provider=metal\nmesoform_metal_url={url}\n\
          mesoform_metal_project={project}\nmesoform_metal_plan=c3.small.x86\nmesoform_metal_os=debian_12\n\
-         mesoform_metal_metadata_url={url}\nmesoform_authorized_keys=key.pub\n"
-    ));
+         mesoform_metal_metadata_url={url}\n"
+    ))
+}
+
+/// An operator's folder with the example inventory for Hetzner Cloud.
+fn hetzner_operator(hetzner: &Hetzner) -> Folder {
+    let example = without_key(include_str!("../../../../inventories/hetzner.ini"));
+    operator_with(&format!("{example}mesoform_hetzner_url={}\n", hetzner.url()))
+}
+
+/// The examples name a private key in the user's home folder.
+fn without_key(example: &str) -> String {
+    let lines = example.lines().filter(|line| !line.starts_with("ansible_ssh_private_key_file"));
+    lines.flat_map(|line| [line, "\n"]).collect()
+}
+
+/// `inventory` must end in the section `[all:vars]`.
+fn operator_with(inventory: &str) -> Folder {
+    let folder =
+        Folder::with_binaries(&format!("{inventory}mesoform_authorized_keys=key.pub\n{NO_SSH}\n"));
     folder.write("key.pub", KEY.as_bytes());
     std::fs::create_dir_all(folder.path().join(".mesoform/hosts")).unwrap();
     let state = format!("{{\"id\":\"{CLUSTER_ID}\"}}");
@@ -29,8 +53,29 @@ fn operator(metal: &Metal) -> Folder {
 }
 
 fn call(folder: &Folder, line: &str) -> CommandOutput {
-    let mut command = folder.command(&format!("{line} -i hosts.ini"));
-    CommandOutput::of(command.env("METAL_AUTH_TOKEN", Metal::TOKEN))
+    let tokens = [("METAL_AUTH_TOKEN", Metal::TOKEN), ("HCLOUD_TOKEN", Hetzner::TOKEN)];
+    call_with_tokens(folder, &format!("{line} -i hosts.ini"), &tokens)
+}
+
+/// Runs a command with no other tokens in its environment than these.
+fn call_with_tokens(folder: &Folder, line: &str, tokens: &[(&str, &str)]) -> CommandOutput {
+    let mut command = folder.command(line);
+    for variable in TOKEN_VARIABLES {
+        command.env_remove(variable);
+    }
+    let result = CommandOutput::of(command.envs(tokens.iter().copied()));
+    for (_, token) in tokens.iter().filter(|(_, token)| !token.trim().is_empty()) {
+        let output = format!("{}{}", result.stdout, result.stderr);
+        assert!(!output.contains(token.trim()), "the token was printed: {result:?}");
+    }
+    result
+}
+
+/// Checks that a run has ended with this cause, and has named the machines of these hosts.
+#[track_caller]
+fn expect_costs(result: &CommandOutput, cause: &str, hosts: &str) {
+    let costs = format!("these machines exist and cost money: {hosts};");
+    assert!(result.stderr.contains(cause) && result.stderr.contains(&costs), "{result:?}");
 }
 
 /// Host, state and address of each machine.
@@ -214,12 +259,195 @@ fn failed_machine_is_reported_and_replaced() {
     }
     // Ends the run after the machine was replaced, and before a host is contacted.
     metal.inject("PUT", ApiFault::Error(422, r#"{"errors":["no more tags"]}"#));
-    let stopped = call(&folder, "up --replace-failed").expect_code(REFUSED);
-    assert!(stopped.stderr.contains("no more tags"), "{stopped:?}");
+    let stopped = call(&folder, "up --replace-failed").expect_code(HOST_FAILED);
+    expect_costs(&stopped, "no more tags", "m1, m2, m3");
     assert_eq!(
         list(&folder),
         ["m1 active 192.0.2.1", "m2 active 192.0.2.3", "m3 active 192.0.2.2"]
     );
+}
+
+#[test]
+fn refusal_of_the_first_order_changes_nothing() {
+    let hetzner = Hetzner::on_loopback();
+    hetzner.set_quota(0);
+    let refused = call(&hetzner_operator(&hetzner), "up").expect_code(REFUSED);
+    assert!(refused.stderr.contains("server limit exceeded"), "{refused:?}");
+    assert!(!refused.stderr.contains("cost money"), "{refused:?}");
+    assert!(hetzner.names().is_empty());
+}
+
+#[test]
+fn refusal_of_a_later_server_names_the_earlier_ones() {
+    let hetzner = Hetzner::on_loopback();
+    hetzner.set_quota(2);
+    let failed = call(&hetzner_operator(&hetzner), "up").expect_code(HOST_FAILED);
+    expect_costs(
+        &failed,
+        "m3: Hetzner Cloud could not create all machines: server limit",
+        "m1, m2",
+    );
+    assert!(failed.stderr.contains("ask Hetzner for a higher limit"), "{failed:?}");
+    assert_eq!(hetzner.names(), ["hosts-m1", "hosts-m2"]);
+}
+
+#[test]
+fn refusal_of_a_later_machine_names_the_earlier_ones() {
+    let metal = Metal::on_loopback();
+    // The service has no batches.
+    metal.inject("POST", ApiFault::Error(404, r#"{"errors":["Not found"]}"#));
+    metal.set_quota(1);
+    let failed = call(&operator(&metal), "up").expect_code(HOST_FAILED);
+    expect_costs(
+        &failed,
+        "m2, m3: Equinix Metal could not create all machines: Device quota",
+        "m1",
+    );
+}
+
+#[test]
+fn refusal_of_another_account_names_the_machines_of_the_first() {
+    let (metal, other) = (Metal::on_loopback(), Metal::on_loopback());
+    let folder = operator(&metal);
+    let hosts = format!("m[1:2]\nm3 mesoform_metal_url={}", other.url());
+    folder.write("hosts.ini", folder.read("hosts.ini").replace("m[1:3]", &hosts).as_bytes());
+    other.set_quota(0);
+    let failed = call(&folder, "up").expect_code(HOST_FAILED);
+    expect_costs(&failed, "Device quota exceeded", "m1, m2");
+}
+
+#[test]
+fn refused_replacement_fails_after_the_deletion() {
+    let metal = Metal::on_loopback();
+    let folder = operator(&metal);
+    metal.fail_next();
+    for host in ["m1", "m2", "m3"] {
+        metal.add(CLUSTER, CLUSTER_ID, host);
+    }
+    metal.set_quota(2);
+    let failed = call(&folder, "up --replace-failed").expect_code(HOST_FAILED);
+    expect_costs(&failed, "Device quota exceeded", "m2, m3");
+}
+
+#[test]
+fn errors_after_the_machines_run_name_them() {
+    for (options, code, cause) in [
+        (" -e mesoform_network=private", HOST_FAILED, "have no private address"),
+        (" -e mesoform_templates=templates", HOST_FAILED, "wrong.j2"),
+        ("", UNREACHABLE, "3 hosts could not be reached"),
+    ] {
+        let metal = Metal::on_loopback();
+        let folder = operator(&metal);
+        metal.report_host_keys(KEY);
+        metal.install_at_once();
+        std::fs::create_dir(folder.path().join("templates")).unwrap();
+        folder.write("templates/wrong.j2", b"{% if");
+        let failed = call(&folder, &format!("up{options}")).expect_code(code);
+        expect_costs(&failed, cause, "m1, m2, m3");
+    }
+}
+
+#[test]
+fn missing_private_key_is_found_before_the_order() {
+    let metal = Metal::on_loopback();
+    let line = "up -e ansible_ssh_private_key_file=missing-key";
+    let refused = call(&operator(&metal), line).expect_code(REFUSED);
+    assert!(refused.stderr.contains("missing-key"), "{refused:?}");
+    assert!(metal.hostnames().is_empty());
+}
+
+#[test]
+fn command_that_changes_only_some_machines_fails() {
+    let busy = ApiFault::Error(422, r#"{"errors":["The device is busy"]}"#);
+    for (method, line, code) in [
+        ("POST", "hosts power off m1", REFUSED),
+        ("POST", "hosts power off m1 m2", HOST_FAILED),
+        ("DELETE", "hosts delete m1 m2 --yes", HOST_FAILED),
+        ("DELETE", "down --destroy --yes", HOST_FAILED),
+    ] {
+        let metal = Metal::on_loopback();
+        metal.add(CLUSTER, CLUSTER_ID, "m1");
+        metal.add(CLUSTER, CLUSTER_ID, "m2");
+        metal.inject(method, busy);
+        let result = call(&operator(&metal), line).expect_code(code);
+        assert!(result.stderr.contains("The device is busy"), "{line}: {result:?}");
+    }
+}
+
+#[test]
+fn example_inventory_orders_the_hosts_of_mesoform_count() {
+    let metal = Metal::on_loopback();
+    let example = without_key(include_str!("../../../../inventories/metal.ini"));
+    let (url, project) = (metal.url(), Metal::PROJECT);
+    let folder = operator_with(&example);
+    let up = format!(
+        "up -e mesoform_metal_url={url} -e mesoform_metal_metadata_url={url} -e mesoform_metal_project={project}"
+    );
+    metal.report_host_keys(KEY);
+    metal.install_at_once();
+    let result = call(&folder, &up).expect_code(UNREACHABLE);
+    assert!(result.stderr.contains("5 hosts could not be reached"), "{result:?}");
+    assert_eq!(metal.hostnames(), ["agents-1", "agents-2", "m1", "m2", "m3"]);
+
+    // Host names are not unique in a project.
+    metal.add(CLUSTER, "another cluster", "agents-3");
+    call(&folder, &format!("{up} -e mesoform_count=3")).expect_code(UNREACHABLE);
+    let all = ["agents-1", "agents-2", "agents-3", "agents-3", "m1", "m2", "m3"];
+    assert_eq!(metal.hostnames(), all);
+
+    let result = call(&folder, &up).expect_code(UNREACHABLE);
+    let surplus = "belong to no host of the inventory, and cost money: agents-3 (";
+    assert!(result.stderr.contains(surplus), "{result:?}");
+    assert_eq!(metal.hostnames(), all);
+}
+
+#[test]
+fn tokens_are_read_from_the_environment_or_a_file() {
+    let (metal, hetzner) = (Metal::on_loopback(), Hetzner::on_loopback());
+    let (at_metal, at_hetzner) = (operator(&metal), hetzner_operator(&hetzner));
+    let [new, old, hcloud] = TOKEN_VARIABLES;
+    let (with_newline, wrong) = (format!("{}\n", Metal::TOKEN), "wrong-secret");
+    for (folder, tokens, error) in [
+        (&at_metal, vec![(new, with_newline.as_str()), (old, wrong)], None),
+        (&at_metal, vec![(old, Metal::TOKEN)], None),
+        (&at_metal, vec![(new, ""), (old, Metal::TOKEN)], None),
+        (&at_metal, vec![(new, wrong)], Some("refuses the token (HTTP 401)")),
+        (&at_metal, vec![(hcloud, Metal::TOKEN)], Some("no token: set METAL_AUTH_TOKEN")),
+        (&at_hetzner, vec![(hcloud, Hetzner::TOKEN)], None),
+        (&at_hetzner, vec![(hcloud, wrong)], Some("refuses the token (HTTP 401)")),
+        (&at_hetzner, vec![(new, Hetzner::TOKEN)], Some("no token: set HCLOUD_TOKEN")),
+    ] {
+        let result = call_with_tokens(folder, "hosts list -i hosts.ini", &tokens);
+        assert_eq!(result.code, error.map_or(0, |_| REFUSED), "{tokens:?}: {result:?}");
+        assert!(error.is_none_or(|error| result.stderr.contains(error)), "{tokens:?}: {result:?}");
+    }
+
+    // The file has priority, and only its owner may read it.
+    at_metal.write("token", with_newline.as_bytes());
+    for (mode, code) in [(0o600, 0), (0o644, REFUSED)] {
+        let file = at_metal.path().join("token");
+        std::fs::set_permissions(file, Permissions::from_mode(mode)).unwrap();
+        let line = "hosts list -i hosts.ini -e mesoform_metal_token_file=token";
+        call_with_tokens(&at_metal, line, &[(new, wrong)]).expect_code(code);
+    }
+}
+
+/// Each load runs the scripts and lookups of the inventory.
+#[test]
+fn up_loads_the_inventory_again_only_for_the_addresses() {
+    let metal = Metal::on_loopback();
+    let folder = operator(&metal);
+    metal.report_host_keys(KEY);
+    metal.install_at_once();
+    let script = r#"#!/bin/sh
+echo "$1" >> "$0.calls"
+echo '{"_meta": {"hostvars": {}}}'
+"#;
+    folder.write("script", script.as_bytes());
+    std::fs::set_permissions(folder.path().join("script"), Permissions::from_mode(0o755)).unwrap();
+    let token = [("METAL_AUTH_TOKEN", Metal::TOKEN)];
+    call_with_tokens(&folder, "up -i hosts.ini -i script", &token).expect_code(UNREACHABLE);
+    assert_eq!(folder.read("script.calls"), "--list\n--list\n");
 }
 
 #[test]

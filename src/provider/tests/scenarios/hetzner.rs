@@ -32,6 +32,9 @@ async fn servers_are_created_once_changed_and_deleted() {
     let found = operator.create().await.unwrap();
     assert_eq!(hetzner.names(), NAMES);
     assert_eq!(hetzner.keys(), [KEY]);
+    let order = hetzner.order("cloud-m1");
+    let ordered = ["server_type", "location", "image"].map(|field| &order[field]);
+    assert_eq!(ordered, ["cx22", "fsn1", "debian-12"]);
     assert!(found.hosts().all(|(_, _, server)| server.tags == ["team=a"]));
     assert_eq!(operator.create().await.unwrap(), found);
     assert_eq!(hetzner.names(), NAMES);

@@ -2,6 +2,7 @@
 
 use crate::kit::{Operator, until};
 use crate::metal::{address_count, inventory, operator, operator_at};
+use mesoform_artifact::NamedBinaries;
 use mesoform_provider::FleetError;
 use mesoform_tests::clouds::{ApiFault, Metal, Prism};
 use std::time::Duration;
@@ -31,6 +32,46 @@ async fn machines_in_the_queue_of_the_provider_are_not_ordered_again() {
         () = create_machines => unreachable!("it waits for the run"),
     };
     assert_eq!(address_count(&found), 3);
+    assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
+}
+
+/// The API describes the order of another cluster only by its id and its time, which is the same.
+#[tokio::test]
+async fn orders_of_other_clusters_are_not_waited_for() {
+    let metal = Metal::on_loopback();
+    let mut operator = operator(&metal);
+    // A run that waits fails at once.
+    operator.timing.queue_limit = Duration::ZERO;
+    metal.hold_orders();
+    tokio::select! {
+        result = operator.create() => panic!("the run has ended: {result:?}"),
+        () = until(|| metal.order_was_polled()) => {}
+    }
+    operator.set_interrupted(LONG_AGO);
+    let queued = operator.fleet().check_queue().await;
+    assert!(matches!(queued, Err(FleetError::StillQueued { .. })), "{queued:?}");
+
+    metal.cancel_orders();
+    metal.add_order("m1");
+    operator.fleet().check_queue().await.unwrap();
+    assert_eq!(address_count(&operator.create().await.unwrap()), 3);
+    assert_eq!(metal.held_machines(), 1);
+}
+
+/// Without the response, the ids of the order are unknown.
+#[tokio::test]
+async fn queued_order_whose_response_was_lost_is_not_repeated() {
+    let metal = Metal::on_loopback();
+    let operator = operator(&metal);
+    metal.hold_orders();
+    metal.inject("POST", ApiFault::LostResponse);
+    let create_machines = async {
+        // The first request comes before the order.
+        until(|| metal.queue_requests() > 2).await;
+        metal.release_orders();
+    };
+    let (found, ()) = tokio::join!(operator.create(), create_machines);
+    assert_eq!(address_count(&found.unwrap()), 3);
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
 }
 
@@ -88,9 +129,9 @@ async fn error_of_the_last_order_is_reported() {
     assert!(metal.hostnames().is_empty());
 }
 
-/// The error must not be one of those that mean that nothing was changed.
+/// The error alone would mean that nothing was changed.
 #[tokio::test]
-async fn provider_that_does_not_answer_after_an_order_is_a_failure() {
+async fn order_counts_as_a_change_if_the_provider_then_does_not_answer() {
     let metal = Metal::on_loopback();
     let inventory = inventory(&metal.url()).replace("m[1:3]", "m1");
     let operator = Operator::with(&inventory, Metal::TOKEN);
@@ -101,9 +142,13 @@ async fn provider_that_does_not_answer_after_an_order_is_a_failure() {
     for _ in 0..operator.timing.retries.attempts {
         metal.inject("GET", ApiFault::LostResponse);
     }
-    let error = operator.create().await.unwrap_err();
+    let fleet = operator.fleet();
+    let found = fleet.find().await.unwrap();
+    assert!(!fleet.has_changed_machines());
+    let error =
+        fleet.create(&found, &NamedBinaries::default(), &operator.events).await.unwrap_err();
     assert_eq!(metal.hostnames(), ["m1"]);
-    assert!(matches!(error, FleetError::Failed(_)), "{error:?}");
+    assert!(fleet.has_changed_machines());
     assert!(error.to_string().contains("does not answer"), "{error}");
 }
 

@@ -1,4 +1,5 @@
 use crate::kit::{ACTIONS, KEY, Operator};
+use jiff::{SignedDuration, Timestamp};
 use mesoform_provider::{Action, Found};
 use mesoform_tests::clouds::{ApiFault, Metal, Prism};
 use std::time::Duration;
@@ -31,6 +32,7 @@ async fn missing_machines_are_created_once() {
     // This proxy refuses requests and responses that violate the published interface.
     let prism = Prism::before(&metal.url(), "metal/openapi3.yaml");
     let operator = operator_at(&prism.url());
+    let begin = Timestamp::now();
     let found = operator.create().await.unwrap();
     assert_eq!((address_count(&found), found.missing().len()), (3, 0));
     assert!(operator.events.contain("provisioning 40 %"));
@@ -39,12 +41,29 @@ async fn missing_machines_are_created_once() {
     assert_eq!(order["no_ssh_keys"], true);
     assert!(order["userdata"].as_str().unwrap().contains(KEY));
     assert!(order["tags"].as_array().unwrap().iter().any(|tag| tag == "team:a"));
-    assert!(order["termination_time"].is_string());
+    assert_eq!([&order["plan"], &order["operating_system"]], ["c3.small.x86", "debian_12"]);
+    let end: Timestamp = order["termination_time"].as_str().unwrap().parse().unwrap();
+    let ordered = end - SignedDuration::from_hours(8);
+    assert!((begin..=Timestamp::now()).contains(&ordered), "{end} is not 8 h after {begin}");
 
     assert_eq!(operator.create().await.unwrap(), found, "a second run changes nothing");
     assert_eq!(metal.hostnames().len(), 3);
     let (_, machine) = found.devices().next().unwrap();
     assert_eq!(operator.provider().get(&machine.id).await.unwrap(), *machine);
+}
+
+#[tokio::test]
+async fn each_host_may_have_its_own_system_and_termination_time() {
+    let metal = Metal::on_loopback();
+    let m2 = "m2 mesoform_metal_os=ubuntu_24_04 mesoform_metal_termination_time=2099-01-31T18:00:00+01:00";
+    let inventory = inventory(&metal.url())
+        .replace("mesoform_metal_termination_time=8h\n", "")
+        .replace("[agents]\n", &format!("[agents]\n{m2}\n"));
+    Operator::with(&inventory, Metal::TOKEN).create().await.unwrap();
+    let [m1, m2] = ["m1", "m2"].map(|host| metal.order(host));
+    assert_eq!([&m1["operating_system"], &m2["operating_system"]], ["debian_12", "ubuntu_24_04"]);
+    assert_eq!(m1.get("termination_time"), None);
+    assert_eq!(m2["termination_time"], "2099-01-31T17:00:00Z");
 }
 
 #[tokio::test]
@@ -291,4 +310,9 @@ async fn error_for_wrong_token_does_not_contain_it() {
     let error = operator.fleet().find().await.unwrap_err();
     let message = format!("{error} {error:?}");
     assert!(message.contains("METAL_AUTH_TOKEN") && !message.contains("wrong-secret"), "{message}");
+    // A service or a proxy may repeat the token.
+    metal.inject("GET", ApiFault::Error(401, r#"{"error":"wrong-secret has expired"}"#));
+    let error = operator.fleet().find().await.unwrap_err();
+    let message = format!("{error} {error:?}");
+    assert!(message.contains("has expired") && !message.contains("wrong-secret"), "{message}");
 }
