@@ -1,16 +1,21 @@
 //! `up` creates the hosts of a cluster at a simulated cloud provider. If it is killed meanwhile, the next `up`
 //! continues with the same hosts. `up` also sets reinstalled hosts up again, and `down --destroy` deletes all of them.
 //! After errors of the provider's API, `up` repeats its requests; if a machine fails, `up --replace-failed` creates
-//! another one. A cluster can also have existing hosts.
+//! another one. `up` replaces one-time host keys, and refuses a machine that has reported a wrong key. A cluster can also
+//! have existing hosts.
 
 use std::time::Duration;
 
 use mesoform_tests::clouds::{ApiFault, Hetzner, Metal, Prism};
 use mesoform_tests::{App, Cluster, Host, Rig, Task, eventually};
+use serde_json::{Value, json};
 
 const LIMIT: Duration = Duration::from_secs(100);
 const PORT: u16 = 4010;
 const PRISM_PORT: u16 = 4011;
+/// The host key of no host.
+const WRONG_KEY: &str =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILIG2T/B0l0gaqj3puu510tu9N1OkQ4znY3LYuEm5zCF";
 
 #[test]
 fn hosts_are_created() {
@@ -43,6 +48,11 @@ fn hosts_are_created() {
     cluster.up().expect_success().expect_no_output(Metal::TOKEN);
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
     rig.log("the cluster is up");
+    let has_one_time_key = |host| metal.order(host)["userdata"].to_string().contains("PRIVATE KEY");
+    assert_eq!(["m1", "m2", "m3"].map(has_one_time_key), [false, false, true]);
+    for host in &hosts {
+        expect_keys(&rig, &cluster, host, &metal.order(host.name())["userdata"]);
+    }
 
     let web = cluster.create_web("/web", 3);
     let tasks = web.expect_answers(3);
@@ -54,6 +64,7 @@ fn hosts_are_created() {
     // m2 reports its new host key, and m3 has its one-time key again.
     for host in &hosts[1..] {
         host_is_reinstalled(&cluster, host);
+        expect_keys(&rig, &cluster, host, &metal.order(host.name())["userdata"]);
         web.expect_answers(3);
         rig.log(&format!("{} was reinstalled", host.name()));
     }
@@ -73,6 +84,25 @@ fn hosts_are_created() {
     assert_eq!(metal.hostnames().len(), 3);
     cluster.run(&["down", "--destroy", "--yes"]).expect_success();
     assert!(metal.hostnames().is_empty() && !hosts.iter().any(|host| host.has_power()));
+}
+
+/// The host has a host key that is not in its user-data, and mesoform accepts no other one. Only the operator's key can
+/// log in.
+fn expect_keys(rig: &Rig, cluster: &Cluster<'_>, host: &Host, user_data: &Value) {
+    let name = host.name();
+    let without_comment =
+        |line: &str| line.split_whitespace().take(2).collect::<Vec<_>>().join(" ");
+    let key = host.run("ssh-keygen -y -f /etc/ssh/ssh_host_ed25519_key").expect_success();
+    let key = without_comment(key.text());
+    assert!(!user_data.as_str().unwrap().contains(&key), "{name} has its one-time key");
+    let machines = cluster.run(&["hosts", "list", "--output", "json"]).expect_success().events();
+    let machine = machines.iter().find(|machine| machine["host"] == name).unwrap();
+    assert_eq!(machine["host_keys"], json!([key]), "{name}");
+
+    let authorized = host.run("cat /root/.ssh/authorized_keys").expect_success();
+    let authorized: Vec<String> = authorized.text().lines().map(without_comment).collect();
+    let operator = std::fs::read_to_string(rig.key().with_extension("pub")).unwrap();
+    assert_eq!(authorized, [without_comment(&operator)], "{name}");
 }
 
 /// Only the provider knows the addresses of the hosts. `tasks` are the instances of `web`.
@@ -110,7 +140,8 @@ fn host_is_reinstalled(cluster: &Cluster<'_>, host: &Host) {
 #[test]
 fn hosts_are_created_despite_errors() {
     let Some(rig) = Rig::with_binary("hosts_are_created_despite_errors") else { return };
-    let metal = Metal::of_rig(&rig, PORT, &[rig.cloud_host("m1")]);
+    let host = rig.cloud_host("m1");
+    let metal = Metal::of_rig(&rig, PORT, std::slice::from_ref(&host));
     let (url, project) = (metal.url(), Metal::PROJECT);
     let cluster = rig.cluster_at_provider(
         Metal::TOKEN,
@@ -128,9 +159,19 @@ fn hosts_are_created_despite_errors() {
     rig.log("the failed machine was reported");
 
     metal.inject("POST", ApiFault::LostResponse);
-    let up = cluster.run(&["up", "--replace-failed"]).expect_success();
-    up.expect_output("was lost").expect_no_output(Metal::TOKEN);
+    metal.replace_next_reported_key(WRONG_KEY);
+    let up = cluster.run(&["up", "--replace-failed"]).expect_unreachable();
+    up.expect_output("was lost")
+        .expect_output("its labels at the cloud provider have another one")
+        .expect_output("these machines exist and cost money: m1;")
+        .expect_no_output(Metal::TOKEN);
     assert_eq!(metal.hostnames(), ["m1"]);
+    let log = host.run("journalctl -u ssh -o cat").expect_output("Server listening");
+    log.expect_no_output("Accepted");
+    rig.log("the wrong host key was refused");
+
+    cluster.run(&["hosts", "reinstall", "m1", "--yes"]).expect_success();
+    cluster.up().expect_success().expect_no_output(Metal::TOKEN);
     cluster.create_web("/web", 1).expect_answers(1);
     cluster.up().expect_success().expect_output("0 changes");
 }
@@ -138,7 +179,7 @@ fn hosts_are_created_despite_errors() {
 #[test]
 fn hosts_are_created_at_hetzner() {
     let Some(rig) = Rig::with_binary("hosts_are_created_at_hetzner") else { return };
-    let hosts = ["m1", "m2"].map(|name| rig.cloud_host(name));
+    let hosts = ["m1", "agents-1"].map(|name| rig.cloud_host(name));
     // The cluster also has a host that is not a machine of the provider.
     let existing = rig.host("h1");
     let hetzner = Hetzner::of_rig(&rig, PORT, &hosts);
@@ -146,7 +187,8 @@ fn hosts_are_created_at_hetzner() {
     let cluster = rig.cluster_at_provider(
         Hetzner::TOKEN,
         &format!(
-            "[masters]\nm1\n\n[agents]\nm[1:2]\nh1 ansible_host={}\n\n[all:vars]\nmesoform_provider=hetzner\n\
+            "[masters]\nm1\n\n[agents]\nm1\nh1 ansible_host={}\n\n[agents:vars]\nmesoform_count=1\n\n\
+             [all:vars]\nmesoform_provider=hetzner\n\
              mesoform_hetzner_url={}\nmesoform_hetzner_type=cx22\nmesoform_hetzner_location=fsn1\n\
              mesoform_hetzner_image=debian-12\nmesoform_hetzner_token_file=token\n",
             existing.address(),
@@ -154,6 +196,11 @@ fn hosts_are_created_at_hetzner() {
         ),
     );
     cluster.up().expect_success().expect_no_output(Hetzner::TOKEN);
+    assert_eq!(hetzner.names(), ["cloud-agents-1", "cloud-m1"]);
+    for host in &hosts {
+        let order = hetzner.order(&format!("cloud-{}", host.name()));
+        expect_keys(&rig, &cluster, host, &order["user_data"]);
+    }
     cluster.expect_healthy().expect_output("agents: 3 of 3");
     cluster.create_web("/web", 3).expect_answers(3);
     cluster.up().expect_success().expect_output("0 changes");
