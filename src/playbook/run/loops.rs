@@ -284,8 +284,11 @@ fn loop_result(mut results: Vec<Map<String, Value>>) -> Map<String, Value> {
     result.insert("results".into(), results.into_iter().map(Value::Object).collect());
     result.insert("skipped".into(), are_skipped.into());
     result.insert("changed".into(), is_changed.into());
-    result.insert("failed".into(), is_failed.into());
     result.insert("msg".into(), message.into());
+    // As in Ansible, only the items have `failed: false`.
+    if is_failed {
+        result.insert("failed".into(), true.into());
+    }
     if is_lost {
         result.insert("unreachable".into(), true.into());
     }
