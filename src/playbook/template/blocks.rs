@@ -1,5 +1,12 @@
 //! Blocks of templates: `{% … %}`.
 
+use minijinja::value::ValueKind;
+use minijinja::{Environment, Error, Value};
+use std::ops::Range;
+
+/// The function that returns the items of a text or an iterator as a list.
+const ITEMS: &str = "__mesoform_items";
+
 /// The marks at the beginning and end of blocks, variables and comments.
 #[derive(Debug, Clone, Copy)]
 pub struct Delimiters<'a> {
@@ -47,22 +54,80 @@ pub fn raw_length(block: &str, rest: &str, delimiters: Delimiters<'_>) -> usize 
     rest.match_indices(open).map(|(at, _)| at).find(is_end).unwrap_or(0)
 }
 
+pub fn add(environment: &mut Environment<'static>) {
+    environment.add_function(ITEMS, |value: Value| -> Result<Value, Error> {
+        match value.kind() {
+            ValueKind::String | ValueKind::Iterable => value.try_iter()?.checked().collect(),
+            _ => Ok(value),
+        }
+    });
+}
+
+/// Removes the colon in `for a in b:`, which Jinja2 allows as Python does.
+pub fn without_colon(block: &str) -> Option<String> {
+    let is_header = ["for", "if", "elif", "else", "macro"].contains(&statement(block));
+    let code = block[..end_of_code(block)].strip_suffix(':').filter(|_| is_header)?;
+    Some(format!("{code} {}", &block[code.len() + 1..]))
+}
+
 /// Puts brackets around lists such as `for name in 'a', 'b'`, which minijinja needs.
 pub fn with_brackets(block: &str) -> Option<String> {
-    let statement = block.trim_start_matches(['-', '+']).trim_start();
-    let is_loop = statement.starts_with("for ");
-    if !is_loop && !statement.starts_with("set ") {
-        return None;
-    }
-    let word = if is_loop { " in " } else { "=" };
-    let begin = block.find(word)? + word.len();
-    let value = &block[begin..];
-    let outside = outside(value);
-    let ends = |at: usize| [" if ", " recursive"].iter().any(|word| value[at..].starts_with(word));
-    let end = outside.iter().map(|(at, _)| *at).find(|at| is_loop && ends(*at));
-    let end = end.unwrap_or(value.trim_end_matches(['-', '+']).trim_end().len());
-    let is_list = outside.iter().any(|(at, c)| *c == ',' && *at < end);
-    is_list.then(|| format!("{}({}){}", &block[..begin], &value[..end], &value[end..]))
+    let value = match statement(block) {
+        "for" => items_of_loop(block)?,
+        "set" => block.find('=')? + 1..end_of_code(block),
+        _ => return None,
+    };
+    let is_list = outside(block.get(value.clone())?).iter().any(|(_, c)| *c == ',');
+    is_list.then(|| with_call(block, "", value))
+}
+
+/// Lets a loop run over a list. minijinja does not know the length of texts and of some iterators, so their loops would
+/// have no `loop.last`, `loop.length` and `loop.revindex`.
+pub fn with_known_length(block: &str) -> Option<String> {
+    let items = items_of_loop(block).filter(|_| statement(block) == "for")?;
+    Some(with_call(block, &format!(" {ITEMS}"), items))
+}
+
+/// The block with a call of a function around a part of it.
+fn with_call(block: &str, function: &str, Range { start, end }: Range<usize>) -> String {
+    format!("{}{function}({}){}", &block[..start], &block[start..end], &block[end..])
+}
+
+/// The first word of a block.
+fn statement(block: &str) -> &str {
+    let code = block.trim_start_matches(['-', '+']).trim_start();
+    code.split(|c| !is_word(c)).next().unwrap_or_default()
+}
+
+/// The position of the blanks and the `-` at the end of a block.
+fn end_of_code(block: &str) -> usize {
+    block.trim_end_matches(['-', '+']).trim_end().len()
+}
+
+/// The position of `b` in `for a in b if c`.
+fn items_of_loop(block: &str) -> Option<Range<usize>> {
+    let outside = outside(block);
+    let find = |words: &[&str], from: usize| {
+        let mut positions = outside.iter().map(|(at, _)| *at).filter(|at| *at >= from);
+        positions.find(|at| {
+            let (before, rest) = block.split_at(*at);
+            let word = rest.split(|c| !is_word(c)).next().unwrap_or_default();
+            // Attributes, filters and variables can have these names, too.
+            let follows_value = block[from..*at]
+                .trim_end()
+                .ends_with(|c| is_word(c) || matches!(c, ')' | ']' | '}' | '"' | '\'' | ','));
+            words.contains(&word) && !before.ends_with(is_word) && follows_value
+        })
+    };
+    let begin = find(&["in"], 0)? + "in".len();
+    let end = find(&["if", "recursive"], begin).unwrap_or_else(|| end_of_code(block));
+    let items = block.get(begin..end)?;
+    let begin = end - items.trim_start().len();
+    Some(begin..begin + items.trim().len())
+}
+
+pub fn is_word(c: char) -> bool {
+    c.is_alphanumeric() || c == '_'
 }
 
 /// The characters that are neither in strings nor in brackets, with their positions.

@@ -3,7 +3,7 @@
 use super::objects::ScopeHandle;
 use super::scope::ScopeData;
 use super::values::{OMIT, from_json, remove_omitted, to_json};
-use super::{filters, lookups, methods, mutable, tests, time};
+use super::{blocks, filters, lookups, methods, mutable, tests, time};
 use crate::Dialect;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Kwargs, Rest, ValueKind};
@@ -36,6 +36,7 @@ fn build(dialect: Dialect) -> Environment<'static> {
     filters::add(&mut environment, dialect);
     tests::add(&mut environment, dialect);
     lookups::add(&mut environment);
+    blocks::add(&mut environment);
     mutable::add(&mut environment);
     time::add(&mut environment);
     environment.add_function("cycler", |items: Rest<Value>| globals::cycler(items.to_vec()));

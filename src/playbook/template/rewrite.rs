@@ -1,6 +1,6 @@
 //! Rewrites code that minijinja reads differently from Jinja2 with Ansible and Python.
 
-use super::blocks::{Delimiters, raw_length};
+use super::blocks::{Delimiters, is_word, raw_length};
 use super::source::end_of_expression;
 
 /// Collections whose filters and tests are here under their short names.
@@ -79,10 +79,6 @@ fn needs_changes(source: &str) -> bool {
 fn has_short_default(source: &str) -> bool {
     let filters = source.split('|').skip(1).map(str::trim_start);
     filters.filter_map(|filter| filter.strip_prefix('d')).any(|rest| !rest.starts_with(is_word))
-}
-
-fn is_word(c: char) -> bool {
-    c.is_alphanumeric() || c == '_'
 }
 
 /// Removes the collections of filters and tests, replaces Python's `'…' % …`, and lets parents of a value be undefined

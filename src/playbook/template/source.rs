@@ -1,17 +1,21 @@
 //! Finds expressions in templates, and prepares templates for minijinja.
 
-use super::blocks::{Delimiters, map_blocks, raw_length, with_brackets};
+use super::blocks::{
+    Delimiters, map_blocks, raw_length, with_brackets, with_known_length, without_colon,
+};
 use super::{mutable, rewrite, subtraction};
 use crate::words::quote_after;
 
 /// Rewrites what minijinja reads differently from Jinja2 with Ansible: lists and mappings that templates change
-/// (`mutable`), lists without brackets (`with_brackets`), names of collections, Python's `%` and undefined parents
-/// (`rewrite`), and differences of times (`subtraction`).
+/// (`mutable`), colons, lists without brackets and the lengths of loops (`blocks`), names of collections, Python's `%` and
+/// undefined parents (`rewrite`), and differences of times (`subtraction`).
 pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
     let text = match text.contains(delimiters.block[0]) {
         true => {
             let text = mutable::rewritten(text, delimiters);
-            rewrite::template(&map_blocks(&text, delimiters, with_brackets), delimiters)
+            let text = map_blocks(&text, delimiters, without_colon);
+            let text = map_blocks(&text, delimiters, with_brackets);
+            rewrite::template(&map_blocks(&text, delimiters, with_known_length), delimiters)
         }
         false => rewrite::template(text, delimiters),
     };

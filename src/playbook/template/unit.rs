@@ -394,3 +394,38 @@ fn texts_have_the_methods_of_python() {
         assert!(scope.expression(code).is_err(), "{code}");
     }
 }
+
+#[test]
+fn all_loops_know_their_length() {
+    let vars = json!({"text": "aä", "l": ["a"], "d": {"a": 1, "ä": 2}, "recursive": {"if": "aä"}});
+    let scope = scope(vars, Dialect::Modern);
+    let body = "{{ c }}{{ loop.revindex }}/{{ loop.length }}{{ ',' if not loop.last }}";
+    for header in [
+        "c in text",
+        "c in 'aä'",
+        "c in(text)",
+        "c\nin\ttext ~ 'x'\nif c != 'x'",
+        "c in text recursive",
+        "c in recursive.if",
+        "c in absent.key | default(text)",
+        "c in text[:2]",
+        "c in l + ['ä']",
+        "c in 'a', 'ä'\nif c in text",
+        "c in d",
+        "c, n in d.items()",
+        "(c, n) in text | zip([1, 2, 3])",
+        "c in text:",
+    ] {
+        let text = format!("{{%- for {header} -%}}{body}{{% endfor %}}");
+        assert_eq!(scope.render(&json!(text)).unwrap(), "a2/2,ä1/2", "{header}");
+    }
+    let error = scope.render(&json!("{% for c in absent %}{% endfor %}")).unwrap_err();
+    assert!(error.to_string().contains("'absent' is undefined"), "{error}");
+}
+
+#[test]
+fn blocks_can_end_with_a_colon() {
+    let scope = scope(json!({"n": 2}), Dialect::Modern);
+    let text = "{% if n == 1: %}one{% elif n == 2:-%} two{% else: %}more{% endif %}";
+    assert_eq!(scope.render(&json!(text)).unwrap(), "two");
+}
