@@ -154,6 +154,7 @@ fn short_name(name: &str) -> Option<&str> {
     const COLLECTIONS: &[&str] = &[
         "ansible.builtin.",
         "ansible.legacy.",
+        "ansible.mysql.",
         "ansible.posix.",
         "community.crypto.",
         "community.docker.",

@@ -50,6 +50,10 @@ fn names_of_modules_are_unique() {
     let all: BTreeSet<&str> = names().collect();
     assert_eq!(all.len(), names().count());
     assert!(crate::find("ansible.builtin.copy").is_some() && crate::find("x.y.copy").is_none());
+    // This collection has moved.
+    for name in ["community.mysql.mysql_user", "ansible.mysql.mysql_user"] {
+        assert!(crate::find(name).is_some(), "{name}");
+    }
 }
 
 #[test]
