@@ -58,8 +58,8 @@ pub enum PlaybookError {
     NoModule { location: SourceLocation },
     #[error("{location}: {module}: {cause}")]
     Arguments { location: SourceLocation, module: String, cause: String },
-    #[error("{location}: '{name}' was not found; looked for {}", path_list(tried))]
-    NotFound { location: SourceLocation, name: String, tried: Vec<PathBuf> },
+    #[error("{location}: {what} was not found; looked for {}", path_list(tried))]
+    NotFound { location: SourceLocation, what: String, tried: Vec<PathBuf> },
     #[error("{location}: {cause}")]
     Other { location: SourceLocation, cause: String },
 }

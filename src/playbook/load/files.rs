@@ -93,8 +93,8 @@ impl Loader<'_> {
         match search(name, folders) {
             Ok(path) => Some(path),
             Err(tried) => {
-                let (location, name) = (location.clone(), name.to_owned());
-                self.errors.push(PlaybookError::NotFound { location, name, tried });
+                let (location, what) = (location.clone(), format!("'{name}'"));
+                self.errors.push(PlaybookError::NotFound { location, what, tried });
                 None
             }
         }

@@ -1,12 +1,13 @@
 //! Includes and imports. The files of `import_tasks` and `import_role` are read before the run. `include_tasks` and
-//! `include_role` become tasks, and their files are read during the run. The `include` of old versions means
+//! `include_role` become tasks, and their files are read during the run, and checked before it. The `include` of old versions means
 //! `include_tasks` if it has a loop or if its file is not known before the run, and else `import_tasks`.
 
 use super::call::WrittenCall;
 use super::keywords::{INHERITED, items_of, tags_of};
 use super::role_entry::RoleEntry;
-use super::{Builder, LoadOptions, Loader, MAX_DEPTH};
+use super::{Builder, LoadOptions, Loader, MAX_DEPTH, is_supported};
 use crate::model::{Context, Vars};
+use crate::template::is_template;
 use crate::words::RAW;
 use crate::yaml::{Entry, Node};
 use crate::{
@@ -63,6 +64,7 @@ impl Builder<'_, '_> {
                 self.build_task(node, entries, context, call, Action::Module(kind.to_owned()));
             task.name = task.name.or_else(|| is_role.then_some(title));
             task.outer = Some(Arc::new(context.clone()));
+            self.check_included(&task, &name);
             return vec![self.add_task(task)];
         }
         if has_loop {
@@ -98,6 +100,68 @@ impl Builder<'_, '_> {
                 Vec::new()
             }
         }
+    }
+
+    /// Reads what a task will include during the run, to find missing modules, wrong arguments and old syntax before any
+    /// host changes. Other errors wait for the run, since an earlier task may create or download the files.
+    fn check_included(&mut self, task: &Task, name: &str) {
+        let SourceLocation { file, line, column } = &task.location;
+        let place = (file.canonicalize().unwrap_or_default(), *line, *column);
+        let checked = self.loader.checked_includes.as_mut();
+        // A file can include itself.
+        if is_template(name) || !checked.is_some_and(|checked| checked.insert(place)) {
+            return;
+        }
+        let (program, own_modules) = (self.program.clone(), self.loader.own_modules.clone());
+        let first_error = self.loader.errors.len();
+        let context = context_of_included(task, self.loader);
+        match task.action.name() {
+            "include_role" => self.read_role_of_task(task, &task.args, &context),
+            _ => self.read_file_of_task(task, name, &context),
+        };
+        self.program = program;
+        // A role that may not run must not replace the modules of later tasks.
+        self.loader
+            .own_modules
+            .retain(|name, _| own_modules.contains_key(name) || !is_supported(name));
+        let may_be_left_out = !task.when.is_empty() || !task.is_selected || task.looped.is_some();
+        for error in self.loader.errors.split_off(first_error) {
+            use PlaybookError::{Arguments, Module, OwnModule};
+            match error {
+                Arguments { .. } | Module { .. } | OwnModule { .. } if may_be_left_out => {
+                    self.loader.warn_once(format!("{error}. Including this file fails"));
+                }
+                Arguments { .. } | Module { .. } | OwnModule { .. } => {
+                    self.loader.errors.push(error)
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Reads the file of a task `include_tasks`.
+    fn read_file_of_task(&mut self, task: &Task, name: &str, context: &Context) -> Vec<Step> {
+        let mut folders = self.task_folders(&task.location, context.role);
+        // As in Ansible, `include_tasks` in a subfolder of a role's tasks first looks in the folder above.
+        let beside = std::path::absolute(&folders[0]).unwrap_or_default();
+        if context.role.is_some() && beside.starts_with(&folders[1]) {
+            folders.swap(0, 1);
+        }
+        self.import_tasks(name, &folders, &task.location, context)
+    }
+
+    /// Reads the role of a task `include_role`.
+    fn read_role_of_task(
+        &mut self,
+        task: &Task,
+        args: &Map<String, Value>,
+        context: &Context,
+    ) -> Vec<Step> {
+        let name = args.get("name").map(text_of).unwrap_or_default();
+        let vars = task.own_vars().last().map(|vars| Value::Object((**vars).clone()));
+        let is_public = false;
+        let entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
+        self.read_included_role(entry, context)
     }
 
     /// Reads the role of a task `import_role`. `vars`: the task's own variables.
@@ -198,13 +262,7 @@ pub fn add_included_tasks(
     options: &LoadOptions,
 ) -> Result<usize, PlaybookErrors> {
     add_during_run(program, task, options, |builder, task, context| {
-        let mut folders = builder.task_folders(&task.location, context.role);
-        // As in Ansible, `include_tasks` in a subfolder of a role's tasks first looks in the folder above.
-        let beside = std::path::absolute(&folders[0]).unwrap_or_default();
-        if context.role.is_some() && beside.starts_with(&folders[1]) {
-            folders.swap(0, 1);
-        }
-        builder.import_tasks(name, &folders, &task.location, context)
+        builder.read_file_of_task(task, name, context)
     })
 }
 
@@ -219,11 +277,7 @@ pub fn add_included_role(
     options: &LoadOptions,
 ) -> Result<usize, PlaybookErrors> {
     add_during_run(program, task, options, |builder, task, context| {
-        let name = args.get("name").map(text_of).unwrap_or_default();
-        let vars = task.own_vars().last().map(|vars| Value::Object((**vars).clone()));
-        let is_public = false;
-        let entry = RoleEntry::included(name, args, task.location.clone(), vars, is_public);
-        builder.read_included_role(entry, context)
+        builder.read_role_of_task(task, args, context)
     })
 }
 
@@ -237,11 +291,9 @@ fn add_during_run(
     let mut loader = Loader::new(options);
     loader.playbook_dir = program.playbook_dir.clone();
     loader.find_own_modules(&program.playbook_dir.join("library"));
+    program.roles.iter().for_each(|role| loader.find_own_modules(&role.path.join("library")));
     let including = Arc::clone(&program.tasks[task]);
-    let mut context = including.outer.as_deref().cloned().unwrap_or_default();
-    // The task's own variables stay templates, since they may need variables of the included tasks.
-    context.params.extend(including.own_vars().iter().cloned());
-    apply_keywords(&including, &mut context, &mut loader);
+    let context = context_of_included(&including, &mut loader);
     let mut builder = Builder { loader: &mut loader, program: program.clone(), depth: 0 };
     let body = read(&mut builder, &including, &context);
     let block = builder.add_block(Block { body, ..Block::default() });
@@ -252,6 +304,15 @@ fn add_during_run(
     loader.fail_on_errors()?;
     *program = built;
     Ok(block)
+}
+
+/// What included tasks inherit.
+fn context_of_included(including: &Task, loader: &mut Loader<'_>) -> Context {
+    let mut context = including.outer.as_deref().cloned().unwrap_or_default();
+    // The task's own variables stay templates, since they may need variables of the included tasks.
+    context.params.extend(including.own_vars().iter().cloned());
+    apply_keywords(including, &mut context, loader);
+    context
 }
 
 /// Adds the keywords in the argument `apply` to the context of the included tasks.

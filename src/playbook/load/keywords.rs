@@ -32,8 +32,7 @@ pub const INHERITED: &[&str] = &[
 ];
 
 /// Keywords that have no effect in mesoform.
-const WITHOUT_EFFECT: &[&str] =
-    &["become_exe", "become_flags", "debugger", "first_available_file", "port"];
+const WITHOUT_EFFECT: &[&str] = &["become_exe", "become_flags", "debugger", "port"];
 
 /// Further keywords that plays, blocks and tasks have in common.
 pub const COMMON: &[&str] =

@@ -92,6 +92,7 @@ impl FromStr for Gathering {
 /// All errors, each with its location.
 pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, PlaybookErrors> {
     let mut loader = Loader::new(options);
+    loader.checked_includes = Some(BTreeSet::new());
     let mut plays = Vec::new();
     for file in files {
         loader.playbook_dir = files::folder_of(file);
@@ -141,6 +142,8 @@ pub(crate) struct Loader<'a> {
     replaced_modules: BTreeMap<String, PathBuf>,
     /// Names of modules that cannot run, and that a warning has reported.
     missing_modules: BTreeSet<String>,
+    /// The file, line and column of each task whose included files were checked. `None` during the run, which checks none.
+    checked_includes: Option<BTreeSet<(PathBuf, u32, u32)>>,
 }
 
 /// Builds the program of one play.
@@ -163,6 +166,7 @@ impl<'a> Loader<'a> {
             own_modules: BTreeMap::new(),
             replaced_modules: BTreeMap::new(),
             missing_modules: BTreeSet::new(),
+            checked_includes: None,
         };
         options.module_path.iter().for_each(|folder| loader.find_own_modules(folder));
         loader

@@ -3,7 +3,7 @@
 
 use super::call::WrittenCall;
 use super::{Builder, Loader};
-use crate::model::{Context, inner_list_count};
+use crate::model::{Context, LoopControl, inner_list_count};
 use crate::template::{is_template, old_filter};
 use crate::yaml::{Node, Yaml};
 use crate::{Action, Dialect, Loop, SourceLocation, Task};
@@ -102,6 +102,19 @@ impl Builder<'_, '_> {
         if is_stat && self.reads_old_playbook() {
             args.entry("get_md5").or_insert(Value::Bool(true));
         }
+    }
+
+    /// The loop for the keyword `first_available_file` of Ansible 1.9, which names the source of `copy` and `template`.
+    pub(super) fn read_first_available_file(
+        &mut self,
+        task: &Node,
+        args: &mut Map<String, Value>,
+    ) -> Option<Loop> {
+        let files = task.get("first_available_file")?;
+        self.loader.record_old_syntax(&files.location, "'first_available_file'");
+        args.insert("src".to_owned(), "{{ item }}".into());
+        let lookup = Some("first_found".to_owned());
+        Some(Loop { lookup, items: files.value(), control: LoopControl::default() })
     }
 
     /// Records a loop that names a variable without braces. Current versions of Ansible take the name for a text.

@@ -37,8 +37,8 @@ impl Builder<'_, '_> {
         if let Some(path) = tried.iter().find_map(|path| existing_folder(path)) {
             return Some(path);
         }
-        let (location, name) = (location.clone(), format!("the role {name}"));
-        self.loader.errors.push(PlaybookError::NotFound { location, name, tried });
+        let (location, what) = (location.clone(), format!("the role '{name}'"));
+        self.loader.errors.push(PlaybookError::NotFound { location, what, tried });
         None
     }
 

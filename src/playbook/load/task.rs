@@ -28,6 +28,31 @@ const META: &[&str] = &[
 /// Other actions of `meta`, which do nothing here.
 const META_WITHOUT_EFFECT: &[&str] = &["refresh_inventory"];
 
+/// The arguments of the actions that accept no others.
+const ACTION_ARGUMENTS: &[(&str, &[&str])] = &[
+    ("assert", &["fail_msg", "msg", "quiet", "success_msg", "that"]),
+    ("debug", &["msg", "var", "verbosity"]),
+    ("fail", &["msg"]),
+    ("group_by", &["key", "parents"]),
+    ("pause", &["echo", "minutes", "prompt", "seconds"]),
+    (
+        "reboot",
+        &[
+            "boot_time_command",
+            "connect_timeout",
+            "msg",
+            "post_reboot_delay",
+            "pre_reboot_delay",
+            "reboot_command",
+            "reboot_timeout",
+            "search_paths",
+            "test_command",
+        ],
+    ),
+    ("set_stats", &["aggregate", "data", "per_host"]),
+    ("wait_for_connection", &["connect_timeout", "delay", "sleep", "timeout"]),
+];
+
 impl Builder<'_, '_> {
     pub(super) fn read_task(
         &mut self,
@@ -54,9 +79,11 @@ impl Builder<'_, '_> {
         }
         let action = self.resolve_action(&call);
         let task = self.build_task(node, entries, context, call, action);
-        if !task.when.is_empty() || !task.is_selected {
+        let may_be_left_out = !task.when.is_empty() || !task.is_selected;
+        if may_be_left_out {
             self.warn_of_errors(first_error);
         }
+        self.check_action_arguments(&task, may_be_left_out);
         if let Some(name) = &task.register {
             self.loader.check_variable_name(name, &task.location);
         }
@@ -145,6 +172,30 @@ impl Builder<'_, '_> {
         }
     }
 
+    /// Reports unknown arguments of actions such as `debug`. Ansible 1.9 ignored them.
+    fn check_action_arguments(&mut self, task: &Task, may_be_left_out: bool) {
+        let Action::Module(action) = &task.action else { return };
+        let Some((_, known)) = ACTION_ARGUMENTS.iter().find(|(name, _)| name == action) else {
+            return;
+        };
+        let is_known = |name: &str| {
+            known.contains(&name) || [RAW, VARIABLE_PARAMS].contains(&name) || is_template(name)
+        };
+        let Task { location, written, .. } = task;
+        for name in task.args.keys().filter(|name| !is_known(name)) {
+            let closest = closest_name(name, known.iter().copied());
+            let hint = closest.map(|name| format!("; did you mean '{name}'?")).unwrap_or_default();
+            if may_be_left_out || self.reads_old_playbook() {
+                self.loader
+                    .warn_once(format!("{location}: {written}: '{name}' has no effect{hint}"));
+            } else {
+                let cause = format!("unsupported parameter for ({action}) module: {name}{hint}");
+                let (location, module) = (location.clone(), written.clone());
+                self.loader.errors.push(PlaybookError::Arguments { location, module, cause });
+            }
+        }
+    }
+
     fn check_meta(&mut self, call: &WrittenCall) {
         let Some(text) = call.args.get(RAW).map(mesoform_modules::text_of) else { return };
         let name = text.trim();
@@ -187,9 +238,10 @@ impl Builder<'_, '_> {
         add_module_defaults(&mut args, &call.name, &inner.module_defaults);
         self.remove_ignored_arguments(&call, &action, &mut args);
         self.ask_for_md5_sum(&action, &mut args);
+        let first_file = self.read_first_available_file(node, &mut args);
         self.check_arguments(&call, &action, &args);
         let is_selected = self.loader.options.tags.selects(&inner.tags);
-        let looped = self.read_loop(node, entries);
+        let looped = self.read_loop(node, entries).or(first_file);
         if let Some(looped) = &looped {
             self.find_bare_variable(&node.location, looped, &inner);
         }

@@ -334,3 +334,58 @@ fn includes_name_their_file_or_role_themselves() {
         assert!(errors.ends_with(&format!("{task} needs a {key}")), "{errors}");
     }
 }
+
+#[test]
+fn unknown_arguments_of_actions_are_reported() {
+    let site = |keyword: &str| {
+        Site::new(&[("site.yml", &format!("- hosts: all\n  tasks:\n  - debug: vars=x\n{keyword}"))])
+    };
+    let cause = "unsupported parameter for (debug) module: vars; did you mean 'var'?";
+    assert_eq!(site("").errors(), format!("site.yml:3:5: debug: {cause}"));
+    for keyword in ["    when: a\n", "    sudo: no\n"] {
+        let site = site(keyword);
+        let warnings = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap().warnings;
+        let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+        assert!(warning.ends_with("debug: 'vars' has no effect; did you mean 'var'?"), "{warning}");
+    }
+}
+
+#[test]
+fn missing_roles_are_named() {
+    let errors = Site::new(&[("site.yml", "- {hosts: all, roles: [gone]}\n")]).errors();
+    assert!(errors.starts_with("site.yml:1:24: the role 'gone' was not found; "), "{errors}");
+}
+
+/// A site whose task includes a file or a role. Both have `inner`, and the file also includes itself.
+fn site_with_include(task: &str, inner: &str) -> Site {
+    let again = "- {include_tasks: ./more.yml, when: no}\n";
+    Site::new(&[
+        ("site.yml", &format!("- {{hosts: all, gather_facts: no, tasks: [{{{task}}}]}}\n")),
+        ("more.yml", &format!("- {inner}\n{again}{again}")),
+        ("roles/r/tasks/main.yml", &format!("- {inner}\n")),
+    ])
+}
+
+#[test]
+fn modules_of_included_files_are_checked_before_the_run() {
+    let missing = "1:3: there is no module 'coppy'; did you mean 'copy'?";
+    for task in ["include_tasks: more.yml", "include_role: {name: r}"] {
+        let errors = site_with_include(task, "coppy: {}").errors();
+        assert!(errors.ends_with(missing) && errors.lines().count() == 1, "{errors}");
+        for keyword in ["when: a", "tags: never", "loop: []"] {
+            let site = site_with_include(&format!("{task}, {keyword}"), "coppy: {}");
+            let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
+            let warnings = playbook.warnings.join("\n");
+            assert!(warnings.contains(missing), "{task}, {keyword}: {warnings}");
+        }
+    }
+}
+
+#[test]
+fn old_syntax_in_included_files_sets_the_dialect() {
+    for task in ["include_tasks: more.yml", "include_role: {name: r}"] {
+        let site = site_with_include(task, "{name: see, debug: {msg: '{{ {} | changed }}'}}");
+        let text = site.run("a\n").plain().text();
+        assert!(text.contains("see: a=False\n"), "{text}");
+    }
+}

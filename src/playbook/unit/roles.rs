@@ -129,3 +129,17 @@ fn imported_roles_run_again_unless_duplicates_are_forbidden() {
     ]);
     assert_eq!(site.run("a\n").plain().text(), "r : see: a=1\nr : see: a=1\nr : see: a=2\n");
 }
+
+#[test]
+fn included_files_and_the_play_can_use_the_modules_of_a_role() {
+    let site = Site::new(&[
+        ("site.yml", "- {hosts: all, gather_facts: no, roles: [r], tasks: [own: {}]}\n"),
+        ("roles/r/tasks/main.yml", "- {name: include, include_tasks: more.yml}\n"),
+        ("roles/r/tasks/more.yml", "- {name: run, own: {}}\n"),
+        ("roles/r/library/own", "#!/bin/sh\necho '{\"changed\": true}'\n"),
+    ]);
+    assert_eq!(
+        site.run("a\n").plain().text(),
+        "r : include: a=ok\nr : run: a=changed\nown: a=changed\n"
+    );
+}

@@ -177,7 +177,9 @@ impl<'a> Controller<'a> {
         let folders =
             role.map(|role| role.path.clone()).into_iter().chain([program.playbook_dir.clone()]);
         let folders = folders.map(|folder| folder.join("library"));
-        for folder in folders.chain(self.options.module_path.iter().cloned()) {
+        // As in Ansible, all tasks can use the modules of a role.
+        let of_roles = program.roles.iter().map(|role| role.path.join("library"));
+        for folder in folders.chain(self.options.module_path.iter().cloned()).chain(of_roles) {
             let files = fs::read_dir(&folder).into_iter().flatten().flatten();
             let files = files.map(|entry| entry.path());
             if let Some(file) = files.filter(|file| module_name(file) == Some(name)).min() {
