@@ -133,7 +133,8 @@ pub struct PlayArgs {
     #[arg(short, long, action = clap::ArgAction::Count)]
     pub verbose: u8,
     /// Read playbooks like a current Ansible (modern), or like Ansible 1.9 to 2.7 (legacy). Default:
-    /// legacy if they use keywords that only these versions accept
+    /// mesoform_dialect in the section [mesoform] of ansible.cfg; without it, legacy if they use
+    /// keywords that only these versions accept
     #[arg(long, value_enum)]
     pub dialect: Option<DialectChoice>,
     #[command(flatten)]

@@ -375,3 +375,106 @@ fn options_of_ssh_apply_to_connections() {
     let played = CommandOutput::of(&mut command).expect_code(UNREACHABLE);
     assert!(played.stdout.contains("Permission denied by jump"), "{played:?}");
 }
+
+#[test]
+fn options_select_hosts_and_tasks() {
+    let folder = Folder::with("a\nb\n");
+    let play = "\
+- hosts: all
+  gather_facts: false
+  tasks:
+    - {name: one, ping: , tags: odd}
+    - {name: two, ping: }
+    - {name: three, ping: , tags: odd}
+";
+    folder.write("site.yml", play.as_bytes());
+    for (options, expected) in [
+        ("-f 1", "one a b two a b three a b"),
+        ("-l b", "one b two b three b"),
+        ("-t odd", "one a b three a b"),
+        ("--skip-tags odd", "two a b"),
+        ("--start-at-task two", "two a b three a b"),
+    ] {
+        let played = folder.call(&format!("play site.yml -i hosts.ini -c local {options}"));
+        let played = played.expect_code(0);
+        let mut tasks: Vec<Vec<&str>> = Vec::new();
+        for line in lines(&played.stdout) {
+            match line.strip_suffix(']').and_then(|line| line.split_once(" [")) {
+                Some(("TASK", name)) => tasks.push(vec![name]),
+                Some(("ok:", host)) => tasks.last_mut().unwrap().push(host),
+                _ => {}
+            }
+        }
+        // Hosts report in any order.
+        tasks.iter_mut().for_each(|task| task[1..].sort_unstable());
+        assert_eq!(tasks.concat().join(" "), expected, "{options}");
+    }
+}
+
+#[test]
+fn vault_password_comes_from_a_file() {
+    let folder = Folder::with("");
+    // `secret`, with the password `pw`.
+    let encrypted = "\
+$ANSIBLE_VAULT;1.1;AES256
+33303331333233333334333533363337333833393631363236333634363536363330333133323333
+3334333533363337333833393631363236333634363536360a316263326465346237326366626633
+34383837303664353862333465666330326236633831326536653231316230343034623935346363
+3862376365643133640a616131343964386336303066323630396662663833396133316431333265
+6430
+";
+    folder.write("encrypted", encrypted.as_bytes());
+    folder.write("password", b"pw\n");
+    let play = "- hosts: localhost\n  gather_facts: false\n  tasks:\n\
+        \x20 - copy: {src: encrypted, dest: '{{ playbook_dir }}/plain'}\n";
+    folder.write("site.yml", play.as_bytes());
+    folder.call("play site.yml").expect_code(HOST_FAILED);
+    folder.call("play site.yml --vault-password-file password").expect_code(0);
+    assert_eq!(folder.read("plain"), "secret");
+}
+
+/// The user does not exist, so the task fails if it is to run as this user.
+#[test]
+fn become_user_applies_with_become() {
+    let folder = Folder::with("");
+    folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
+    folder.call("play site.yml --become-user no-such-user").expect_code(0);
+    let played = folder.call("play site.yml -b --become-user no-such-user");
+    let played = played.expect_code(HOST_FAILED);
+    assert!(played.stdout.contains("no-such-user"), "{played:?}");
+}
+
+#[test]
+fn user_and_key_apply_to_connections() {
+    let folder = Folder::with("a ansible_host=127.0.0.1\n");
+    folder.write("site.yml", b"- hosts: a\n  gather_facts: false\n  tasks: [ping: ]\n");
+    let play = |options: &str| {
+        let mut command = folder.command(&format!("play site.yml -i hosts.ini {options}"));
+        let proxy = "ProxyCommand=echo Permission denied for %r >&2; exit 1";
+        CommandOutput::of(command.arg(format!("--ssh-common-args=-F none -o '{proxy}'")))
+    };
+    let played = play("-u ada").expect_code(UNREACHABLE);
+    assert!(played.stdout.contains("Permission denied for ada"), "{played:?}");
+    let played = play("--private-key missing.pem").expect_code(UNREACHABLE);
+    assert!(played.stdout.contains("the private key missing.pem cannot be used"), "{played:?}");
+}
+
+#[test]
+fn own_modules_run_as_programs() {
+    let folder = Folder::with("");
+    std::fs::create_dir(folder.path().join("library")).unwrap();
+    let module =
+        "#!/bin/sh\n# WANT_JSON\necho \"{\\\"changed\\\": true, \\\"given\\\": $(cat \"$1\")}\"\n";
+    folder.write("library/greet", module.as_bytes());
+    let play = "\
+- hosts: localhost
+  gather_facts: false
+  tasks:
+    - {greet: who=ada, register: result}
+    - debug: {msg: 'hello {{ result.given.who }}'}
+";
+    folder.write("site.yml", play.as_bytes());
+    let played = folder.call("play site.yml").expect_code(0);
+    assert!(played.stdout.contains("changed: [localhost]"), "{played:?}");
+    assert!(played.stdout.contains("\"msg\": \"hello ada\""), "{played:?}");
+}
