@@ -4,7 +4,7 @@ use crate::cli::PlayArgs;
 use mesoform_inventory::Inventory;
 use mesoform_modules::text_of;
 use mesoform_playbook::run::{Lookups, PlayKeywords, RunOptions, hosts_of, tasks_in_order};
-use mesoform_playbook::{Playbook, python_text};
+use mesoform_playbook::{Playbook, Task, python_text};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -58,12 +58,14 @@ pub fn text(
             text.push_str("    tasks:\n");
             for task in &tasks {
                 // As in Ansible, only tasks with a name show their role.
+                let name = written_name(task);
                 let role = task.role.and_then(|role| program.roles.get(role));
-                let role = role.filter(|_| task.name.as_ref().is_some_and(|name| !name.is_empty()));
+                let role = role.filter(|_| name.is_some());
                 let role = role.map(|role| format!("{} : ", role.name)).unwrap_or_default();
                 let tags: BTreeSet<&str> = task.tags.iter().map(String::as_str).collect();
                 let tags = tags.into_iter().collect::<Vec<_>>().join(", ");
-                text.push_str(&format!("      {role}{}\tTAGS: [{tags}]\n", task.title()));
+                let title = name.unwrap_or(&task.written);
+                text.push_str(&format!("      {role}{title}\tTAGS: [{tags}]\n"));
             }
         }
         if args.list_tags {
@@ -74,4 +76,11 @@ pub fn text(
         }
     }
     Ok(text)
+}
+
+/// The name that the playbook gives a task. Without one, `include_role` is named after its role, but not in lists.
+fn written_name(task: &Task) -> Option<&str> {
+    let role = task.args.get("name").filter(|_| task.action.name() == "include_role");
+    let default = role.map(|role| format!("{} : {}", task.written, text_of(role)));
+    task.name.as_deref().filter(|name| !name.is_empty() && Some(*name) != default.as_deref())
 }

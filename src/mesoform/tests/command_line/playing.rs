@@ -171,7 +171,7 @@ fn example_playbooks_are_valid() {
 fn lists_look_as_in_ansible() {
     let folder = Folder::with("a\nb\n");
     let play = "- hosts: [all]\n  tags: [x]\n  roles: [r]\n  tasks:\n  - {name: one, debug: {}}\n  - block: [ping: ]\n    tags: z\n\
-        \x20 - {name: rare, ping: , tags: never}\n";
+        \x20 - {name: rare, ping: , tags: never}\n  - include_role: name=r\n";
     folder.write("site.yml", play.as_bytes());
     std::fs::create_dir_all(folder.path().join("roles/r/tasks")).unwrap();
     folder.write("roles/r/tasks/main.yml", b"- ping:\n- {name: two, ping: }\n");
@@ -180,7 +180,7 @@ fn lists_look_as_in_ansible() {
         .expect_code(0);
     let wanted = "\nplaybook: site.yml\n\n  play #1 (all): all\tTAGS: [x]\n    pattern: ['all']\n    hosts (2):\n      a\n      b\n\
         \x20   tasks:\n      ping\tTAGS: [x]\n      r : two\tTAGS: [x]\n      one\tTAGS: [x]\n      ping\tTAGS: [x, z]\n\
-        \x20     rare\tTAGS: [never, x]\n      TASK TAGS: [never, x, z]\n";
+        \x20     rare\tTAGS: [never, x]\n      include_role\tTAGS: [x]\n      TASK TAGS: [never, x, z]\n";
     assert_eq!(lists.stdout, wanted);
     let both = "play site.yml site.yml -i hosts.ini --list-hosts --list-tasks --list-tags";
     assert_eq!(folder.call(both).expect_code(0).stdout, wanted.repeat(2));
