@@ -1,6 +1,6 @@
 //! Inventories of the plugin `constructed`, compared with Ansible.
 
-use super::oracle::ansible;
+use super::ansible::programs;
 use crate::run_expressions;
 use mesoform_inventory::{Inventory, LoadOptions};
 use serde_json::{Value, json};
@@ -128,7 +128,7 @@ fn expressions_create_variables_and_groups() {
       |--@role_backup_daily:
       |  |--db1
     ");
-    let Some(programs) = ansible() else { return };
+    let Some(programs) = programs() else { return };
     let output = Command::new(programs.join("ansible-inventory"))
         .args(["--list", "-i"])
         .arg(folder.path())

@@ -1,8 +1,9 @@
 //! Random plays run as in Ansible: the order and results of their tasks and handlers, blocks with `rescue` and `always`,
 //! registered results, and the recap.
 
+use super::ansible::{AnsibleLog, Line, Version, is_long_run, lines_of};
 use super::harness::Site;
-use super::oracle::{Line, ansible, lines_of, run_ansible};
+use crate::LoadOptions;
 use crate::run::RunOptions;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -11,8 +12,12 @@ use std::path::Path;
 /// The number of plays in a run. Each has two hosts of its own.
 const PLAYS: usize = 20;
 
+const HANDLERS: [&str; 2] = ["one", "two"];
+
 struct Generator {
     state: u64,
+    /// The plays contain only what this version knows, and what mesoform does as this version did.
+    version: Version,
     /// The number of tasks in the current play.
     tasks: usize,
 }
@@ -31,24 +36,39 @@ impl Generator {
     fn play(&mut self, number: usize, out: &Path) -> Value {
         self.tasks = 0;
         let tasks = self.steps(0);
-        let result = |task: usize| {
-            let field = |name: &str| format!("r{task}.{name} | default('none')");
-            let fields = ["failed", "changed", "skipped", "msg"].map(field).join(", ");
-            (format!("r{task}"), json!(format!("{{{{ [{fields}] }}}}")))
-        };
+        let result = |task: usize| (format!("r{task}"), json!(self.fields(&format!("r{task}"))));
         let mut values: Map<String, Value> = (1..=self.tasks).map(result).collect();
         values.insert("seen".to_owned(), json!("{{ seen | default([]) }}"));
         let dest = format!("{}/{{{{ inventory_hostname }}}}", out.display());
         let file = json!({ "dest": dest, "content": "{{ values | to_nice_json }}" });
-        let write = json!({ "name": "write", "copy": file, "vars": { "values": values } });
+        let write = json!({ "name": "write", "copy": file });
+        let tasks = match self.version {
+            Version::V1_9 => [tasks, vec![write]].concat(),
+            _ => vec![json!({ "block": tasks, "always": [write] })],
+        };
         let handler =
             |name: &str| json!({ "name": name, "debug": { "msg": "{{ seen | default([]) }}" } });
         json!({
             "hosts": format!("h{number}a:h{number}b"),
             "gather_facts": false,
-            "tasks": [{ "block": tasks, "always": [write] }],
-            "handlers": [handler("one"), handler("two")],
+            "vars": { "values": values },
+            "tasks": tasks,
+            "handlers": HANDLERS.map(handler),
         })
+    }
+
+    /// The template for the fields of a registered result that are compared.
+    fn fields(&self, result: &str) -> String {
+        let fields = match self.version {
+            Version::Current => ["failed", "changed", "skipped", "msg"]
+                .map(|name| format!("{result}.{name} | default('none')"))
+                .join(", "),
+            // Results have the fields of the current version in both dialects, so only their meaning is the same.
+            _ => {
+                ["failed", "changed", "skipped"].map(|test| format!("{result} | {test}")).join(", ")
+            }
+        };
+        format!("{{{{ [{fields}] if {result} is defined else 'none' }}}}")
     }
 
     fn steps(&mut self, depth: usize) -> Vec<Value> {
@@ -59,20 +79,27 @@ impl Generator {
     /// A task or a block.
     fn step(&mut self, depth: usize) -> Value {
         let number = self.below(4);
-        let kinds = if depth < 2 { 7 } else { 5 };
+        let is_1_9 = self.version == Version::V1_9;
+        let kinds = if depth < 2 && !is_1_9 { 7 } else { 5 };
         let mut task = match self.below(kinds) {
             0 => json!({ "debug": { "msg": "{{ seen | default([]) | length }}" } }),
             1 => {
-                let seen = "{{ seen | default([]) + [item] }}";
-                json!({ "set_fact": { "seen": seen }, "loop": [1, 2, 3], "when": format!("item > {number}") })
+                // In Ansible 1.9, an item does not see what earlier ones have set.
+                let seen =
+                    if is_1_9 { "{{ [item] }}" } else { "{{ seen | default([]) + [item] }}" };
+                // In old versions, the result of a loop whose items are all skipped has no `skipped`.
+                let number = if self.version == Version::Current { number } else { number % 3 };
+                json!({ "set_fact": { "seen": seen }, "with_items": [1, 2, 3], "when": format!("item > {number}") })
             }
             2 => {
-                let handler = ["one", "two"][number % 2];
-                json!({ "command": "true", "changed_when": number > 1, "notify": handler })
+                let handler = HANDLERS[number % 2];
+                json!({ "command": "true", "changed_when": format!("{number} > 1"), "notify": handler })
             }
+            // Ansible 1.9 would run the handler.
+            3 if is_1_9 => json!({ "command": "false", "ignore_errors": true }),
             3 => json!({ "command": "false", "ignore_errors": true, "notify": "one" }),
             // The other host continues: without hosts, no further play would run.
-            4 => json!({ "fail": { "msg": "x" }, "when": "inventory_hostname is search('a')" }),
+            4 => json!({ "fail": { "msg": "x" }, "when": "'a' in inventory_hostname" }),
             _ => {
                 let mut block = json!({ "block": self.steps(depth + 1) });
                 for part in ["rescue", "always"] {
@@ -100,7 +127,12 @@ struct HostLog {
 
 /// The logs of a run by host. Removes the files that the hosts have written, since the next run writes them again.
 /// `recap`: the counts of each host.
-fn take_host_logs(lines: Vec<Line>, recap: &Value, out: &Path) -> BTreeMap<String, HostLog> {
+fn take_host_logs(
+    lines: Vec<Line>,
+    recap: &Value,
+    version: Version,
+    out: &Path,
+) -> BTreeMap<String, HostLog> {
     let mut hosts: BTreeMap<String, HostLog> = BTreeMap::new();
     for (task, host, status) in lines {
         hosts.entry(host).or_default().lines.push(format!("{task}: {status}"));
@@ -108,34 +140,38 @@ fn take_host_logs(lines: Vec<Line>, recap: &Value, out: &Path) -> BTreeMap<Strin
     for (host, log) in &mut hosts {
         let text = std::fs::read_to_string(out.join(host)).unwrap_or_default();
         log.written = serde_json::from_str(&text).unwrap_or_default();
-        log.recap = recap[host].clone();
+        let counts = &recap[host];
+        log.recap = match version {
+            Version::Current => counts.clone(),
+            // Old versions count ignored and rescued failures in other ways.
+            _ => json!([counts["changed"], counts["unreachable"]]),
+        };
         drop(std::fs::remove_file(out.join(host)));
     }
     hosts
 }
 
-/// Ansible takes a minute, so this test needs `MESOFORM_LONG`. `MESOFORM_SEED` repeats a run.
-#[test]
-fn random_plays_run_as_in_ansible() {
-    if std::env::var_os("MESOFORM_LONG").is_none() {
-        return;
-    }
-    let Some(programs) = ansible() else { return };
+/// Ansible takes a minute, so these tests need `MESOFORM_LONG`. `MESOFORM_SEED` repeats a run.
+fn compare_with(version: Version) {
+    let Some(ansible) = is_long_run().then(|| version.install()).flatten() else { return };
     let seed = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed = seed.unwrap_or_else(rand::random::<u64>);
     let out = tempfile::tempdir().unwrap();
-    let mut generator = Generator { state: seed, tasks: 0 };
+    let mut generator = Generator { state: seed, version, tasks: 0 };
     let plays: Vec<Value> = (0..PLAYS).map(|play| generator.play(play, out.path())).collect();
     let site = Site::new(&[("site.yml", &json!(plays).to_string())]);
     let hosts: String = (0..PLAYS).map(|play| format!("h{play}a\nh{play}b\n")).collect();
 
-    let log = site.run_with(&hosts, RunOptions::default()).plain();
-    let ours = take_host_logs(lines_of(&log), &json!(log.recap.0), out.path());
-    let text = run_ansible(&programs, &site, &hosts);
-    let lines = text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    let recap = text.lines().find(|line| line.starts_with("{\"recap\"")).unwrap();
-    let recap: Value = serde_json::from_str(recap).unwrap();
-    let theirs = take_host_logs(lines, &recap["recap"], out.path());
+    let load = LoadOptions { dialect: Some(version.dialect()), ..LoadOptions::default() };
+    let log = site.run_with(&hosts, RunOptions { load, ..RunOptions::default() }).plain();
+    let ours = take_host_logs(lines_of(&log), &json!(log.recap.0), version, out.path());
+    let AnsibleLog { mut lines, recap } = ansible.run(&site, &hosts, &[]);
+    if version == Version::V2_7 {
+        // Only this version runs the handlers of a host that has failed in a block with `always`.
+        let has_failed = |host: &str| log.recap.0[host].failed > 0;
+        lines.retain(|(task, host, _)| !(HANDLERS.contains(&task.as_str()) && has_failed(host)));
+    }
+    let theirs = take_host_logs(lines, &recap, version, out.path());
     for (number, play) in plays.iter().enumerate() {
         for host in [format!("h{number}a"), format!("h{number}b")] {
             let (ours, theirs) = (ours.get(&host), theirs.get(&host));
@@ -145,4 +181,19 @@ fn random_plays_run_as_in_ansible() {
             );
         }
     }
+}
+
+#[test]
+fn random_plays_run_as_in_ansible() {
+    compare_with(Version::Current);
+}
+
+#[test]
+fn random_plays_run_as_in_ansible_2_7() {
+    compare_with(Version::V2_7);
+}
+
+#[test]
+fn random_plays_run_as_in_ansible_1_9() {
+    compare_with(Version::V1_9);
 }

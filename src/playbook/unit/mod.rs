@@ -1,6 +1,8 @@
 //! Runs whole playbooks. Their hosts are all this machine.
 
+mod ansible;
 mod constructed;
+mod dialects;
 mod failures;
 mod files;
 mod flow;

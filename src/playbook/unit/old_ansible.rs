@@ -1,15 +1,12 @@
-//! Old playbooks give the same results as in old versions of Ansible.
+//! Old playbooks write the same files as in old versions of Ansible.
 
+use super::ansible::{Version, is_long_run};
 use super::harness::Site;
-use std::path::Path;
-use std::process::{Command, Stdio};
 
-const VERSIONS: [&str; 2] = ["1.9.6", "2.7.18"];
-
-/// Installing old versions takes a minute, so this test needs `MESOFORM_LONG`. They need Python 2.7.
+/// Installing old versions takes a minute, so this test needs `MESOFORM_LONG`.
 #[test]
 fn old_playbooks_run_as_in_old_versions() {
-    if std::env::var_os("MESOFORM_LONG").is_none() {
+    if !is_long_run() {
         return;
     }
     let out = tempfile::tempdir().unwrap();
@@ -18,8 +15,7 @@ fn old_playbooks_run_as_in_old_versions() {
         ("site.yml", "- include: main.yml\n"),
         ("main.yml", &main.replace("OUT", &out.path().display().to_string())),
         ("more.yml", include_str!("ansible/old/more.yml")),
-        ("templates/results.j2", include_str!("ansible/old/templates/results.j2")),
-        ("hosts", "a ansible_connection=local\n"),
+        ("results.j2", include_str!("ansible/old/results.j2")),
     ]);
     // Removes the files, which the next run writes again.
     let take_results = || {
@@ -31,21 +27,9 @@ fn old_playbooks_run_as_in_old_versions() {
     };
     site.run("a\n");
     let ours = take_results();
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/oracles/old_ansible.sh");
-    for version in VERSIONS {
-        let installed = Command::new(&script).arg(version).output().unwrap();
-        if !installed.status.success() {
-            eprintln!("NOT RUN: Ansible {version} cannot be installed here: {installed:?}");
-            continue;
-        }
-        let program = String::from_utf8(installed.stdout).unwrap();
-        let output = Command::new(program.trim())
-            .arg("-i")
-            .args([site.path("hosts"), site.path("site.yml")])
-            .env("HOME", site.path("home"))
-            .stdin(Stdio::null())
-            .output()
-            .unwrap();
-        assert_eq!(ours, take_results(), "Ansible {version} on the right: {output:?}");
+    for version in [Version::V1_9, Version::V2_7] {
+        let Some(ansible) = version.install() else { continue };
+        let lines = ansible.run(&site, "a\n", &[]).lines;
+        assert_eq!(ours, take_results(), "{version:?} on the right: {lines:?}");
     }
 }

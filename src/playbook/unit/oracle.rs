@@ -1,12 +1,11 @@
 //! Runs the same plays with Ansible, and compares task lines, results and files.
 
-use super::harness::{RunLog, Site};
+use super::ansible::{Line, Version, is_long_run, lines_of};
+use super::harness::Site;
 use crate::run::RunOptions;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 const PLAYS: [(&str, &str); 4] = [
     ("templates", include_str!("ansible/templates.yml")),
@@ -29,75 +28,6 @@ const ROLES: [(&str, &str); 9] = [
     ("roles/web/tasks/other.yml", include_str!("ansible/roles/web/tasks/other.yml")),
     ("roles/web/vars/main.yml", include_str!("ansible/roles/web/vars/main.yml")),
 ];
-
-/// The folder of Ansible's programs. `None` if Ansible is not installed, which is a failure in CI.
-pub fn ansible() -> Option<PathBuf> {
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/oracles/ansible.sh");
-    let output = Command::new(&script).output();
-    if !output.as_ref().is_ok_and(|output| output.status.success()) {
-        let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-        assert!(!ci, "{} did not find Ansible: {output:?}", script.display());
-        eprintln!("NOT RUN: Ansible, with which playbooks are compared, cannot be installed here");
-        return None;
-    }
-    Some(String::from_utf8(output.unwrap().stdout).unwrap().trim().into())
-}
-
-/// The task, host and status of a result.
-pub type Line = (String, String, String);
-
-/// The results of a run by mesoform.
-pub fn lines_of(log: &RunLog) -> Vec<Line> {
-    let mut lines = Vec::new();
-    for (task, results) in &log.lines {
-        for result in results {
-            let (host, status) = result.split_once('=').unwrap();
-            let status = match status {
-                "changed" | "skipped" | "ignored" | "ok" => status,
-                "rescued" => "failed",
-                failed if failed.starts_with("failed(") => "failed",
-                // The message of a `debug` task.
-                _ => "ok",
-            };
-            lines.push((task.clone(), host.to_owned(), status.to_owned()));
-        }
-    }
-    lines
-}
-
-/// Runs `site.yml` with Ansible on these hosts, which are all this machine. Returns its output: each result as a
-/// [`Line`] in JSON, and `{"recap": …}` at the end.
-pub fn run_ansible(programs: &Path, site: &Site, hosts: &str) -> String {
-    let python = programs.join("python").display().to_string();
-    let vars = format!(
-        "\
-[all:vars]
-ansible_connection=local
-ansible_python_interpreter={python}
-"
-    );
-    std::fs::write(site.path("hosts"), format!("{hosts}{vars}")).unwrap();
-    let plugins = Path::new(env!("CARGO_MANIFEST_DIR")).join("unit/ansible");
-    // Not pipes: a worker that hangs can outlive Ansible, and would keep them open.
-    let (stdout, stderr) = (site.path("stdout"), site.path("stderr"));
-    let status = Command::new(programs.join("ansible-playbook"))
-        .arg("-i")
-        .args([site.path("hosts"), site.path("site.yml")])
-        .env("ANSIBLE_STDOUT_CALLBACK", "lines")
-        .env("ANSIBLE_CALLBACK_PLUGINS", plugins)
-        .env("ANSIBLE_LOCAL_TEMP", site.path("local"))
-        .env("ANSIBLE_REMOTE_TEMP", site.path("remote"))
-        .stdin(std::process::Stdio::null())
-        .stdout(File::create(&stdout).unwrap())
-        .stderr(File::create(&stderr).unwrap())
-        .status()
-        .unwrap();
-    let text = std::fs::read_to_string(stdout).unwrap();
-    let errors = std::fs::read(stderr).unwrap();
-    let errors = String::from_utf8_lossy(&errors);
-    assert!(text.contains("{\"recap\""), "Ansible failed: {status}\n{text}\n{errors}");
-    text
-}
 
 /// A site with all plays. Each has a host of its own, with the play's name, for which `HOST` stands. `OUT` stands for
 /// the folder with the results.
@@ -205,16 +135,14 @@ fn plays_do_the_same_as_in_ansible() {
 #[test]
 fn ansible_gives_these_answers() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();
-    if !records && std::env::var_os("MESOFORM_LONG").is_none() {
+    if !records && !is_long_run() {
         return;
     }
-    let Some(programs) = ansible() else { return };
+    let Some(ansible) = Version::Current.install() else { return };
     let out = tempfile::tempdir().unwrap();
     let site = site(out.path());
     let hosts: String = PLAYS.iter().map(|(name, _)| format!("{name}\n")).collect();
-    let text = run_ansible(&programs, &site, &hosts);
-    let lines = text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    let answers = Answers::new(lines, out.path());
+    let answers = Answers::new(ansible.run(&site, &hosts, &[]).lines, out.path());
     if records {
         let text = serde_json::to_string_pretty(&answers).unwrap();
         return std::fs::write(recorded(), text + "\n").unwrap();

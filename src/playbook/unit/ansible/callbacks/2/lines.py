@@ -1,7 +1,12 @@
-"""Prints [task, host, status] for each result of ansible-playbook, and {"recap": …} at the end, as lines of JSON."""
+"""Prints [task, host, status] for each result of ansible-playbook, and the recap at the end, as lines of JSON.
 
-import faulthandler
+Tasks with the name `see` have their message in place of `ok`. Ansible 2.7 runs this file with Python 2.7.
+"""
+
+from __future__ import absolute_import, print_function
+
 import json
+import sys
 
 from ansible.plugins.callback import CallbackBase
 
@@ -18,7 +23,15 @@ LIMIT = 120
 
 def watch():
     """On busy machines, Ansible can wait forever for the result of a worker. Ends it with a traceback instead."""
-    faulthandler.dump_traceback_later(LIMIT, exit=True)
+    if sys.version_info.major > 2:
+        import faulthandler
+
+        faulthandler.dump_traceback_later(LIMIT, exit=True)
+
+
+def print_json(value):
+    print(json.dumps(value))
+    sys.stdout.flush()
 
 
 class CallbackModule(CallbackBase):
@@ -31,10 +44,13 @@ class CallbackModule(CallbackBase):
 
     def say(self, result, status):
         watch()
-        print(json.dumps([result._task.get_name(), result._host.get_name(), status]), flush=True)
+        print_json([result._task.get_name(), result._host.get_name(), status])
 
     def v2_runner_on_ok(self, result):
-        self.say(result, "changed" if result._result.get("changed") else "ok")
+        if result._task.get_name() == "see":
+            self.say(result, str(result._result["msg"]))
+        else:
+            self.say(result, "changed" if result._result.get("changed") else "ok")
 
     def v2_runner_on_failed(self, result, ignore_errors=False):
         self.say(result, "ignored" if ignore_errors else "failed")
@@ -46,4 +62,4 @@ class CallbackModule(CallbackBase):
         recap = {host: stats.summarize(host) for host in stats.processed}
         for counts in recap.values():
             counts["failed"] = counts.pop("failures")
-        print(json.dumps({"recap": recap}), flush=True)
+        print_json({"recap": recap})

@@ -1,0 +1,3 @@
+- hosts: included_play
+  gather_facts: no
+  tasks: [{name: see, debug: {msg: '{{ part }}'}}]

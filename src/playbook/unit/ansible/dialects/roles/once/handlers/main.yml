@@ -1,0 +1,1 @@
+- {name: handle, debug: {msg: x}}

@@ -1,0 +1,1 @@
+- {name: change, debug: {msg: x}, changed_when: yes, notify: handle}

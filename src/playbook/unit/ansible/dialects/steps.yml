@@ -1,0 +1,2 @@
+- {name: first, set_fact: {go: no}}
+- {name: second, debug: {msg: x}}
