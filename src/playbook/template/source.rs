@@ -1,17 +1,21 @@
 //! Finds expressions in templates, and prepares templates for minijinja.
 
-use super::blocks::{Delimiters, map_blocks, raw_length, with_brackets};
+use super::blocks::{
+    Delimiters, map_blocks, raw_length, with_brackets, with_known_length, without_colon,
+};
 use super::{mutable, rewrite, subtraction};
 use crate::words::quote_after;
 
 /// Rewrites what minijinja reads differently from Jinja2 with Ansible: in-place mutation of lists and dicts
-/// (`mutable`), lists without brackets (`with_brackets`), collection-qualified names, Python's `%` and attribute access on
-/// undefined values (`rewrite`), and datetime subtraction (`subtraction`).
+/// (`mutable`), colons, lists without brackets and the lengths of loops (`blocks`), collection-qualified names, Python's `%`
+/// and attribute access on undefined values (`rewrite`), and datetime subtraction (`subtraction`).
 pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
     let text = match text.contains(delimiters.block[0]) {
         true => {
             let text = mutable::rewritten(text, delimiters);
-            rewrite::template(&map_blocks(&text, delimiters, with_brackets), delimiters)
+            let text = map_blocks(&text, delimiters, without_colon);
+            let text = map_blocks(&text, delimiters, with_brackets);
+            rewrite::template(&map_blocks(&text, delimiters, with_known_length), delimiters)
         }
         false => rewrite::template(text, delimiters),
     };
