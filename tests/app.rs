@@ -17,7 +17,7 @@ const STATE_TIMEOUT: Duration = Duration::from_secs(240);
 /// Timeout of one request to an instance. Instances on a dead host never answer.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Pause of the client of [`App::expect_no_gap`] between two requests.
+/// Pause of the client of [`App::expect_no_downtime`] between two requests.
 const CLIENT_PAUSE: Duration = Duration::from_millis(30);
 
 /// How many times that client reloads the list of instances before it gives up.
@@ -178,7 +178,7 @@ impl<'a> App<'a> {
 
     /// Waits until exactly this number of instances is running, and all answer.
     #[track_caller]
-    pub fn expect_answers(&self, instances: usize) -> Vec<Task> {
+    pub fn expect_responding(&self, instances: usize) -> Vec<Task> {
         self.expect(&format!("{instances} instances of {} answer", self.id), |app| {
             let answering = app.answering();
             (answering.len() == instances && app.tasks() == answering).then_some(answering)
@@ -211,7 +211,7 @@ impl<'a> App<'a> {
     /// Runs `work` while a client sends requests continuously, as a load balancer does: it uses an instance until that
     /// does not answer, and then those that the API lists. Fails if none of them answers.
     #[track_caller]
-    pub fn expect_no_gap<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub fn expect_no_downtime<T>(&self, work: impl FnOnce() -> T) -> T {
         let (result, answers) = with_background(|stopped| self.send_requests_until(stopped), work);
         match answers {
             Ok(answers @ 1..) => println!("{answers} answers of {}, without a gap", self.id),

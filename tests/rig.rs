@@ -113,7 +113,7 @@ impl Rig {
     /// Creates and boots a host.
     #[track_caller]
     pub fn host(&self, name: &str) -> Host {
-        let host = self.bare_host(name);
+        let host = self.unbooted_host(name);
         host.boot();
         host
     }
@@ -121,7 +121,7 @@ impl Rig {
     /// Creates several hosts and boots them in parallel.
     #[track_caller]
     pub fn hosts<const N: usize>(&self, names: [&str; N]) -> [Host; N] {
-        self.boot_all(names.map(|name| self.bare_host(name)))
+        self.boot_all(names.map(|name| self.unbooted_host(name)))
     }
 
     #[track_caller]
@@ -135,7 +135,7 @@ impl Rig {
     }
 
     /// Creates a host without booting it, so that the story can prepare its disk.
-    pub fn bare_host(&self, name: &str) -> Host {
+    pub fn unbooted_host(&self, name: &str) -> Host {
         self.host_on(&self.base, name)
     }
 
@@ -171,7 +171,7 @@ impl Rig {
     /// Creates a host that can run containers but has no engine, without booting it. It installs
     /// packages from [`Rig::serve_packages`].
     pub fn container_host(&self, name: &str) -> Host {
-        let host = self.bare_host(name).with_containers(DOCKER_STORAGE);
+        let host = self.unbooted_host(name).with_containers(DOCKER_STORAGE);
         host.install_from(PACKAGES_PORT);
         host
     }
@@ -274,11 +274,11 @@ impl Rig {
     /// Runs mesoform as the operator and waits for it to exit.
     #[track_caller]
     pub fn mesoform(&self, arguments: &[&str]) -> Run {
-        self.mesoform_within(MESOFORM_TIMEOUT, arguments)
+        self.mesoform_with_timeout(MESOFORM_TIMEOUT, arguments)
     }
 
     #[track_caller]
-    pub fn mesoform_within(&self, limit: Duration, arguments: &[&str]) -> Run {
+    pub fn mesoform_with_timeout(&self, limit: Duration, arguments: &[&str]) -> Run {
         run(&mut self.mesoform_command(arguments), limit)
     }
 

@@ -9,7 +9,7 @@ use crate::plan_changes::{make_changes, pending_changes};
 use crate::session::{HeldLock, chains};
 use crate::state::{StateDir, write_file};
 use crate::{ApplyError, CertifiedKey, Host, Machine, PlanSecrets, Result};
-use mesoform_identity::{JoinAnswer, JoinRequest, KeyRequest, Role, inspect};
+use mesoform_identity::{JoinRequest, JoinResponse, KeyRequest, Role, inspect};
 use mesoform_plan::{
     Change, ChangeKind, HostState, JoinConfig, Outcome, Ownership, PathDetail, Plan, Secret,
     StateQuery, Step, fingerprint, paths, state_query,
@@ -127,7 +127,7 @@ impl JoiningHost {
     /// # Errors
     /// The answer does not match the request, another run holds the lock of the host, or a file
     /// cannot be written.
-    pub fn install(&mut self, answer: JoinAnswer) -> Result<()> {
+    pub fn install(&mut self, answer: JoinResponse) -> Result<()> {
         if let Some(plan) = &answer.plan {
             self.use_plan(plan)?;
         }
@@ -158,7 +158,7 @@ impl JoiningHost {
         Ok(())
     }
 
-    fn apply_answer(&mut self, answer: JoinAnswer) -> Result<()> {
+    fn apply_answer(&mut self, answer: JoinResponse) -> Result<()> {
         let todo = pending_changes(&self.plan, &self.observe()?);
         let plan_secrets = self.verified_secrets(&todo, answer)?;
         if let Outcome::Failed { failure, .. } =
@@ -242,7 +242,7 @@ impl JoiningHost {
     }
 
     /// Returns the secrets in `answer`, after its certificates were checked.
-    fn verified_secrets(&self, todo: &[Change], answer: JoinAnswer) -> Result<PlanSecrets> {
+    fn verified_secrets(&self, todo: &[Change], answer: JoinResponse) -> Result<PlanSecrets> {
         let mut plan_secrets = PlanSecrets::default();
         let wanted: Vec<Certificate> = self.certificates_to_create(todo).collect();
         let keys = if wanted.is_empty() { BTreeMap::new() } else { self.load_or_create_keys()? };

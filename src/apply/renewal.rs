@@ -81,7 +81,7 @@ impl<'a> CertificateRenewal<'a> {
         mut sign: impl FnMut(&SigningRequest, &PkiPaths) -> std::result::Result<String, E>,
     ) -> RenewalResult {
         let mut result = RenewalResult::default();
-        for role in Role::RENEWED {
+        for role in Role::RENEWABLE {
             match self.renew_one(role, now, &mut sign) {
                 Ok(CertificateState::Missing) => {}
                 Ok(CertificateState::DueAt(due)) => {

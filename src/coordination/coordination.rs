@@ -122,12 +122,12 @@ impl Coordination {
     /// candidate leads within a second instead of after the lease. `address` extracts the `host:port` of a
     /// candidate's process from its value. Leaders whose hosts do not answer keep their leases. Runs until the
     /// future is dropped.
-    pub async fn end_dead_leaders(
+    pub async fn revoke_dead_leaders(
         &self,
         election: &str,
         address: impl Fn(&[u8]) -> Option<String>,
     ) -> std::convert::Infallible {
-        election::end_dead_leaders(&self.pool, election, address).await
+        election::revoke_dead_leaders(&self.pool, election, address).await
     }
 
     /// Waits for at most 5 s until all candidacies and leaderships that were given up are

@@ -11,7 +11,7 @@ use tempfile::{Builder, NamedTempFile};
 /// # Errors
 /// The folder is missing, or the file cannot be written.
 pub fn write_atomic(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let file = create_beside(path, mode)?;
+    let file = create_temp_sibling(path, mode)?;
     file.as_file().write_all(content)?;
     file.persist(path)?;
     Ok(())
@@ -22,7 +22,7 @@ pub fn write_atomic(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
 /// # Errors
 /// See [`write_atomic`].
 pub fn write_durable(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let file = create_beside(path, mode)?;
+    let file = create_temp_sibling(path, mode)?;
     file.as_file().write_all(content)?;
     persist_durable(file, path)
 }
@@ -31,7 +31,7 @@ pub fn write_durable(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
 ///
 /// # Errors
 /// The folder is missing, or has no space.
-pub fn create_beside(path: &Path, mode: u32) -> io::Result<NamedTempFile> {
+pub fn create_temp_sibling(path: &Path, mode: u32) -> io::Result<NamedTempFile> {
     let mut options = OpenOptions::new();
     options.read(true).write(true).create_new(true).mode(mode);
     let file = Builder::new().make_in(folder_of(path), |path| options.open(path))?;
@@ -40,7 +40,7 @@ pub fn create_beside(path: &Path, mode: u32) -> io::Result<NamedTempFile> {
     Ok(file)
 }
 
-/// Renames a complete file from [`create_beside`] to `path`, and flushes it to the disk.
+/// Renames a complete file from [`create_temp_sibling`] to `path`, and flushes it to the disk.
 ///
 /// # Errors
 /// The disk failed, or `path` is a folder.

@@ -56,7 +56,7 @@ pub enum IdentityError {
         "{}: this certificate is valid from {begin} on, but this host's clock shows {now}; set the clock",
         path.display()
     )]
-    NotYet { path: PathBuf, begin: Timestamp, now: Timestamp },
+    NotYetValid { path: PathBuf, begin: Timestamp, now: Timestamp },
     #[error(
         "{}: this is the certificate of the {found} of {host} in the cluster `{cluster}`, but the \
          {wanted} of `{wanted_cluster}` needs its own; run `mesoform up` again",

@@ -45,7 +45,7 @@ impl ExternalIdentity {
     ///
     /// # Errors
     /// The file cannot be read or is malformed.
-    pub fn certificate_end(cert: &Path) -> Result<Timestamp> {
+    pub fn certificate_expiry(cert: &Path) -> Result<Timestamp> {
         let der = x509::first_certificate(&files::read_text(cert)?, &cert.display().to_string())?;
         validity(&der, cert).map(|(_, end)| end)
     }
@@ -98,7 +98,7 @@ impl KeyPairFiles<'_> {
             return Err(IdentityError::ExternalExpired { path, end });
         }
         if now < begin {
-            return Err(IdentityError::NotYet { path, begin, now });
+            return Err(IdentityError::NotYetValid { path, begin, now });
         }
         Ok(())
     }

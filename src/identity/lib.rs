@@ -38,8 +38,8 @@ pub use grant::{
 };
 pub use identity::{ClientCertificates, Identity};
 pub use joining::{
-    APP_SECRET, CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinAnswer, JoinClaims, JoinRateLimiter,
-    JoinRefusal, JoinRequest, JoinServer, JoinedHost, MAX_JOIN_REQUEST, MasterGroup,
+    APP_SECRET, CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinClaims, JoinRateLimiter, JoinRefusal,
+    JoinRequest, JoinResponse, JoinServer, JoinedHost, MAX_JOIN_REQUEST, MasterGroup,
     REGISTRY_CONFIG, TokenUse, TokenVerifier, UsedTokens, VerifiedJoin, is_secret_allowed,
 };
 pub use key_request::KeyRequest;
@@ -50,7 +50,7 @@ pub use pinned::pinned_client_config;
 pub use rate_limit::RateLimiter;
 pub use reloaded_files::{RELOAD_INTERVAL, ReloadedFiles};
 pub use renewal::{
-    RENEW_PATH, RenewAnswer, RenewRequest, RenewalRefusal, approve_renewal, is_renewal_due,
+    RENEW_PATH, RenewRequest, RenewResponse, RenewalRefusal, approve_renewal, is_renewal_due,
     renewal_time,
 };
 pub use role::Role;

@@ -92,7 +92,7 @@ fn check_validity(now: Timestamp, info: &CertInfo, path: &Path) -> Result<()> {
         return Err(IdentityError::Expired { path, end: info.not_after });
     }
     if now < info.not_before {
-        return Err(IdentityError::NotYet { path, begin: info.not_before, now });
+        return Err(IdentityError::NotYetValid { path, begin: info.not_before, now });
     }
     Ok(())
 }

@@ -31,7 +31,7 @@ impl Role {
     ];
 
     /// The roles whose certificates a master renews.
-    pub const RENEWED: [Self; 4] = [Self::Quorum, Self::Master, Self::Scheduler, Self::Agent];
+    pub const RENEWABLE: [Self; 4] = [Self::Quorum, Self::Master, Self::Scheduler, Self::Agent];
 
     /// The role's name in certificates and file names.
     pub fn as_str(self) -> &'static str {

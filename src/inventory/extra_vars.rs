@@ -1,6 +1,6 @@
 use crate::diagnostics::Diagnostics;
 use crate::hash_behaviour::HashBehaviour;
-use crate::key_value::{equals_sign, unescape, unquote};
+use crate::key_value::{find_equals_sign, unescape, unquote};
 use crate::vault::VaultPasswords;
 use crate::{InventoryErrorKind, InventoryErrors, Origin, Value, Var, Vars, var_files, yaml};
 use std::path::Path;
@@ -72,7 +72,7 @@ fn read(option: &str, vault: &VaultPasswords, diagnostics: &mut Diagnostics) -> 
 
 fn assignment(word: &str, diagnostics: &mut Diagnostics) -> Option<(Arc<str>, Arc<Var>)> {
     let word = unescape(word);
-    let found = equals_sign(&word).map(|at| (word[..at].trim(), word[at + 1..].trim()));
+    let found = find_equals_sign(&word).map(|at| (word[..at].trim(), word[at + 1..].trim()));
     let Some((name, value)) = found.filter(|(name, _)| !name.is_empty()) else {
         // The text may be part of a secret, so the error shows only its start.
         let text = word.chars().take(20).collect();

@@ -1,7 +1,7 @@
 //! Helpers to parse `key=value` strings as Ansible does (`parse_kv` in `ansible.parsing.splitter`).
 
 /// The position of the first `=` that is neither the first character nor escaped by a backslash.
-pub fn equals_sign(word: &str) -> Option<usize> {
+pub fn find_equals_sign(word: &str) -> Option<usize> {
     let first = word.chars().next()?.len_utf8();
     let found = word.match_indices('=').map(|(at, _)| at);
     found.filter(|at| *at >= first).find(|at| !word[..*at].ends_with('\\'))

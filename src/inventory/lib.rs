@@ -60,7 +60,9 @@ pub use additions::Addition;
 pub use address::name_and_port;
 pub use ansible_settings::{AnsibleSettings, PasswordSource};
 pub use closest_name::closest_name;
-pub use connection::{Become, BecomeVariables, Connection, ConnectionVars, without_collection};
+pub use connection::{
+    Become, BecomeVariables, Connection, ConnectionVars, strip_collection_prefix,
+};
 pub use constructed::{Expression, ExpressionEngine, ExpressionError, RunExpressions};
 pub use error::{InventoryError, InventoryErrorKind, InventoryErrors, RangeError};
 pub use extra_vars::ExtraVars;
@@ -72,10 +74,10 @@ pub use literal::value as python_literal;
 pub use load::{LoadOptions, LoadResult};
 pub use notice::{Notice, NoticeKind};
 pub use origin::{Origin, OriginSource};
-pub use pattern::{Selection, matches_glob, pattern_with_files};
+pub use pattern::{Selection, inline_pattern_files, matches_glob};
 pub use source::Source;
 pub use templates::TemplateEngine;
-pub use user_path::with_variables;
+pub use user_path::expand_env_vars;
 pub use var::{UNSAFE, Var, Vars};
 pub use vault::VaultPasswords;
 pub use yaml::read_tag;

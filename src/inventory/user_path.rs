@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 /// Expands `~` and environment variables in a path, and resolves it relative to `folder`.
 pub(crate) fn resolved(path: &str, folder: &Path) -> PathBuf {
-    let path = with_variables(path);
+    let path = expand_env_vars(path);
     let path = match (path.strip_prefix("~/"), std::env::var_os("HOME")) {
         (Some(rest), Some(home)) => Path::new(&home).join(rest),
         _ => folder.join(path),
@@ -14,7 +14,7 @@ pub(crate) fn resolved(path: &str, folder: &Path) -> PathBuf {
 }
 
 /// Expands the environment variables `$NAME` and `${NAME}`. Unset variables are left unexpanded.
-pub fn with_variables(text: &str) -> String {
+pub fn expand_env_vars(text: &str) -> String {
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let mut parts = text.split('$');
     let mut expanded = parts.next().unwrap_or_default().to_owned();

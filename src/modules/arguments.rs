@@ -57,8 +57,8 @@ impl Arguments {
             let value = self.values.get(argument.name).filter(|value| !value.is_null());
             let Some(value) = value else { continue };
             let (is_convertible, wanted) = match argument.kind {
-                ArgumentKind::Flag => (truth_of(value).is_some(), "bool"),
-                ArgumentKind::Integer => (integer_of(value).is_some(), "int"),
+                ArgumentKind::Flag => (to_bool(value).is_some(), "bool"),
+                ArgumentKind::Integer => (to_integer(value).is_some(), "int"),
                 ArgumentKind::Number => (number_of(value).is_some(), "float"),
                 ArgumentKind::Map => (map_of(value).is_some(), "dict"),
                 // Ansible converts a list to the string `['a', 'b']`, which is rarely intended.
@@ -108,11 +108,11 @@ impl Arguments {
 
     /// The value of a flag, without a default: `None` if the task does not set it.
     pub fn optional_flag(&self, name: &str) -> Option<bool> {
-        self.values.get(name).and_then(truth_of)
+        self.values.get(name).and_then(to_bool)
     }
 
     pub fn integer(&self, name: &str) -> Option<i64> {
-        let given = self.values.get(name).and_then(integer_of);
+        let given = self.values.get(name).and_then(to_integer);
         given.or_else(|| self.default(name).and_then(|default| default.parse().ok()))
     }
 
@@ -181,7 +181,7 @@ impl Arguments {
 }
 
 /// Validates argument names, and values that contain no templates. The errors are reported before the playbook runs.
-pub fn literal_errors(module: &dyn Module, given: &Map<String, Value>) -> Vec<String> {
+pub fn static_argument_errors(module: &dyn Module, given: &Map<String, Value>) -> Vec<String> {
     let may_have_template = |value: &Value| match value {
         Value::String(text) => text.contains("{{") || text.contains("{%"),
         Value::Array(_) | Value::Object(_) => true,
@@ -275,7 +275,7 @@ pub fn text_of(value: &Value) -> String {
 }
 
 /// Converts a string or number to a boolean, as in Ansible. `None` for other values.
-pub fn truth_of(value: &Value) -> Option<bool> {
+pub fn to_bool(value: &Value) -> Option<bool> {
     match value {
         Value::Bool(truth) => Some(*truth),
         Value::Number(number) if number.as_f64() == Some(1.0) => Some(true),
@@ -290,7 +290,7 @@ pub fn truth_of(value: &Value) -> Option<bool> {
 }
 
 /// Converts a whole number or a numeric string to an integer, as in Ansible. `None` for other values.
-pub fn integer_of(value: &Value) -> Option<i64> {
+pub fn to_integer(value: &Value) -> Option<i64> {
     match value {
         Value::Number(number) => number
             .as_i64()

@@ -30,7 +30,7 @@ mod unflushed;
 mod worker;
 
 pub use argument::{Argument, ArgumentKind};
-pub use arguments::{Arguments, integer_of, literal_errors, text_of, truth_of};
+pub use arguments::{Arguments, static_argument_errors, text_of, to_bool, to_integer};
 pub use checksum::{digest, md5_hex, sha1_hex};
 pub use custom_module::unsupported_reason;
 pub use error::ModuleError;

@@ -51,7 +51,7 @@ pub enum PlaybookError {
     Module { location: SourceLocation, name: String, closest_name: Option<String> },
     /// The module is in `library/`, but cannot run.
     #[error("{location}: {cause}")]
-    OwnModule { location: SourceLocation, name: String, cause: String },
+    CustomModule { location: SourceLocation, name: String, cause: String },
     #[error("{location}: a task has one module, but '{first}' and '{second}' are here")]
     TwoModules { location: SourceLocation, first: String, second: String },
     #[error("{location}: the task names no module")]
@@ -72,7 +72,7 @@ impl PlaybookError {
             | Self::WrongType { location, .. }
             | Self::Keyword { location, .. }
             | Self::Module { location, .. }
-            | Self::OwnModule { location, .. }
+            | Self::CustomModule { location, .. }
             | Self::TwoModules { location, .. }
             | Self::NoModule { location }
             | Self::Arguments { location, .. }

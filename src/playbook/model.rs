@@ -208,7 +208,7 @@ pub enum Action {
     /// A built-in module or action, by its short name.
     Module(String),
     /// A user's own module from `library/`.
-    Own(String),
+    Custom(String),
     /// A template that names the module when the task runs: `action: '{{ installer }} name=vim'`.
     Template(String),
 }
@@ -216,7 +216,7 @@ pub enum Action {
 impl Action {
     pub fn name(&self) -> &str {
         match self {
-            Self::Module(name) | Self::Own(name) | Self::Template(name) => name,
+            Self::Module(name) | Self::Custom(name) | Self::Template(name) => name,
         }
     }
 }

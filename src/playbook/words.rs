@@ -1,7 +1,7 @@
 //! `key=value` arguments, split as Ansible splits them (`ansible.parsing.splitter`).
 
 pub use mesoform_inventory::key_value::unquote;
-use mesoform_inventory::key_value::{equals_sign, unescape};
+use mesoform_inventory::key_value::{find_equals_sign, unescape};
 use serde_json::{Map, Value};
 
 /// Options that `command`, `shell` and `script` accept within their command line. All others need `args`.
@@ -41,7 +41,7 @@ fn parse(text: &str, is_argument: impl Fn(&str) -> bool) -> Result<Map<String, V
     let mut raw: Vec<String> = Vec::new();
     for word in split(text)? {
         let decoded = unescape(&word);
-        let Some(at) = equals_sign(&decoded) else {
+        let Some(at) = find_equals_sign(&decoded) else {
             // As in Ansible, escapes are only replaced in words that have an escaped equals sign.
             raw.push(if decoded.contains("\\=") { decoded.replace("\\=", "=") } else { word });
             continue;

@@ -37,7 +37,7 @@ pub struct ResourceSettings {
 /// An additional permission for the containers of apps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum ContainerRight {
+pub enum ContainerPermission {
     /// Access to the whole host: `privileged`, devices, more capabilities, the host's processes.
     Privileged,
     /// Any path of the host, including the cluster's private keys.
@@ -53,7 +53,7 @@ pub struct ContainerSettings {
     pub sockets: Option<Vec<PathBuf>>,
     /// Docker's `config.json` with the credentials for registries.
     pub registry_config: Option<PathBuf>,
-    pub allow: Vec<ContainerRight>,
+    pub allow: Vec<ContainerPermission>,
 }
 
 /// `agent.yml`.

@@ -14,7 +14,7 @@ mod scheduler;
 
 pub use accepted_quorum::AcceptedQuorum;
 pub use agent::{
-    AgentSettings, Attribute, ContainerRight, ContainerSettings, Launcher, ResourceSettings,
+    AgentSettings, Attribute, ContainerPermission, ContainerSettings, Launcher, ResourceSettings,
 };
 pub use certificates::{CertificatesSettings, RenewalSettings};
 pub use common::{

@@ -26,7 +26,7 @@ fn agent() -> AgentSettings {
         containers: ContainerSettings {
             sockets: Some(vec![PathBuf::from("/run/docker.sock")]),
             registry_config: None,
-            allow: vec![ContainerRight::HostPaths],
+            allow: vec![ContainerPermission::HostPaths],
         },
     }
 }

@@ -15,7 +15,7 @@ pub enum SuperviseError {
     #[error("the units form a dependency cycle: {}; remove one of these dependencies", path.join(" > "))]
     Cycle { path: Vec<String> },
     #[error("the unit '{unit}' needs '{need}', which is not a unit")]
-    UnknownNeed { unit: String, need: String },
+    UnknownDependency { unit: String, need: String },
     #[error("two units have the name '{name}'")]
     DuplicateName { name: String },
     #[error("'{name}' is not a valid unit name; use letters, digits, -, _ and .")]

@@ -19,7 +19,7 @@ impl Graph {
             }
         }
         let find = |unit: &Unit, need: &String| {
-            positions.get(need.as_str()).copied().ok_or_else(|| SuperviseError::UnknownNeed {
+            positions.get(need.as_str()).copied().ok_or_else(|| SuperviseError::UnknownDependency {
                 unit: unit.name.clone(),
                 need: need.clone(),
             })

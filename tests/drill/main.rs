@@ -54,7 +54,7 @@ fn main() -> ExitCode {
     );
     cluster.up().expect_success();
     let app = cluster.create_web(APP, INSTANCES);
-    app.expect_answers(INSTANCES);
+    app.expect_responding(INSTANCES);
     let masters = &hosts[..3];
     let observer = Observer::start(&rig, &app, INSTANCES, masters, &hosts);
     let mut drill =

@@ -29,7 +29,7 @@ fn agents_join_through_masters() {
     eventually("the agent has joined", TIMEOUT, || has_joined(&agent));
     rig.log("the agent has joined");
     cluster.expect_healthy();
-    cluster.create_web("/web", 1).expect_answers(1);
+    cluster.create_web("/web", 1).expect_responding(1);
     let changes = cluster.run(&["up", "--output", "json"]).expect_success().changes();
     assert!(!changes.contains_key("a1"), "{changes:#?}");
 

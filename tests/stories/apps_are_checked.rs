@@ -119,7 +119,7 @@ fn https_is_checked_in_the_network_of_a_container(rig: &Rig, cluster: &Cluster<'
 
 fn a_version_that_is_never_healthy_does_not_replace_the_old_one(rig: &Rig, cluster: &Cluster<'_>) {
     let app = cluster.app("/http");
-    let old = app.expect_answers(1);
+    let old = app.expect_responding(1);
     let prober = app.probe(&old);
     let check = without_delays(json!({ "protocol": "HTTP", "path": "/nothing", "portIndex": 0 }));
     let bad = json!({ "env": { "VERSION": "bad" }, "healthChecks": [check] }).to_string();
@@ -163,7 +163,7 @@ fn files_are_fetched_before_the_start(rig: &Rig, cluster: &Cluster<'_>) {
         let mut definition = App::web_in_container(id, 1);
         definition["uris"] = json!([uri(credentials)]);
         definition["container"]["docker"] = json!({ "image": image, "forcePullImage": true });
-        cluster.create_app(id, &definition).expect_answers(1);
+        cluster.create_app(id, &definition).expect_responding(1);
     }
     rig.log("archives are unpacked, and a private image is pulled with the credentials of one");
 }
@@ -217,7 +217,7 @@ fn expect_content(rig: &Rig, app: &App<'_>, content: &str) {
 /// The only instance of the app, after it has become healthy.
 #[track_caller]
 fn healthy(app: &App<'_>) -> Task {
-    let task = app.expect_answers(1).remove(0);
+    let task = app.expect_responding(1).remove(0);
     app.expect_healthy(1);
     task
 }

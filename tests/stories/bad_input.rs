@@ -268,7 +268,7 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     );
     eventually("the status names the folder", TIMEOUT, || cluster.status().has_output(&message));
     host.run(&format!("rm {folder}/ballast")).expect_success();
-    web.expect_answers(1);
+    web.expect_responding(1);
     cluster.expect_healthy();
     // The log has the start and the end of each outage, not each attempt to write.
     let count = |text: &str| {

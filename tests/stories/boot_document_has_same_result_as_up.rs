@@ -28,7 +28,7 @@ const UNITS: &str = "systemctl list-unit-files --no-legend --plain 'mesoform*' |
 fn boot_document_has_same_result_as_up() {
     let Some(rig) = Rig::new("boot_document_has_same_result_as_up") else { return };
     let [h1, h2] = ["h1", "h2"].map(|name| rig.cloud_host(name));
-    let h3 = rig.bare_host("h3");
+    let h3 = rig.unbooted_host("h3");
     let address = format!("{}:8000", rig.operator_address());
     // `serve` accepts HTTP and HTTPS on the same port.
     let cluster = rig.cluster(&format!(

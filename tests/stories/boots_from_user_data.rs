@@ -45,7 +45,7 @@ fn boots_from_user_data() {
     eventually("all hosts have joined", TIMEOUT, || has_joined(h2));
     let leads = || cluster.call_api("GET", "/v2/leader", None).status == 200;
     eventually("a scheduler leads", TIMEOUT, leads);
-    cluster.create_web("/web", 3).expect_answers(3);
+    cluster.create_web("/web", 3).expect_responding(3);
     rig.log("the cluster runs an app");
     drop(server);
 
@@ -56,7 +56,7 @@ fn boots_from_user_data() {
     for host in &hosts {
         host.boot();
     }
-    cluster.app("/web").expect_answers(3);
+    cluster.app("/web").expect_responding(3);
     rig.log("all hosts have booted again");
 }
 

@@ -30,7 +30,7 @@ fn certificates_renew_themselves() {
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 3);
-    let tasks = web.expect_answers(3);
+    let tasks = web.expect_responding(3);
     let prober = web.probe(&tasks);
     up_replaces_missing_certificates(&cluster, &hosts);
     rig.log("`up` has replaced all certificates");
@@ -101,7 +101,7 @@ fn certificates_renew_themselves() {
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     cluster.etcdctl(&all, &["endpoint", "health"]).expect_success();
     web.scale(4).expect_status(200);
-    web.expect_answers(4);
+    web.expect_responding(4);
     prober.expect_all_answered();
 
     // As after a long time without power.
@@ -120,7 +120,7 @@ fn certificates_renew_themselves() {
     }
     cluster.status().expect_problem().expect_output("expired on");
     run_suggested_commands(&cluster, &hosts, Run::success);
-    web.expect_answers(4);
+    web.expect_responding(4);
     rig.log("the cluster runs again after all certificates had expired");
 }
 

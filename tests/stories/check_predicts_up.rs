@@ -34,7 +34,7 @@ fn check_predicts_up() {
         predicted.values().flatten().filter(|change| change.starts_with("create binary "));
     assert_eq!(binaries.count(), 2);
     assert_eq!(std::fs::read(rig.known_hosts()).unwrap(), known_hosts);
-    cluster.create_web("/web", 2).expect_answers(2);
+    cluster.create_web("/web", 2).expect_responding(2);
 
     // No changes.
     let (predicted, applied, _) = check_and_up(&cluster, hosts, || ());

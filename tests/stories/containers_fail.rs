@@ -21,7 +21,7 @@ fn containers_fail() {
     cluster.up().expect_success();
     // An app without a container continues to run throughout the story.
     let plain = cluster.create_web("/plain", 1);
-    let tasks = plain.expect_answers(1);
+    let tasks = plain.expect_responding(1);
     let prober = plain.probe(&tasks);
 
     the_disk_is_full(&rig, cluster, host, &registry.address());
@@ -34,7 +34,7 @@ fn containers_fail() {
     old_images_are_removed(&rig, cluster, host);
 
     prober.expect_all_answered();
-    assert_eq!(plain.expect_answers(1), tasks);
+    assert_eq!(plain.expect_responding(1), tasks);
 }
 
 fn the_disk_is_full(rig: &Rig, cluster: &Cluster<'_>, host: &Host, registry: &str) {
@@ -43,7 +43,7 @@ fn the_disk_is_full(rig: &Rig, cluster: &Cluster<'_>, host: &Host, registry: &st
     web.expect_failure("no space");
     rig.log("a full disk is reported");
     host.run(&format!("mount -o remount,size=200m {STORAGE}")).expect_success();
-    web.expect_answers(1);
+    web.expect_responding(1);
     rig.log("with space the app runs");
     web.remove();
     restart_docker(host, &format!("umount {STORAGE}"));
@@ -79,7 +79,7 @@ fn the_registry_dies_during_a_pull(
     rig.log("the failure of the registry is reported");
     registry.start();
     rig.slow_uplink("1gbit");
-    web.expect_answers(1);
+    web.expect_responding(1);
     rig.log("the registry is back, the app runs");
     // The host already has the image: only `forcePullImage` needs the registry.
     registry.stop();
@@ -123,7 +123,7 @@ fn pulls_fail(rig: &Rig, cluster: &Cluster<'_>, registry: &str) {
 /// With Debian's settings, containers stop with the daemon.
 fn docker_restarts(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     let web = cluster.create_web_in_containers("/web", 2);
-    let before = web.expect_answers(2);
+    let before = web.expect_responding(2);
     restart_docker(host, "true");
     web.expect("other instances run", |web| {
         let answering = web.answering();
@@ -134,15 +134,15 @@ fn docker_restarts(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
 
 fn docker_hangs(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     let web = cluster.app("/web");
-    let tasks = web.expect_answers(2);
+    let tasks = web.expect_responding(2);
     host.run("systemctl kill -s STOP --kill-who=main docker").expect_success();
     web.scale(3).expect_status(200);
-    cluster.create_web("/meanwhile", 1).expect_answers(1);
+    cluster.create_web("/meanwhile", 1).expect_responding(1);
     web.expect("running containers are not affected", |web| {
         (web.answering() == tasks).then_some(())
     });
     host.run("systemctl kill -s CONT --kill-who=main docker").expect_success();
-    let more = web.expect_answers(3);
+    let more = web.expect_responding(3);
     assert!(tasks.iter().all(|task| more.contains(task)), "{tasks:?} and then {more:?}");
     rig.log("Docker hung for a while; running containers were not touched");
     cluster.app("/meanwhile").remove();
@@ -160,7 +160,7 @@ fn a_container_ignores_sigterm(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
 /// mesoform removes only images that it pulled itself, and that no container uses.
 fn old_images_are_removed(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     host.run("docker pull -q debian:12").expect_success();
-    cluster.create_web_in_containers("/web", 1).expect_answers(1);
+    cluster.create_web_in_containers("/web", 1).expect_responding(1);
     host.run("systemctl restart mesoform-agent").expect_success();
     eventually("the agent has recorded the pulled image", TIMEOUT, || {
         host.run(&format!("grep -q example/webapp {IMAGES}")).success()

@@ -20,13 +20,13 @@ fn docker_is_installed() {
     let up = cluster.up().expect_success().expect_output("install package docker.io iptables");
     rig.log(&format!("Docker and the cluster are there after {:.1} s", up.took.as_secs_f32()));
     let web = cluster.create_web_in_containers("/web", 2);
-    let tasks = web.expect_answers(2);
+    let tasks = web.expect_responding(2);
     cluster.up().expect_success().expect_output("0 changes");
 
     // Containers survive a restart of an engine that mesoform has set up.
     output_survives_engine_restart(&rig, &cluster, &host, "systemctl restart docker");
     cluster.expect_healthy();
-    assert_eq!(web.expect_answers(2), tasks);
+    assert_eq!(web.expect_responding(2), tasks);
 
     cluster.down().expect_success();
     assert_eq!(host.run("docker ps -aq && docker images -aq").expect_success().text(), "");

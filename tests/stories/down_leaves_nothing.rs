@@ -15,15 +15,15 @@ fn down_leaves_nothing() {
     let cluster = rig.cluster(INVENTORY);
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 3);
-    web.expect_answers(3);
+    web.expect_responding(3);
     one_host_is_removed(&rig, &cluster, &web, hosts, bare);
     keep_data_removes_everything_else(&cluster, &web, hosts);
-    let tasks = web.expect_answers(3);
+    let tasks = web.expect_responding(3);
 
     // Without confirmation nothing happens.
     let refused = cluster.run(&["down"]).expect_refused().expect_output("nothing was removed");
     refused.expect_output("h1: remove unit mesoform-quorum.service").expect_output("--yes");
-    assert_eq!(web.expect_answers(3), tasks);
+    assert_eq!(web.expect_responding(3), tasks);
 
     let down = cluster.down().expect_success().expect_output("was removed");
     println!("down took {:.1} s", down.took.as_secs_f32());
@@ -66,11 +66,11 @@ fn one_host_is_removed(
     eventually("the status names the command", TIMEOUT, || fewer.status().has_output(&remove));
     rig.write_inventory(INVENTORY);
     let running = [one, other].map(services);
-    single.expect_no_gap(|| cluster.run(&["down", "-l", &name, "--yes"]).expect_success());
+    single.expect_no_downtime(|| cluster.run(&["down", "-l", &name, "--yes"]).expect_success());
     let removed = hosts.iter().position(|host| host.name() == name).unwrap();
     expect_bare(&hosts[removed], &bare[removed]);
     assert_eq!([one, other].map(services), running);
-    let elsewhere = web.expect_answers(3);
+    let elsewhere = web.expect_responding(3);
     assert!(elsewhere.iter().all(|task| task.host != name), "{elsewhere:?}");
     let up = cluster.up().expect_success();
     println!("up of a host that was taken out took {:.1} s", up.took.as_secs_f32());
@@ -88,7 +88,7 @@ fn keep_data_removes_everything_else(cluster: &Cluster<'_>, web: &App<'_>, hosts
     }
     let up = cluster.up().expect_success().expect_no_output("/etc/mesoform/pki");
     up.expect_output("create directory /opt/mesoform");
-    web.expect_answers(3);
+    web.expect_responding(3);
     cluster.expect_healthy();
 }
 

@@ -28,7 +28,7 @@ fn external_etcd() {
     let up = up.expect_output(&etcd.url(0)).expect_no_output("PRIVATE KEY");
     println!("{up}");
     let web = cluster.create_web("/web", 3);
-    let prober = web.probe(&web.expect_answers(3));
+    let prober = web.probe(&web.expect_responding(3));
     let status = cluster.expect_healthy();
     println!("{status}");
     etcd.hosts
@@ -46,7 +46,7 @@ fn external_etcd() {
         new_leader && health["ailments"].as_array().is_some_and(Vec::is_empty)
     });
     web.scale(4).expect_status(200);
-    web.expect_answers(4);
+    web.expect_responding(4);
     rig.log(&format!("the master of {} was killed, another leads", killed.name()));
 
     let first = etcd.leader(&cluster);
@@ -118,7 +118,7 @@ fn check_no_own_quorum(etcd: &Etcd, hosts: &[Host]) {
 
 fn expect_changes_accepted(web: &App<'_>, instances: usize) {
     eventually("changes are accepted", TIMEOUT, || web.scale(instances).status == 200);
-    web.expect_answers(instances);
+    web.expect_responding(instances);
 }
 
 /// Masters and schedulers have a client certificate that etcd does not accept. The operator does what `status` says.

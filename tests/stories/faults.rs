@@ -27,7 +27,7 @@ fn faults() {
     let cluster = rig.cluster("[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\nh[1:3]\n");
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 3);
-    web.expect_answers(3);
+    web.expect_responding(3);
 
     let user_rng = StdRng::seed_from_u64(seed.wrapping_add(1));
     let acknowledged = while_apps_change(&cluster, &hosts, user_rng, || {
@@ -48,9 +48,9 @@ fn faults() {
     cluster.expect_healthy();
     rig.log("all is well");
     // All instances run again.
-    web.expect_answers(3);
+    web.expect_responding(3);
     for (id, wanted) in &acknowledged {
-        cluster.app(id).expect_answers(*wanted);
+        cluster.app(id).expect_responding(*wanted);
     }
     expect_only_known_instances(&cluster, &hosts);
     rig.log("no write was lost, no instance runs twice");

@@ -20,7 +20,7 @@ fn first_cluster() {
     let up = up_in_a_terminal(&rig, &cluster).expect_output("the cluster \"hosts\" is running");
     println!("up on three bare hosts took {:.1} s", up.took.as_secs_f32());
     let web = cluster.create_web("/web", 3);
-    web.expect_answers(3);
+    web.expect_responding(3);
     let status = cluster.expect_healthy();
     let status = status.expect_output("agents: 3 of 3").expect_no_output("nobody leads");
     for host in &hosts {
@@ -52,7 +52,7 @@ fn first_cluster_of_masters_and_separate_agents() {
     let cluster = cluster_with("");
     let up = cluster.up().expect_success();
     println!("up on five hosts took {:.1} s", up.took.as_secs_f32());
-    let tasks = cluster.create_web("/web", 3).expect_answers(3);
+    let tasks = cluster.create_web("/web", 3).expect_responding(3);
     let is_on_agent = |task: &mesoform_tests::Task| task.host.starts_with("slave");
     assert!(tasks.iter().all(is_on_agent), "a master that is no agent runs tasks: {tasks:?}");
     cluster.expect_healthy().expect_output("agents: 2 of 2");

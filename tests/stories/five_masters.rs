@@ -12,7 +12,7 @@ pub fn five_voters_survive_the_loss_of_two(cluster: &Cluster<'_>, lost: [&Host; 
     web.expect("the app is scaled with three of five voters", |web| {
         (web.scale(4).status == 200).then_some(())
     });
-    web.expect_answers(4);
+    web.expect_responding(4);
     cluster.status().expect_unreachable().expect_output(lost[0].name());
 
     for host in lost {

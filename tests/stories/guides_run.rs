@@ -91,24 +91,24 @@ fn groups_start_in_order(cluster: &Cluster<'_>, hosts: &[Host]) {
 /// Agents are killed and upgraded while their containers run.
 fn agents_are_replaced(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     let web = cluster.create_web_in_containers("/web", 3);
-    let tasks = web.expect_answers(3);
+    let tasks = web.expect_responding(3);
     let prober = web.probe(&tasks);
     for host in hosts {
         host.service("agent").kill();
     }
     cluster.expect_healthy();
-    assert_eq!(web.expect_answers(3), tasks);
+    assert_eq!(web.expect_responding(3), tasks);
     rig.log("the killed agents are back");
     cluster.upgrade().expect_success().expect_output("restart unit mesoform-agent.service");
-    assert_eq!(web.expect_answers(3), tasks);
+    assert_eq!(web.expect_responding(3), tasks);
     let answers = prober.expect_all_answered();
     rig.log(&format!("the agents have another version; {answers} requests were answered"));
     // The new agents still control the containers.
     web.scale(1).expect_status(200);
-    web.expect_answers(1);
+    web.expect_responding(1);
     expect_containers(&web, hosts, 1);
     web.scale(3).expect_status(200);
-    web.expect_answers(3);
+    web.expect_responding(3);
 }
 
 /// Waits until all hosts together have this number of containers of the app, running or stopped.
@@ -173,7 +173,7 @@ fn a_host_reboots(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     app.expect("it has ended in time, and runs again", |_| has_logged("started\nended\nstarted\n"));
     app.expect("the cluster is well again", |_| cluster.status().success().then_some(()));
     let web = cluster.app("/web");
-    web.expect_answers(3);
+    web.expect_responding(3);
     expect_containers(&web, hosts, 3);
     expect_containers(&app, hosts, 1);
     rig.log("a host rebooted; its containers ended in time, and others run");

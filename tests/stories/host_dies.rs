@@ -18,7 +18,7 @@ fn host_dies() {
     let cluster = rig.cluster("[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\nh[1:3]\n");
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 3);
-    let before = web.expect_answers(3);
+    let before = web.expect_responding(3);
 
     // The story `leaders_die` covers hosts with the leading master.
     let leading = leading_host(&cluster, &hosts, "leading_master").name();
@@ -52,12 +52,12 @@ fn host_dies() {
     cluster.expect_healthy();
     rig.log("all is well");
     // Instances from before the power failure do not start again.
-    assert_eq!(web.expect_answers(3), after);
+    assert_eq!(web.expect_responding(3), after);
     let list_processes = "pgrep -x busybox -a || true";
     assert_eq!(failed.run(list_processes).text(), "", "instances run twice");
 
     assert_eq!(web.scale(9).status, 200);
-    let more = web.expect_answers(9);
+    let more = web.expect_responding(9);
     assert!(has_task_on(&more, failed.name()), "{} is not used again: {more:?}", failed.name());
     let ids: BTreeSet<&String> = more.iter().map(|task| &task.id).collect();
     assert_eq!(ids.len(), 9);
@@ -68,14 +68,15 @@ fn host_dies() {
     rig.log(&format!("ten answer; {host_name} is drained"));
     let unaffected: Vec<Task> = more.into_iter().filter(|task| task.host != host_name).collect();
     let prober = web.probe(&unaffected);
-    let drained = single.expect_no_gap(|| cluster.run(&["drain", &host_name]).expect_success());
+    let drained =
+        single.expect_no_downtime(|| cluster.run(&["drain", &host_name]).expect_success());
     drained
         .expect_output(" left")
         .expect_output(&format!("{host_name}: no instance runs on this host"))
         .expect_output(&format!("no instances run on {host_name}"));
     let undrain = format!("`mesoform undrain {host_name}` lets instances run there again");
     cluster.expect_healthy().expect_output(&undrain);
-    let moved = web.expect_answers(9);
+    let moved = web.expect_responding(9);
     assert!(!has_task_on(&moved, &host_name), "{moved:?}");
     prober.expect_all_answered();
     let drained = hosts.iter().find(|host| host.name() == host_name).unwrap();

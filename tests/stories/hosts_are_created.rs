@@ -55,7 +55,7 @@ fn hosts_are_created() {
     }
 
     let web = cluster.create_web("/web", 3);
-    let tasks = web.expect_answers(3);
+    let tasks = web.expect_responding(3);
     cluster.up().expect_success().expect_output("0 changes");
     cluster.expect_healthy();
     rig.log("a second run has changed nothing");
@@ -65,7 +65,7 @@ fn hosts_are_created() {
     for host in &hosts[1..] {
         host_is_reinstalled(&cluster, host);
         expect_keys(&rig, &cluster, host, &metal.order(host.name())["userdata"]);
-        web.expect_answers(3);
+        web.expect_responding(3);
         rig.log(&format!("{} was reinstalled", host.name()));
     }
     cluster.up().expect_success().expect_output("0 changes");
@@ -118,7 +118,7 @@ fn quorum_restarts(cluster: &Cluster<'_>, hosts: &[Host], web: &App<'_>, tasks: 
         assert_eq!(host.service("quorum").state(), "active", "{name}");
     }
     prober.expect_all_answered();
-    assert_eq!(web.expect_answers(3), tasks);
+    assert_eq!(web.expect_responding(3), tasks);
 }
 
 /// The host loses all its data, and the next `up` sets it up.
@@ -172,7 +172,7 @@ fn hosts_are_created_despite_errors() {
 
     cluster.run(&["hosts", "reinstall", "m1", "--yes"]).expect_success();
     cluster.up().expect_success().expect_no_output(Metal::TOKEN);
-    cluster.create_web("/web", 1).expect_answers(1);
+    cluster.create_web("/web", 1).expect_responding(1);
     cluster.up().expect_success().expect_output("0 changes");
 }
 
@@ -202,7 +202,7 @@ fn hosts_are_created_at_hetzner() {
         expect_keys(&rig, &cluster, host, &order["user_data"]);
     }
     cluster.expect_healthy().expect_output("agents: 3 of 3");
-    cluster.create_web("/web", 3).expect_answers(3);
+    cluster.create_web("/web", 3).expect_responding(3);
     cluster.up().expect_success().expect_output("0 changes");
     let shown = cluster.run(&["down", "--destroy"]).expect_refused();
     shown.expect_output("m1: delete machine").expect_output("h1: remove the services");

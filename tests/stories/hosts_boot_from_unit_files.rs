@@ -16,7 +16,7 @@ const UP_STEPS: [&str; 4] =
 #[test]
 fn hosts_boot_from_unit_files() {
     let Some(rig) = Rig::new("hosts_boot_from_unit_files") else { return };
-    let hosts = ["h1", "h2", "h3"].map(|name| rig.bare_host(name));
+    let hosts = ["h1", "h2", "h3"].map(|name| rig.unbooted_host(name));
     let address = format!("{}:8000", rig.operator_address());
     let cluster = rig.cluster(&format!(
         "[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n\n[all:vars]\nmesoform_artifact_url=http://{address}/\n"
@@ -45,7 +45,7 @@ fn hosts_boot_from_unit_files() {
     let again = cluster.run(&["up", "--output", "json"]).expect_success().changes();
     assert!(again.is_empty(), "{again:#?}");
     rig.log("the cluster is up");
-    cluster.create_web("/web", 3).expect_answers(3);
+    cluster.create_web("/web", 3).expect_responding(3);
 
     // A second boot needs no server.
     hosts[0].kill();

@@ -23,7 +23,7 @@ fn hosts_boot_minutes_apart() {
     );
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 3);
-    web.expect_answers(3);
+    web.expect_responding(3);
     hosts.iter().for_each(Host::kill);
     // The order is printed below.
     hosts.shuffle(&mut rand::rng());
@@ -51,7 +51,7 @@ fn hosts_boot_minutes_apart() {
     rig.log(&format!("{} is up", second.name()));
     eventually("the services of both are ready", TIMEOUT, || ready(first) && ready(second));
     rig.log("both hosts are ready");
-    web.expect_answers(3);
+    web.expect_responding(3);
     rig.log("three instances answer");
 
     third.boot();
@@ -60,7 +60,7 @@ fn hosts_boot_minutes_apart() {
     });
     rig.log("all is well");
     web.scale(6).expect_status(200);
-    let tasks = web.expect_answers(6);
+    let tasks = web.expect_responding(6);
     assert!(tasks.iter().any(|task| task.host == third.name()), "{tasks:?}");
     for host in &hosts {
         expect_multi_user_target(host);

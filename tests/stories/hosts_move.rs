@@ -27,5 +27,5 @@ pub fn hosts_move(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     cluster.expect_healthy().expect_output("agents: 3 of 3");
     let kept = cluster.etcdctl(&voters, &["get", "story"]).expect_success();
     assert!(kept.text().ends_with("kept"), "{kept}");
-    cluster.app("/web").expect_answers(3);
+    cluster.app("/web").expect_responding(3);
 }

@@ -35,7 +35,7 @@ fn hosts_set_themselves_up() {
         assert_eq!(uploaded, None, "{}", host.name());
     }
 
-    cluster.create_web("/web", 3).expect_answers(3);
+    cluster.create_web("/web", 3).expect_responding(3);
     cluster.up().expect_success().expect_output("0 changes");
     cluster.expect_healthy();
 }

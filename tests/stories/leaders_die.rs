@@ -20,9 +20,9 @@ fn leaders_die() {
     let cluster = rig.cluster("[mesos_masters]\nh[1:3]\n\n[mesos_slaves]\nh[1:3]\n");
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 3);
-    web.expect_answers(3);
+    web.expect_responding(3);
     a_disk_fills_up(&rig, &cluster, &hosts, &web);
-    let first = web.expect_answers(3);
+    let first = web.expect_responding(3);
     let prober = web.probe(&first);
     let changed = cluster.create_app("/changed", &json!({ "cmd": "true", "instances": 0 }));
 
@@ -50,7 +50,7 @@ fn leaders_die() {
         let restarts = dead.run(&format!("systemctl show -P NRestarts mesoform-{service}"));
         assert_eq!(restarts.text(), "1", "systemd starts it again, once");
         web.scale(instances).expect_status(200);
-        let tasks = web.expect_answers(instances);
+        let tasks = web.expect_responding(instances);
         first.iter().for_each(|task| assert!(tasks.contains(task), "{task:?} is not in {tasks:?}"));
     }
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
@@ -77,7 +77,7 @@ fn leaders_die() {
     cluster.expect_healthy();
     rig.log("all is well");
     web.scale(7).expect_status(200);
-    web.expect_answers(7);
+    web.expect_responding(7);
     prober.expect_all_answered();
     for host in &hosts {
         let raw = host.run(RAW_ERRORS);
@@ -97,7 +97,7 @@ fn a_disk_fills_up(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'
     let full = hosts.iter().find(|host| host.name() != leader).unwrap();
     full.move_voter_to_small_disk(200);
     cluster.expect_healthy();
-    let before = web.expect_answers(3);
+    let before = web.expect_responding(3);
     let failures = while_requesting_schedulers(cluster, hosts, || {
         rig.log(&format!("the disk of {}'s voter fills up", full.name()));
         full.fill_small_disk();

@@ -41,7 +41,7 @@ fn lost_connection() {
     let last_run = cluster.up().expect_success().expect_output("\"cluster\" is running");
     println!("the last run took {:.1} s", last_run.took.as_secs_f32());
     cluster.expect_healthy();
-    cluster.create_web("/web", 3).expect_answers(3);
+    cluster.create_web("/web", 3).expect_responding(3);
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     for host in hosts {
         let incomplete_files = host.run(FIND_INCOMPLETE_FILES).expect_success();

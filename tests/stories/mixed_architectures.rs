@@ -23,7 +23,7 @@ fn mixed_architectures() {
     let mut web = App::web("/web", 1);
     web["constraints"] = json!([["arch", "CLUSTER", "aarch64"]]);
     cluster.call_api("POST", "/v2/apps", Some(&web.to_string())).expect_status(201);
-    let tasks = cluster.app("/web").expect_answers(1);
+    let tasks = cluster.app("/web").expect_responding(1);
     assert_eq!(tasks[0].host, "arm");
     rig.log("an instance runs on the aarch64 host");
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");

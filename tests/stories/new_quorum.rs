@@ -17,7 +17,7 @@ fn backup_and_restore() {
     let Some(rig) = Rig::with_binary("backup_and_restore") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let web = cluster.create_web("/web", 2);
-    let before = web.expect_answers(2);
+    let before = web.expect_responding(2);
     let prober = web.probe(&before);
     cluster.etcdctl(&[&hosts[0]], &["put", "saved", "yes"]).expect_success();
 
@@ -34,7 +34,7 @@ fn backup_and_restore() {
     cluster.etcdctl(&[&hosts[0]], &["snapshot", "save", &other]).expect_success();
     cluster.etcdctl(&[&hosts[0]], &["put", "saved", "too late"]).expect_success();
     let later = cluster.create_web("/later", 1);
-    let late = later.expect_answers(1);
+    let late = later.expect_responding(1);
     rig.log("the backup is saved");
 
     // Errors: an invalid file name, and a full disk.
@@ -62,10 +62,10 @@ fn backup_and_restore() {
     let saved = cluster.etcdctl(&[&hosts[2]], &["get", "saved", "--print-value-only"]);
     assert_eq!(saved.expect_success().text(), "yes");
     cluster.up().expect_success().expect_output("0 changes");
-    assert_eq!(web.expect_answers(2), before, "the running tasks are known and continue");
+    assert_eq!(web.expect_responding(2), before, "the running tasks are known and continue");
     eventually("tasks without an app are killed", TIMEOUT, || !later.answers(&late[0]));
     web.scale(3).expect_status(200);
-    web.expect_answers(3);
+    web.expect_responding(3);
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
 
     // New hosts, and another CA: only the backup is left. `status` suggests this before a CA expires.
@@ -81,7 +81,7 @@ fn backup_and_restore() {
     run_mesoform(&cluster, &restore.replace("FILE", &other)).expect_success();
     let saved = cluster.etcdctl(&[&hosts[1]], &["get", "saved", "--print-value-only"]);
     assert_eq!(saved.expect_success().text(), "yes");
-    web.expect_answers(2);
+    web.expect_responding(2);
     assert_ne!(ca(), old_ca);
     rig.log("restored on bare hosts");
     interrupted_restore_is_completed(&rig, &cluster, &hosts);
@@ -93,7 +93,7 @@ fn majority_lost_for_good() {
     let Some(rig) = Rig::with_binary("majority_lost_for_good") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let web = cluster.create_web("/web", 3);
-    let before = web.expect_answers(3);
+    let before = web.expect_responding(3);
     let prober = web.probe(&before);
     cluster.etcdctl(&[&hosts[2]], &["put", "kept", "yes"]).expect_success();
     // The remaining voter has the last write.
@@ -153,9 +153,9 @@ fn majority_lost_for_good() {
         assert_eq!(kept.expect_success().text(), "yes", "{}", host.name());
     }
     cluster.up().expect_success().expect_output("0 changes");
-    assert_eq!(web.expect_answers(3), before);
+    assert_eq!(web.expect_responding(3), before);
     web.scale(4).expect_status(200);
-    web.expect_answers(4);
+    web.expect_responding(4);
     // The cluster tolerates a failure again.
     hosts[2].service("quorum").stop();
     eventually("two of three voters continue", TIMEOUT, || {

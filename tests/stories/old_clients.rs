@@ -69,5 +69,5 @@ fn serves_an_app(cluster: &Cluster<'_>, host: &Host, status_of: impl Fn(Request)
     let url = format!("http://{}:{SCHEDULER_PORT}/v2/apps", host.address());
     let create = Request::new("POST", &url).body(&App::web("/web", 3).to_string());
     assert_eq!(status_of(create), 201, "{}", cluster.status());
-    cluster.app("/web").expect_answers(3);
+    cluster.app("/web").expect_responding(3);
 }

@@ -37,7 +37,7 @@ fn podman_runs() {
     let image = format!("{}/example/webapp:v1", private.address());
     definition["container"]["docker"] = json!({ "image": image, "privileged": true });
     let web = cluster.create_app("/web", &definition);
-    let tasks = web.expect_answers(2);
+    let tasks = web.expect_responding(2);
     let docker = json!({ "image": format!("{}/example/missing:v1", private.address()) });
     let container = json!({ "type": "DOCKER", "docker": docker });
     let missing = cluster.create_app("/missing", &json!({ "container": container }));
@@ -46,7 +46,7 @@ fn podman_runs() {
     container_options_work(&rig, &cluster, &host, "podman");
     memory_runs_out(&rig, &cluster);
     output_survives_engine_restart(&rig, &cluster, &host, "systemctl restart podman");
-    assert_eq!(web.expect_answers(2), tasks);
+    assert_eq!(web.expect_responding(2), tasks);
 
     cluster.down().expect_success();
     assert_eq!(host.run("podman ps -aq && podman images -aq").expect_success().text(), "");

@@ -31,7 +31,7 @@ fn prune_is_killed() {
 
     let cluster = rig.cluster(PRUNED_INVENTORY);
     let web = cluster.app("/web");
-    let before = web.expect_answers(2);
+    let before = web.expect_responding(2);
     for round in 0..ROUNDS {
         // Later rounds are killed later.
         let line_number = rng.random_range(0..KILL_WINDOW_LINES * (round + 1));
@@ -47,7 +47,7 @@ fn prune_is_killed() {
     cluster.run(&["up", "--prune"]).expect_success().expect_output("0 changes");
     cluster.expect_healthy();
     expect_voters(&cluster, &hosts[0], "h1");
-    assert_eq!(web.expect_answers(2), before, "the tasks were not affected");
+    assert_eq!(web.expect_responding(2), before, "the tasks were not affected");
     for service in ["quorum", "master", "scheduler"] {
         assert_eq!(hosts[1].service(service).state(), "inactive");
         hosts[1].run(&format!("ls /etc/mesoform/{service}.yml")).expect_code(2);

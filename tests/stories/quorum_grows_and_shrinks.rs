@@ -24,7 +24,7 @@ fn quorum_grows_and_shrinks() {
     let one = cluster_with("h1");
     one.up().expect_success();
     let web = one.create_web("/web", 2);
-    let prober = web.probe(&web.expect_answers(2));
+    let prober = web.probe(&web.expect_responding(2));
 
     let written = write_during(&one, &hosts[..1], || {
         let three = cluster_with("h[1:3]");
@@ -102,7 +102,7 @@ fn remove_master(rig: &Rig, [h1, h2, ..]: &[Host; 5]) {
     }
     fewer.run(&["up", "--prune"]).expect_success().expect_output("0 changes");
     fewer.expect_healthy();
-    fewer.app("/web").expect_answers(2);
+    fewer.app("/web").expect_responding(2);
     rig.log("h2 is an agent only");
 }
 
@@ -112,7 +112,7 @@ pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
     let cluster = cluster_with("h[1:3]");
     cluster.up().expect_success();
     let web = cluster.create_web("/web", 2);
-    let prober = web.probe(&web.expect_answers(2));
+    let prober = web.probe(&web.expect_responding(2));
     let before = ids(&cluster, &hosts[0]);
 
     let written = write_during(&cluster, &hosts[..1], || {

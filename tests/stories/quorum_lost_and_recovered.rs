@@ -15,7 +15,7 @@ fn quorum_lost_and_recovered() {
     let Some(rig) = Rig::with_binary("quorum_lost_and_recovered") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let web = cluster.create_web("/web", 3);
-    let before = web.expect_answers(3);
+    let before = web.expect_responding(3);
     let prober = web.probe(&before);
 
     // One of the lost voters is the leader.
@@ -63,16 +63,16 @@ fn quorum_lost_and_recovered() {
         404 => drop(cluster.call_api("POST", "/v2/apps", Some(&late)).expect_status(201)),
         _ => create.expect_unknown_outcome(),
     }
-    cluster.app("/late").expect_answers(2);
+    cluster.app("/late").expect_responding(2);
     let app = cluster.call_api("GET", "/v2/apps/web", None).expect_status(200).json();
     if app["app"]["instances"] == 3 {
-        assert_eq!(web.expect_answers(3), before);
+        assert_eq!(web.expect_responding(3), before);
         web.scale(5).expect_status(200);
     } else {
         assert_eq!(app["app"]["instances"], 5);
         scale.expect_unknown_outcome();
     }
-    let after = web.expect_answers(5);
+    let after = web.expect_responding(5);
     assert!(before.iter().all(|task| after.contains(task)), "{before:?} {after:?}");
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
 }

@@ -20,7 +20,7 @@ const SERVICES: [&str; 3] = ["scheduler", "master", "quorum"];
 
 /// The three hosts have all roles, and `web` has three instances.
 pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: &App<'_>) {
-    let old = web.expect_answers(3);
+    let old = web.expect_responding(3);
     let prober = web.probe(&old);
 
     lose_all_voters(hosts);
@@ -70,25 +70,25 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     rig.log(&format!("the old instances gave {answers} answers"));
     tear_down_disconnected_framework(cluster, hosts);
     eventually("the old instances end", TIMEOUT, || !old.iter().any(|task| web.answers(task)));
-    let new = cluster.create_web("/web", 3).expect_answers(3);
+    let new = cluster.create_web("/web", 3).expect_responding(3);
     assert!(new.iter().all(|task| !ids(&old).contains(&&task.id)), "{old:?} {new:?}");
     // The acceptance is permanent, and is not part of the plan.
     cluster.restart("agent").expect_success();
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
-    assert_eq!(web.expect_answers(3), new);
+    assert_eq!(web.expect_responding(3), new);
     rig.log("the app runs again");
 }
 
 /// A part of the story `backup_and_restore`: the backup can be restored at once, or after an empty quorum has started,
 /// whose masters the agents refuse. The app `/web` has two instances.
 pub fn lost_data_is_restored(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'_>) {
-    let tasks = web.expect_answers(2);
+    let tasks = web.expect_responding(2);
     let file = rig.dir().join("quorum.backup").display().to_string();
     cluster.run(&["backup", "-o", &file]).expect_success();
     let restore_as_suggested = |commands: &[String]| {
         let restore = commands.iter().find(|command| command.contains("restore")).unwrap();
         println!("{}", run_mesoform(cluster, &restore.replace("FILE", &file)).expect_success());
-        assert_eq!(web.expect_answers(2), tasks, "the running tasks are known and continue");
+        assert_eq!(web.expect_responding(2), tasks, "the running tasks are known and continue");
     };
     lose_all_voters(hosts);
     restore_as_suggested(&commands_for(cluster, LOST_QUORUM));

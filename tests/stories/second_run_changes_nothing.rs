@@ -9,7 +9,7 @@ pub fn second_run_changes_nothing(
     hosts: &[Host; 3],
     web: &App<'_>,
 ) {
-    let tasks = web.expect_answers(3);
+    let tasks = web.expect_responding(3);
     let operator_files = || {
         let find = [".mesoform", "-type", "f", "-printf", "%p\t%m %i %T+\n"];
         FileListing::parse(&rig.run("find", &find).expect_success().stdout)
@@ -25,7 +25,7 @@ pub fn second_run_changes_nothing(
     assert!(json.changes().is_empty());
 
     prober.expect_all_answered();
-    assert_eq!(web.expect_answers(3), tasks);
+    assert_eq!(web.expect_responding(3), tasks);
     for (host, (files_before, running_before)) in hosts.iter().zip(&before) {
         files_before.expect_same(&files(host));
         assert_eq!(&running_processes(host), running_before, "{}", host.name());

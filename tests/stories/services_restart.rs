@@ -9,6 +9,6 @@ pub fn services_restart(cluster: &Cluster<'_>, web: &App<'_>, tasks: &[Task]) {
         cluster.restart(service).expect_success().expect_output("was restarted on 3 hosts");
         // `up` checks the cluster and makes no changes.
         cluster.up().expect_success().expect_output("0 changes on 3 hosts");
-        assert_eq!(web.expect_answers(3), tasks, "after the restart of {service}");
+        assert_eq!(web.expect_responding(3), tasks, "after the restart of {service}");
     }
 }

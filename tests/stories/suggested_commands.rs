@@ -53,7 +53,7 @@ fn suggested_commands() {
     run_suggested_commands(&cluster, &hosts, is_healthy);
     rig.log("the cluster runs");
     let web = cluster.create_web("/web", 2);
-    web.expect_answers(2);
+    web.expect_responding(2);
 
     h2.service("agent").pause();
     run_suggested_commands(&cluster, &hosts, is_healthy);
@@ -92,11 +92,11 @@ fn suggested_commands() {
 
     // The agent of h3 is not in the inventory any more.
     web.scale(3).expect_status(200);
-    web.expect_answers(3);
+    web.expect_responding(3);
     let on_h3 = create_single_instance_on(&cluster, h3);
     let fewer = cluster_with("h[1:2]");
     assert!(fewer.status().has_output("warning: the agent on h3 receives tasks"));
-    on_h3.expect_no_gap(|| run_suggested_commands(&fewer, &hosts, is_healthy));
+    on_h3.expect_no_downtime(|| run_suggested_commands(&fewer, &hosts, is_healthy));
     assert_ne!(h3.service("agent").state(), "active");
     assert_eq!(web.answering().len(), 3, "its instance was replaced before it ended");
 }

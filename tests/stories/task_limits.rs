@@ -19,10 +19,10 @@ const MEASURE_CPU: &str = "\
 pub fn tasks_stay_within_limits(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container: &Value) {
     let other = cluster.create_web("/other", 1);
     // The web server starts a process for each request.
-    let prober = other.probe(&other.expect_answers(1));
+    let prober = other.probe(&other.expect_responding(1));
     processes_are_limited(rig, cluster, host, container);
     other.scale(2).expect_status(200);
-    other.expect_answers(2);
+    other.expect_responding(2);
     cluster.app("/forks").remove();
     cpu_time_is_limited(rig, cluster, host, container);
     prober.expect_all_answered();

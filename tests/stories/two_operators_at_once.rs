@@ -31,7 +31,7 @@ fn two_operators_at_once() {
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     cluster.expect_healthy();
     let web = cluster.create_web("/web", 3);
-    let tasks = web.expect_answers(3);
+    let tasks = web.expect_responding(3);
     any_master_gives_credentials(&rig, &cluster, h1);
 
     // Another run is in progress, and paused.
@@ -58,7 +58,7 @@ fn two_operators_at_once() {
     first.wait(TIMEOUT).expect_success();
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     cluster.expect_healthy();
-    assert_eq!(web.expect_answers(3), tasks);
+    assert_eq!(web.expect_responding(3), tasks);
     for host in hosts {
         host.run("grep -q blue /etc/mesoform/agent.yml").expect_success();
     }

@@ -31,7 +31,7 @@ fn unknown_agents_join() {
         eventually("the host has joined", TIMEOUT, || has_joined(host));
     }
     rig.log("two agents have joined that were not in the inventory");
-    cluster.create_web("/web", 2).expect_answers(2);
+    cluster.create_web("/web", 2).expect_responding(2);
     a3.write_user_data(&document);
     a3.boot();
     eventually("a third host is refused, since the token is for two", TIMEOUT, || {

@@ -55,7 +55,7 @@ fn unknown_masters_join() {
     rig.log("all hosts have joined");
     let leads = || cluster.call_api("GET", "/v2/leader", None).status == 200;
     eventually("a scheduler leads", TIMEOUT, leads);
-    cluster.create_web("/web", 4).expect_answers(4);
+    cluster.create_web("/web", 4).expect_responding(4);
     rig.log("the cluster runs an app");
 
     let changes = cluster.run(&["up", "--output", "json"]).expect_success().changes();

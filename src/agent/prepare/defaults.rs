@@ -6,7 +6,7 @@ use crate::engine::EngineInfo;
 use crate::engine::containers::Labels;
 use crate::executor::Account;
 use mesoform_fetch::Proxies;
-use mesoform_settings::{AgentSettings, ContainerRight, Launcher};
+use mesoform_settings::{AgentSettings, ContainerPermission, Launcher};
 use std::path::PathBuf;
 
 /// Settings that all tasks of an agent share.
@@ -69,7 +69,7 @@ impl ContainerDefaults {
         // Relative paths start at the agent's working directory, for example on an operator's
         // machine.
         let absolute = |path: PathBuf| std::path::absolute(&path).unwrap_or(path);
-        let host_paths = if allows(ContainerRight::HostPaths) {
+        let host_paths = if allows(ContainerPermission::HostPaths) {
             HostPathPolicy::Any
         } else {
             HostPathPolicy::Except(protected.into_iter().map(absolute).collect())
@@ -77,7 +77,7 @@ impl ContainerDefaults {
         let agent = absolute(settings.work_dir.clone()).display().to_string();
         Self {
             labels: Labels { cluster: settings.cluster.clone(), agent },
-            allow_privileged: allows(ContainerRight::Privileged),
+            allow_privileged: allows(ContainerPermission::Privileged),
             host_paths,
             registry_config: containers.registry_config.clone(),
             supports_command_volumes: settings.launcher == Launcher::Systemd,

@@ -89,7 +89,7 @@ impl Fixture {
         verifier.verify(request, jiff::Timestamp::now()).unwrap()
     }
 
-    fn answer(&mut self, request: &JoinRequest) -> std::result::Result<JoinAnswer, JoinRefusal> {
+    fn answer(&mut self, request: &JoinRequest) -> std::result::Result<JoinResponse, JoinRefusal> {
         let verified_join = self.verify(request);
         self.used_tokens.record_use(&verified_join, jiff::Timestamp::now())?;
         let secrets = request.secrets.iter().map(|name| (name.clone(), CREDENTIALS.to_owned()));
@@ -97,7 +97,7 @@ impl Fixture {
         let chains = approved
             .map(|(role, approved)| (*role, self.root.sign_approved(approved).unwrap()))
             .collect();
-        Ok(JoinAnswer { chains, secrets: secrets.collect(), plan: None })
+        Ok(JoinResponse { chains, secrets: secrets.collect(), plan: None })
     }
 }
 
@@ -264,9 +264,9 @@ fn unlisted_host_sends_its_name() {
         approved.map(|(role, approved)| (*role, fixture.root.sign_approved(approved).unwrap()));
     let secrets = [("credentials".to_owned(), CREDENTIALS.to_owned())].into();
     let answer =
-        JoinAnswer { chains: chains.collect(), secrets, plan: Some(plan.to_json().unwrap()) };
+        JoinResponse { chains: chains.collect(), secrets, plan: Some(plan.to_json().unwrap()) };
     let foreign = Plan { cluster: "other".into(), ..plan.clone() };
-    let foreign = JoinAnswer { plan: Some(foreign.to_json().unwrap()), ..answer.clone() };
+    let foreign = JoinResponse { plan: Some(foreign.to_json().unwrap()), ..answer.clone() };
     assert!(joining_host.install(foreign).is_err() && !fixture.test_host.at(SETTINGS).exists());
     joining_host.install(answer).unwrap();
     assert_eq!(fixture.test_host.text(SETTINGS), "hostname: a7\n");
@@ -303,6 +303,6 @@ fn joined_host_requests_nothing() {
     fs::write(fixture.test_host.at(paths::JOIN_FILE), join_file).unwrap();
     let mut host = fixture.joining_host().unwrap();
     assert!(host.request().unwrap().is_none());
-    host.install(JoinAnswer::default()).unwrap();
+    host.install(JoinResponse::default()).unwrap();
     assert!(fixture.joining_host().is_none());
 }

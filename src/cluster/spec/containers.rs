@@ -6,7 +6,7 @@ use super::paths::resolve_path;
 use super::reader::Reader;
 use mesoform_identity::{Secret, read_secret};
 use mesoform_inventory::Var;
-use mesoform_settings::ContainerRight;
+use mesoform_settings::ContainerPermission;
 use serde::Serialize;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
@@ -20,7 +20,7 @@ pub struct ContainerOptions {
     /// Sockets to try, in this order; `None` for the default ones.
     pub sockets: Option<Vec<PathBuf>>,
     /// Additional privileges for apps.
-    pub allow: Vec<ContainerRight>,
+    pub allow: Vec<ContainerPermission>,
 }
 
 /// A `config.json` on the operator's machine.
@@ -55,7 +55,7 @@ pub(super) fn options(reader: &mut Reader) -> ContainerOptions {
     ContainerOptions { sockets, allow: allow.unwrap_or_default() }
 }
 
-fn container_right(text: &str) -> Option<ContainerRight> {
+fn container_right(text: &str) -> Option<ContainerPermission> {
     serde_json::from_value(text.into()).ok()
 }
 

@@ -13,7 +13,7 @@ mod write_fence;
 
 pub(crate) use campaign::campaign;
 pub use leadership::Leadership;
-pub(crate) use predecessor::{end_dead_leaders, revoke_predecessors};
+pub(crate) use predecessor::{revoke_dead_leaders, revoke_predecessors};
 
 #[cfg(test)]
 mod simulation;

@@ -57,7 +57,7 @@ async fn revoke(pool: &Pool, election: &str, is_dead: impl Fn(&KeyValue) -> bool
 
 /// Ends the leadership of each leader of `election` whose process ends without resigning. `address` extracts the
 /// `host:port` of a candidate's process from its value.
-pub(crate) async fn end_dead_leaders(
+pub(crate) async fn revoke_dead_leaders(
     pool: &Arc<Pool>,
     election: &str,
     address: impl Fn(&[u8]) -> Option<String>,

@@ -20,7 +20,7 @@ pub use refusal::JoinRefusal;
 pub use secrets::{APP_SECRET, CREDENTIALS, ETCD_KEY, REGISTRY_CONFIG, is_secret_allowed};
 pub use unlisted_hosts::{JoinedHost, MasterGroup};
 pub use used_tokens::{TokenUse, UsedTokens};
-pub use verify::{JoinAnswer, JoinRequest, TokenVerifier, VerifiedJoin};
+pub use verify::{JoinRequest, JoinResponse, TokenVerifier, VerifiedJoin};
 
 /// The HTTP path to which hosts POST a [`JoinRequest`], over TLS without a client certificate.
 pub const JOIN_PATH: &str = "/join/v1";

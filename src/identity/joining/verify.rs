@@ -30,7 +30,7 @@ pub struct JoinRequest {
 /// The answer to a [`JoinRequest`]. It has no `Debug`, since it contains secrets.
 #[derive(Clone, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct JoinAnswer {
+pub struct JoinResponse {
     /// Certificate chains (PEM), which begin with the host's certificate.
     pub chains: BTreeMap<Role, String>,
     pub secrets: BTreeMap<String, String>,

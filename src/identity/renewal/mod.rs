@@ -35,7 +35,7 @@ pub struct RenewRequest {
 
 /// The response to a [`RenewRequest`].
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct RenewAnswer {
+pub struct RenewResponse {
     /// The new certificate, and that of the master's CA.
     pub chain_pem: String,
 }
@@ -50,13 +50,13 @@ pub enum RenewalRefusal {
     #[error("this certificate expired on {0}; `mesoform up` creates a new one")]
     Ended(Timestamp),
     #[error("this certificate is valid from {0} on; check the clocks")]
-    NotYet(Timestamp),
+    NotYetValid(Timestamp),
     #[error("this certificate is valid until {0}, so it is too early to renew it")]
     TooEarly(Timestamp),
     #[error(
         "this master's CA ends on {0}, so a new certificate would end then too; `mesoform up` renews both"
     )]
-    NoGain(Timestamp),
+    CaExpiresTooSoon(Timestamp),
     #[error(transparent)]
     Request(#[from] IdentityError),
 }
@@ -89,7 +89,7 @@ pub fn approve_renewal(
         let (found, wanted) = (presented.cluster.clone(), wanted.to_owned());
         return Err(RenewalRefusal::OtherCluster { found, wanted });
     }
-    if !Role::RENEWED.contains(&presented.role) {
+    if !Role::RENEWABLE.contains(&presented.role) {
         return Err(RenewalRefusal::Role(presented.role));
     }
     check_time(presented, authority.end(), now)?;
@@ -108,14 +108,14 @@ fn check_time(
         return Err(RenewalRefusal::Ended(presented.not_after));
     }
     if now < presented.not_before {
-        return Err(RenewalRefusal::NotYet(presented.not_before));
+        return Err(RenewalRefusal::NotYetValid(presented.not_before));
     }
     if remaining(presented, now) > signed_duration(APPROVE_BEFORE) {
         return Err(RenewalRefusal::TooEarly(presented.not_after));
     }
     let new_lifetime = authority_end.duration_since(now).min(signed_duration(LIFETIME));
     if new_lifetime < remaining(presented, now) + signed_duration(MIN_EXTENSION) {
-        return Err(RenewalRefusal::NoGain(authority_end));
+        return Err(RenewalRefusal::CaExpiresTooSoon(authority_end));
     }
     Ok(())
 }

@@ -54,7 +54,7 @@ fn certificate(role: Role, now: Timestamp, days: i64) -> CertInfo {
 #[test]
 fn renewed_certificate_has_same_names_and_new_lifetime() {
     let fixture = Fixture::new();
-    for role in Role::RENEWED {
+    for role in Role::RENEWABLE {
         // Masters approve requests in the last 32 days.
         for days in [1, 15, 30, 31, 32] {
             let presented = certificate(role, fixture.now, days);
@@ -106,7 +106,7 @@ fn renewal_is_refused_for_other_roles_clusters_and_times() {
         ));
     }
     let early = CertInfo { not_before: now + 1.hours(), ..certificate(Role::Agent, now, 10) };
-    assert!(matches!(refused(&early), RenewalRefusal::NotYet(_)));
+    assert!(matches!(refused(&early), RenewalRefusal::NotYetValid(_)));
     for days in [33, 90, 3650] {
         assert!(matches!(
             refused(&certificate(Role::Agent, now, days)),
@@ -146,7 +146,7 @@ fn renewed_certificate_expires_with_the_master_ca() {
                     "{days_before_ca_expiry}"
                 );
             }
-            Err(RenewalRefusal::NoGain(end)) => {
+            Err(RenewalRefusal::CaExpiresTooSoon(end)) => {
                 assert!(!is_approved && end == fixture.master_ca.end())
             }
             Err(other) => panic!("{days_before_ca_expiry}: {other}"),

@@ -77,7 +77,7 @@ fn errors_name_the_file() {
     authority.issue(dirs[0].path(), &expired).unwrap();
     let error = error_text(&good);
     assert!(error.contains("agent.crt: this certificate expired"), "{error}");
-    assert!(ExternalIdentity::certificate_end(&own.cert).unwrap() <= jiff::Timestamp::now());
+    assert!(ExternalIdentity::certificate_expiry(&own.cert).unwrap() <= jiff::Timestamp::now());
     let shown = format!(
         "{:?}",
         ExternalIdentity::load(&external_tls(&install(&authority, dirs[0].path(), Role::Agent)))

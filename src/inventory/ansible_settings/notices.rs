@@ -2,7 +2,7 @@
 
 use super::AnsibleSettings;
 use super::defaults::{ENABLE_PLUGINS, HOST_KEY_CHECKING};
-use crate::connection::without_collection;
+use crate::connection::strip_collection_prefix;
 use crate::{Host, Notice, NoticeKind};
 
 const SSH_ARGUMENTS: [&str; 3] =
@@ -17,7 +17,7 @@ impl AnsibleSettings {
         let var = self.default_of(ENABLE_PLUGINS)?;
         let text = var.as_text()?;
         let enabled: Vec<&str> =
-            text.split(',').map(|name| without_collection(name.trim())).collect();
+            text.split(',').map(|name| strip_collection_prefix(name.trim())).collect();
         let omitted = DEFAULT_PLUGINS.into_iter().filter(|plugin| !enabled.contains(plugin));
         let omitted: Vec<&str> = omitted.collect();
         let kind = NoticeKind::OmittedPlugins { names: omitted.join(", ") };

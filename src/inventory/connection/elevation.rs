@@ -20,7 +20,7 @@ pub struct Become {
 impl Become {
     pub(super) fn read(reader: &mut Reader) -> Self {
         let method = reader.text(&["ansible_become_method"]);
-        let method = method.map(|method| without_collection(&method).to_owned());
+        let method = method.map(|method| strip_collection_prefix(&method).to_owned());
         let names = BecomeVariables::of(method.as_deref().unwrap_or("sudo"));
         let (password, password_from) = reader.password_with_source(&names.password).unzip();
         Self {
@@ -47,7 +47,7 @@ pub struct BecomeVariables {
 impl BecomeVariables {
     /// `method` can begin with the name of a collection: `ansible.builtin.sudo`.
     pub fn of(method: &str) -> Self {
-        let [user, password, exe, flags] = match without_collection(method) {
+        let [user, password, exe, flags] = match strip_collection_prefix(method) {
             "su" => ["ansible_su_user", "ansible_su_pass", "ansible_su_exe", "ansible_su_flags"],
             "doas" => {
                 ["ansible_doas_user", "ansible_doas_pass", "ansible_doas_exe", "ansible_doas_flags"]
@@ -67,6 +67,6 @@ impl BecomeVariables {
 }
 
 /// Strips the collection prefix: `ansible.builtin.sudo` becomes `sudo`.
-pub fn without_collection(method: &str) -> &str {
+pub fn strip_collection_prefix(method: &str) -> &str {
     method.rsplit('.').next().unwrap_or(method)
 }

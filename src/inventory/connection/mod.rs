@@ -6,7 +6,7 @@ mod reader;
 mod tests;
 pub(crate) mod typos;
 
-pub use elevation::{Become, BecomeVariables, without_collection};
+pub use elevation::{Become, BecomeVariables, strip_collection_prefix};
 pub use reader::Connection;
 
 use crate::{Host, Inventory, InventoryErrors, Vars};

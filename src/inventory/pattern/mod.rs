@@ -111,7 +111,7 @@ impl Inventory {
 ///
 /// # Errors
 /// A file cannot be read.
-pub fn pattern_with_files(pattern: &str) -> Result<String, InventoryErrors> {
+pub fn inline_pattern_files(pattern: &str) -> Result<String, InventoryErrors> {
     match pattern.contains('@') {
         // With the comma at the end, a single part is not split at its colons when the result is evaluated.
         true => Ok(split::parts(pattern)?.join(",") + ","),

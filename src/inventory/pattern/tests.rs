@@ -1,4 +1,4 @@
-use super::pattern_with_files;
+use super::inline_pattern_files;
 use crate::{ExtraVars, Inventory};
 use serde_json::Map;
 use std::path::Path;
@@ -88,6 +88,6 @@ fn pattern_file_has_one_part_per_line() {
     std::fs::write(file.path(), "web1\n\n db \n!web3\n").unwrap();
     let pattern = format!("@{}", file.path().display());
     assert_eq!(select(&pattern), "web1 db1");
-    assert_eq!(pattern_with_files(&pattern).unwrap(), "web1,db,!web3,");
-    assert_eq!(pattern_with_files("web:db").unwrap(), "web:db");
+    assert_eq!(inline_pattern_files(&pattern).unwrap(), "web1,db,!web3,");
+    assert_eq!(inline_pattern_files("web:db").unwrap(), "web:db");
 }

@@ -80,7 +80,7 @@ impl Consensus for Quorum {
         let address = |value: &[u8]| Some(serde_json::from_slice::<Candidate>(value).ok()?.agents);
         tokio::select! {
             // Otherwise this master would have to wait for the lease of a leader whose process has ended.
-            never = self.coordination.end_dead_leaders(ELECTION, address) => match never {},
+            never = self.coordination.revoke_dead_leaders(ELECTION, address) => match never {},
             elected = self.coordination.campaign(ELECTION, candidate, ttl) => {
                 elected.map_err(consensus_error)
             }

@@ -8,7 +8,7 @@ use axum::{Json, Router};
 use http::StatusCode;
 use jiff::Timestamp;
 use mesoform_identity::{
-    CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinAnswer, JoinRateLimiter, JoinRefusal, JoinRequest,
+    CREDENTIALS, ETCD_KEY, JOIN_PATH, JoinRateLimiter, JoinRefusal, JoinRequest, JoinResponse,
     JoinServer, MasterCa, REGISTRY_CONFIG, Role, TokenVerifier, VerifiedJoin, is_secret_allowed,
 };
 use mesoform_settings::{MasterSettings, PkiPaths};
@@ -111,7 +111,7 @@ impl<T: TokenStore> JoinHandler<T> {
     async fn join_host(
         self: &Arc<Self>,
         request: JoinRequest,
-    ) -> Result<(String, JoinAnswer), JoinError> {
+    ) -> Result<(String, JoinResponse), JoinError> {
         let now = Timestamp::now();
         let handler = Arc::clone(self);
         let (verified_join, response) = run_blocking(move || handler.check(&request, now)).await?;
@@ -126,7 +126,7 @@ impl<T: TokenStore> JoinHandler<T> {
         &self,
         request: &JoinRequest,
         now: Timestamp,
-    ) -> Result<(VerifiedJoin, JoinAnswer), JoinError> {
+    ) -> Result<(VerifiedJoin, JoinResponse), JoinError> {
         let ca = read(&self.issuer.ca)?;
         let verifier = TokenVerifier::new(JoinServer::Masters, &ca).map_err(unavailable)?;
         let verified_join = verifier.verify(request, now)?;
@@ -134,11 +134,11 @@ impl<T: TokenStore> JoinHandler<T> {
         if !verified_join
             .approved
             .keys()
-            .all(|role| Role::RENEWED.contains(role) && *role != Role::Master)
+            .all(|role| Role::RENEWABLE.contains(role) && *role != Role::Master)
         {
             return Err(JoinError::Master);
         }
-        let mut response = JoinAnswer::default();
+        let mut response = JoinResponse::default();
         for name in &request.secrets {
             let path = self
                 .files
@@ -154,9 +154,9 @@ impl<T: TokenStore> JoinHandler<T> {
     fn sign(
         &self,
         verified_join: &VerifiedJoin,
-        mut response: JoinAnswer,
+        mut response: JoinResponse,
         now: Timestamp,
-    ) -> Result<JoinAnswer, JoinError> {
+    ) -> Result<JoinResponse, JoinError> {
         let authority = MasterCa::load(&self.issuer).map_err(unavailable)?;
         // After this error, the host tries another master.
         if authority.end() <= now {

@@ -23,7 +23,7 @@ pub use join::JoinFiles;
 use join::JoinHandler;
 use mesoform_http::{HttpServer, Limits, PeerCertificate};
 use mesoform_identity::{
-    CertInfo, Identity, JOIN_PATH, MasterCa, RENEW_PATH, RateLimiter, RenewAnswer, RenewRequest,
+    CertInfo, Identity, JOIN_PATH, MasterCa, RENEW_PATH, RateLimiter, RenewRequest, RenewResponse,
     RenewalRefusal, Role, approve_renewal,
 };
 use mesoform_settings::{PkiPaths, RenewalSettings};
@@ -67,9 +67,13 @@ impl EnrolmentServer {
         identity: &Identity,
         connections: usize,
     ) -> Result<Self, MasterError> {
-        let server =
-            HttpServer::mutual_tls_except(settings.listen, identity, &Role::RENEWED, &[JOIN_PATH])
-                .await?;
+        let server = HttpServer::mutual_tls_except(
+            settings.listen,
+            identity,
+            &Role::RENEWABLE,
+            &[JOIN_PATH],
+        )
+        .await?;
         let limits =
             Limits { connections, body: MAX_BODY, bodies: MAX_BODIES, ..Limits::default() };
         let limiter = Mutex::new(RateLimiter::new(RENEWAL_BURST, RENEWAL_INTERVAL, MAX_SERVICES));
@@ -104,7 +108,7 @@ async fn renew(
     // Reads files and signs, so it may block.
     let signed = tokio::task::spawn_blocking(move || issuer.renew(&certificate, &request));
     match signed.await {
-        Ok(Ok(chain_pem)) => Json(RenewAnswer { chain_pem }).into_response(),
+        Ok(Ok(chain_pem)) => Json(RenewResponse { chain_pem }).into_response(),
         Ok(Err((status, message))) => text(status, message),
         Err(_) => {
             text(StatusCode::INTERNAL_SERVER_ERROR, "the request failed with an internal error")
@@ -150,7 +154,7 @@ fn status_of(refusal: &RenewalRefusal) -> StatusCode {
     match refusal {
         RenewalRefusal::Request(_) => StatusCode::BAD_REQUEST,
         // Another master's CA may be valid for longer.
-        RenewalRefusal::NoGain(_) => StatusCode::SERVICE_UNAVAILABLE,
+        RenewalRefusal::CaExpiresTooSoon(_) => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::FORBIDDEN,
     }
 }

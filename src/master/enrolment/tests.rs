@@ -1,7 +1,7 @@
 use super::token_store::ClaimError;
 use super::*;
 use mesoform_identity::{
-    Authority, Grant, JoinAnswer, JoinClaims, JoinRequest, KeyRequest, UsedTokens, VerifiedJoin,
+    Authority, Grant, JoinClaims, JoinRequest, JoinResponse, KeyRequest, UsedTokens, VerifiedJoin,
     inspect, inspect_file, pinned_client_config, write_public,
 };
 use std::path::Path;
@@ -76,11 +76,11 @@ fn issue(root: &Authority, dir: &Path, grant: &Grant) -> PkiPaths {
 #[tokio::test]
 async fn certificates_are_renewed_with_the_same_role_and_names() {
     let harness = Harness::new().await;
-    for role in Role::RENEWED {
+    for role in Role::RENEWABLE {
         let old_grant = grant(role, "h7", 10 * DAY);
         let (status, body) = harness.renew(&old_grant).await;
         assert_eq!(status, 200, "{body}");
-        let response: RenewAnswer = serde_json::from_str(&body).unwrap();
+        let response: RenewResponse = serde_json::from_str(&body).unwrap();
         let info = inspect(&response.chain_pem, harness.root.certificate_pem()).unwrap();
         assert_eq!((info.role, info.host.as_str()), (role, "h7"));
         assert_eq!((info.dns, info.ips), (old_grant.dns, old_grant.ips));
@@ -248,7 +248,7 @@ async fn a_host_joins_with_its_token_once() {
     for _ in 0..2 {
         let (status, body) = harness.join(&request).await;
         assert_eq!(status, 200, "{body}");
-        let response: JoinAnswer = serde_json::from_str(&body).unwrap();
+        let response: JoinResponse = serde_json::from_str(&body).unwrap();
         assert_eq!(response.secrets["credentials"], CREDENTIALS_LINE);
         for role in [Role::Agent, Role::Scheduler] {
             let info = inspect(&response.chains[&role], harness.root.certificate_pem()).unwrap();

@@ -4,7 +4,7 @@ use crate::exit::Exit;
 use crate::render;
 use anyhow::{Context as _, bail};
 use mesoform_cluster::backup;
-use mesoform_files::{create_beside, persist_durable};
+use mesoform_files::{create_temp_sibling, persist_durable};
 use mesoform_quorum::{BackupInfo, check_backup};
 use serde_json::json;
 use std::fs::Metadata;
@@ -70,7 +70,7 @@ fn create_partial_file(target: &Path) -> anyhow::Result<NamedTempFile> {
     if target.is_dir() {
         bail!("{} is a folder; name a file in it", target.display());
     }
-    create_beside(target, 0o600).with_context(|| format!("cannot write {}", target.display()))
+    create_temp_sibling(target, 0o600).with_context(|| format!("cannot write {}", target.display()))
 }
 
 /// Checks a backup from `host`, and renames it to `target`.

@@ -96,7 +96,7 @@ impl Connector {
                 cause: cause(&e),
             }),
             Err(_) => {
-                Err(ClientError::NoAnswer { master: master.to_string(), after: RESPONSE_TIMEOUT })
+                Err(ClientError::Timeout { master: master.to_string(), after: RESPONSE_TIMEOUT })
             }
         }
     }

@@ -14,7 +14,7 @@ pub enum ClientError {
     #[error("cannot connect to {master}: {cause}")]
     Unreachable { master: String, cause: String },
     #[error("{master} did not answer within {} s", after.as_secs())]
-    NoAnswer { master: String, after: Duration },
+    Timeout { master: String, after: Duration },
     #[error("{master} redirects to '{location}', which is invalid: {cause}")]
     Redirect { master: String, location: String, cause: &'static str },
     #[error("{master} answered {status}: {body}")]
@@ -44,7 +44,7 @@ impl ClientError {
 
     /// The master has not answered.
     pub fn is_unreachable(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::NoAnswer { .. })
+        matches!(self, Self::Unreachable { .. } | Self::Timeout { .. })
     }
 
     /// The status of the master's response, if there was one.

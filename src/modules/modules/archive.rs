@@ -198,7 +198,7 @@ impl Plan {
             let (format, dest) = (&self.format, &self.dest);
             ModuleError::new(format!("Error when writing {format} archive at {dest}: {error}"))
         };
-        let temp_file = mesoform_files::create_beside(&self.path, 0o600).map_err(fail)?;
+        let temp_file = mesoform_files::create_temp_sibling(&self.path, 0o600).map_err(fail)?;
         let archived = if self.is_archive || self.has_archive_format() {
             let mut entries = self.entries(exclude).map_err(fail)?;
             // The archive can be in one of the folders, but must not contain itself.

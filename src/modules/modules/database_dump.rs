@@ -23,7 +23,7 @@ code=$({ { $filter <"$file"; echo $? >&3; } | "$@" >&4; } 3>&1) || exit
 
 /// Writes a program's stdout to a file. An existing file is replaced only if the program succeeds.
 pub fn write_dump(program: &Command, path: &Path, system: &mut System) -> Result<Output> {
-    let temp_file = mesoform_files::create_beside(path, 0o600)
+    let temp_file = mesoform_files::create_temp_sibling(path, 0o600)
         .map_err(ModuleError::io("cannot write", path))?;
     let filter = compression(path).unwrap_or("cat");
     let output = run(WRITE_SCRIPT, temp_file.path(), filter, program, system)?;

@@ -4,7 +4,7 @@ use crate::error::Result;
 use crate::shell_words::words;
 use crate::system::private_folder;
 use crate::{
-    Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, truth_of,
+    Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, to_bool,
 };
 use serde_json::{Value, json};
 use std::fs;
@@ -169,7 +169,7 @@ impl Project<'_> {
         let (build, pull) = (arguments.any("build"), arguments.any("pull"));
         // A flag that is false leaves the decision to `docker compose`.
         let is_set_to = |value: Option<&Value>, word: &str| {
-            value.is_some_and(|value| match truth_of(value) {
+            value.is_some_and(|value| match to_bool(value) {
                 Some(is_set) => is_set && word == "always",
                 None => text_of(value) == word,
             })

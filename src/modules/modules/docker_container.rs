@@ -4,7 +4,7 @@ use super::docker_fields::SETTING_ARGUMENTS;
 use super::docker_values::{Compare, matches_wanted};
 use crate::error::Result;
 use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, Rule, System};
-use crate::{text_of, truth_of};
+use crate::{text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::time::{Duration, Instant};
 
@@ -141,7 +141,7 @@ impl Task<'_> {
         let Some(name) = self.arguments.text("image") else { return Ok(None) };
         let existing = self.engine.image(&name)?;
         let pull = self.arguments.value("pull");
-        let pull = match truth_of(&Value::from(pull.as_str())) {
+        let pull = match to_bool(&Value::from(pull.as_str())) {
             Some(true) => "always",
             Some(false) => "missing",
             None => pull.as_str(),

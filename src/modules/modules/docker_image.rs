@@ -4,7 +4,7 @@ use super::docker_engine::{
 use super::docker_values::with_text_values;
 use crate::error::Result;
 use crate::system::Attributes;
-use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of, truth_of};
+use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of, to_bool};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
@@ -189,7 +189,7 @@ fn legacy_build_argument(arguments: &Arguments) -> Map<String, Value> {
 fn build_options(name: &str, build: &Map<String, Value>, path: &Path) -> Vec<String> {
     let mut options = vec!["build".to_owned(), format!("--tag={name}")];
     let text = |name: &str| build.get(name).filter(|value| !value.is_null()).map(text_of);
-    let flag = |name: &str| build.get(name).and_then(truth_of);
+    let flag = |name: &str| build.get(name).and_then(to_bool);
     if let Some(file) = text("dockerfile") {
         options.push(format!("--file={}", path.join(file).display()));
     }

@@ -212,7 +212,7 @@ pub fn mount_object(mount: &Value) -> Result<Value> {
             "tmpfs_size" => parse_size(&text(name))?.into(),
             "consistency" | "propagation" | "source" | "subpath" | "target" | "type"
             | "volume_driver" => text(name).into(),
-            _ => crate::truth_of(given).unwrap_or(false).into(),
+            _ => crate::to_bool(given).unwrap_or(false).into(),
         };
         let is_image = name == "subpath" && text("type") == "image";
         let path: &[&str] = if is_image { &["ImageOptions", "Subpath"] } else { path };

@@ -105,7 +105,8 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
         }
         _ => ModuleError::io("cannot write", &target.path)(error),
     };
-    let temp_file = mesoform_files::create_beside(&target.path, 0o600).map_err(write_error)?;
+    let temp_file =
+        mesoform_files::create_temp_sibling(&target.path, 0o600).map_err(write_error)?;
     let response = fetch(&request, &temp_file)?;
     if response.status == 304 {
         let changed = system.set_attributes(&target.path, &attributes)?;

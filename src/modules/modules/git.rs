@@ -170,7 +170,7 @@ fn write_archive(checkout: &Checkout, arguments: &Arguments, system: &mut System
     // git writes to a file, since captured stdout has a size limit.
     let temp_file = match system.check {
         true => NamedTempFile::new(),
-        false => mesoform_files::create_beside(&path, 0o600),
+        false => mesoform_files::create_temp_sibling(&path, 0o600),
     };
     let temp_file = temp_file.map_err(ModuleError::io("cannot write", &path))?;
     let options =

@@ -1,6 +1,6 @@
 use super::mysql_client::{Client, LOGIN_ARGUMENTS, identifier, quoted};
 use crate::error::Result;
-use crate::{Argument, Arguments, Module, ModuleError, Outcome, System, truth_of};
+use crate::{Argument, Arguments, Module, ModuleError, Outcome, System, to_bool};
 use serde_json::Value;
 
 /// Global variables of MySQL and MariaDB.
@@ -40,7 +40,7 @@ impl Module for MysqlVariables {
             return Ok(Outcome::new(false).with("msg", running));
         };
         let is_switch = matches!(running.as_str(), "ON" | "OFF");
-        let wanted = match truth_of(&Value::from(wanted.as_str())) {
+        let wanted = match to_bool(&Value::from(wanted.as_str())) {
             Some(true) if is_switch => "ON".to_owned(),
             Some(false) if is_switch => "OFF".to_owned(),
             _ => wanted,

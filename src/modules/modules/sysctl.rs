@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::system::Attributes;
 use crate::{
-    Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, truth_of,
+    Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, to_bool,
 };
 use std::path::PathBuf;
 
@@ -33,7 +33,7 @@ impl Module for Sysctl {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let name = arguments.value("name").trim().to_owned();
         // YAML reads `yes` as a boolean.
-        let value = arguments.any("value").map(|value| match truth_of(value) {
+        let value = arguments.any("value").map(|value| match to_bool(value) {
             Some(truth) => u8::from(truth).to_string(),
             None => with_single_spaces(&text_of(value)),
         });

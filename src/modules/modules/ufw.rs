@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::shell_words::words;
 use crate::{
-    Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, truth_of,
+    Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of, to_bool,
 };
 use serde_json::Value;
 use std::path::Path;
@@ -106,7 +106,7 @@ impl Module for Ufw {
 }
 
 fn logging_level(level: &Value) -> String {
-    match truth_of(level) {
+    match to_bool(level) {
         Some(true) => "on".to_owned(),
         Some(false) => "off".to_owned(),
         None => text_of(level),

@@ -1,7 +1,7 @@
 //! Keys and certificates, with the real `openssl` and `ssh-keygen`.
 
 use super::{call, check, run};
-use crate::{Call, Predicted, Worker, find, literal_errors};
+use crate::{Call, Predicted, Worker, find, static_argument_errors};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
@@ -336,7 +336,7 @@ fn options_without_support_are_refused_by_name() {
         ),
         ("openssl_privatekey", json!({ "path": "/x", "format": "raw" }), "raw"),
     ] {
-        let errors = literal_errors(find(module).unwrap(), arguments.as_object().unwrap());
+        let errors = static_argument_errors(find(module).unwrap(), arguments.as_object().unwrap());
         assert!(errors.len() == 1 && errors[0].contains(name), "{errors:?}");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::fakes::{self, PACKAGES};
 use super::web::{response, serve, serve_untrusted};
-use crate::{Call, Worker, find, literal_errors};
+use crate::{Call, Worker, find, static_argument_errors};
 use serde_json::{Map, Value, json};
 use std::fs;
 
@@ -182,7 +182,8 @@ fn package_accepts_all_arguments_of_the_package_managers() {
         (json!({ "list": "jq" }), "dnf list jq\n"),
     ] {
         arguments["use"] = json!("dnf");
-        let errors = literal_errors(find("package").unwrap(), arguments.as_object().unwrap());
+        let errors =
+            static_argument_errors(find("package").unwrap(), arguments.as_object().unwrap());
         assert!(errors.is_empty(), "{errors:?}");
         assert_eq!(changes("package", arguments), commands);
     }

@@ -190,7 +190,7 @@ impl Builder<'_, '_> {
         mesoform_modules::find(name).is_some()
             || ACTIONS.contains(&name)
             || FREE_FORM.contains(&name)
-            || self.loader.own_modules.contains_key(name)
+            || self.loader.custom_modules.contains_key(name)
     }
 }
 

@@ -113,7 +113,7 @@ impl Builder<'_, '_> {
         if is_template(name) || !checked.is_some_and(|checked| checked.insert(place)) {
             return;
         }
-        let (program, own_modules) = (self.program.clone(), self.loader.own_modules.clone());
+        let (program, custom_modules) = (self.program.clone(), self.loader.custom_modules.clone());
         let first_error = self.loader.errors.len();
         let context = context_of_included(task, self.loader);
         match task.action.name() {
@@ -123,16 +123,16 @@ impl Builder<'_, '_> {
         self.program = program;
         // A role that may not run must not replace the modules of later tasks.
         self.loader
-            .own_modules
-            .retain(|name, _| own_modules.contains_key(name) || !is_supported(name));
+            .custom_modules
+            .retain(|name, _| custom_modules.contains_key(name) || !is_supported(name));
         let may_be_skipped = !task.when.is_empty() || !task.is_selected || task.looped.is_some();
         for error in self.loader.errors.split_off(first_error) {
-            use PlaybookError::{Arguments, Module, OwnModule};
+            use PlaybookError::{Arguments, CustomModule, Module};
             match error {
-                Arguments { .. } | Module { .. } | OwnModule { .. } if may_be_skipped => {
+                Arguments { .. } | Module { .. } | CustomModule { .. } if may_be_skipped => {
                     self.loader.warn_once(format!("{error}. Including this file fails"));
                 }
-                Arguments { .. } | Module { .. } | OwnModule { .. } => {
+                Arguments { .. } | Module { .. } | CustomModule { .. } => {
                     self.loader.errors.push(error)
                 }
                 _ => {}
@@ -291,8 +291,8 @@ fn add_during_run(
 ) -> Result<usize, PlaybookErrors> {
     let mut loader = Loader::new(options);
     loader.playbook_dir = program.playbook_dir.clone();
-    loader.find_own_modules(&program.playbook_dir.join("library"));
-    program.roles.iter().for_each(|role| loader.find_own_modules(&role.path.join("library")));
+    loader.find_custom_modules(&program.playbook_dir.join("library"));
+    program.roles.iter().for_each(|role| loader.find_custom_modules(&role.path.join("library")));
     let including = Arc::clone(&program.tasks[task]);
     let context = context_of_included(&including, &mut loader);
     let mut builder = Builder { loader: &mut loader, program: program.clone(), depth: 0 };

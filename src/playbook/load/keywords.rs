@@ -4,7 +4,7 @@ use super::Loader;
 use crate::yaml::{Entry, Node};
 use crate::{PlaybookError, Settings};
 use mesoform_inventory::closest_name;
-use mesoform_modules::{text_of, truth_of};
+use mesoform_modules::{text_of, to_bool};
 use serde_json::{Map, Value, json};
 
 /// Keywords that tasks inherit from plays, blocks and roles.
@@ -124,7 +124,7 @@ impl Loader<'_> {
         let mut settings = Settings::new();
         for entry in entries {
             let value = entry.node.value();
-            if IGNORED.contains(&entry.key.as_str()) && truth_of(&value) != Some(false) {
+            if IGNORED.contains(&entry.key.as_str()) && to_bool(&value) != Some(false) {
                 self.warn_once(format!("{}: '{}' has no effect", entry.location, entry.key));
             }
             if INHERITED.contains(&entry.key.as_str()) {
@@ -136,7 +136,7 @@ impl Loader<'_> {
             }
             match entry.key.as_str() {
                 // `always_run: yes` means `check_mode: no`. `always_run: no` is the default, and sets nothing.
-                "always_run" if truth_of(&value) == Some(true) => {
+                "always_run" if to_bool(&value) == Some(true) => {
                     settings.insert("check_mode".into(), json!(false));
                 }
                 method @ ("sudo" | "su") => {

@@ -96,7 +96,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     let mut plays = Vec::new();
     for file in files {
         loader.playbook_dir = files::folder_of(file);
-        loader.find_own_modules(&loader.playbook_dir.join("library"));
+        loader.find_custom_modules(&loader.playbook_dir.join("library"));
         let location = SourceLocation::new(&Path::new("command line").into(), 1, 1);
         let mut file_plays = loader.read_playbook(file, &location, 0);
         if let Some(first) = file_plays.first_mut() {
@@ -136,7 +136,7 @@ pub(crate) struct Loader<'a> {
     /// Variables of the imports around the current playbook.
     import_vars: Vars,
     /// The modules in `library/` folders by name. The value is the reason why a module cannot run, if any.
-    own_modules: BTreeMap<String, Option<String>>,
+    custom_modules: BTreeMap<String, Option<String>>,
     /// Files in `library/` folders that cannot run, and that have the name of a module of mesoform, by this name. Many
     /// public playbooks have copies of Ansible's modules.
     replaced_modules: BTreeMap<String, PathBuf>,
@@ -163,12 +163,12 @@ impl<'a> Loader<'a> {
             old_syntax: None,
             playbook_dir: PathBuf::new(),
             import_vars: Vars::default(),
-            own_modules: BTreeMap::new(),
+            custom_modules: BTreeMap::new(),
             replaced_modules: BTreeMap::new(),
             missing_modules: BTreeSet::new(),
             checked_includes: None,
         };
-        options.module_path.iter().for_each(|folder| loader.find_own_modules(folder));
+        options.module_path.iter().for_each(|folder| loader.find_custom_modules(folder));
         loader
     }
 
@@ -209,7 +209,7 @@ impl<'a> Loader<'a> {
         });
     }
 
-    fn find_own_modules(&mut self, folder: &Path) {
+    fn find_custom_modules(&mut self, folder: &Path) {
         let Ok(entries) = std::fs::read_dir(folder) else { return };
         for entry in entries.flatten() {
             let path = entry.path();
@@ -220,7 +220,7 @@ impl<'a> Loader<'a> {
             if reason.is_some() && is_supported(&name) {
                 self.replaced_modules.entry(name).or_insert(path);
             } else {
-                self.own_modules.entry(name).or_insert(reason);
+                self.custom_modules.entry(name).or_insert(reason);
             }
         }
     }

@@ -6,7 +6,7 @@ use crate::model::{Context, Vars};
 use crate::words;
 use crate::yaml::{Entry, Node, Yaml};
 use crate::{Block, Play, Program, SourceLocation, Task, VarsPrompt};
-use mesoform_modules::{password_hash, text_of, truth_of};
+use mesoform_modules::{password_hash, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -87,7 +87,7 @@ impl Loader<'_> {
         let when = items_of(node.get("when").map(Node::value));
         let outer_dir = std::mem::replace(&mut self.playbook_dir, super::files::folder_of(&file));
         let outer_vars = std::mem::replace(&mut self.import_vars, Arc::new(import_vars));
-        self.find_own_modules(&self.playbook_dir.join("library"));
+        self.find_custom_modules(&self.playbook_dir.join("library"));
         let mut plays = self.read_playbook(&file, &import.location, depth + 1);
         self.playbook_dir = outer_dir;
         self.import_vars = outer_vars;
@@ -212,7 +212,7 @@ impl Loader<'_> {
             connection: value("connection").map(|connection| text_of(&connection)),
             remote_user: value("remote_user").or_else(|| value("user")),
             max_fail_percentage: value("max_fail_percentage"),
-            force_handlers: truth_of(&json!(forces_handlers.unwrap_or_default())) == Some(true),
+            force_handlers: to_bool(&json!(forces_handlers.unwrap_or_default())) == Some(true),
             prompts,
             vars_files,
             tags: context.tags,
@@ -256,7 +256,7 @@ impl Loader<'_> {
         for item in node.items().unwrap_or(std::slice::from_ref(node)) {
             let text = |key: &str| item.get(key).map(|node| text_of(&node.value()));
             let flag = |key: &str, default: bool| {
-                item.get(key).and_then(|node| truth_of(&node.value())).unwrap_or(default)
+                item.get(key).and_then(|node| to_bool(&node.value())).unwrap_or(default)
             };
             let Some(name) = text("name") else {
                 self.report_wrong_type(item, "'vars_prompt'", "a list of mappings with a name");
@@ -295,7 +295,7 @@ impl Builder<'_, '_> {
         let gather = node.get("gather_facts").map(|gather| text_of(&gather.value()));
         let early_vars = [&self.program.vars, &self.program.file_vars];
         let gather = self.loader.render_early(&gather.unwrap_or_default(), &early_vars);
-        let is_wanted = truth_of(&json!(gather.unwrap_or_default()));
+        let is_wanted = to_bool(&json!(gather.unwrap_or_default()));
         let gathering = self.loader.options.gathering;
         self.program.gathers_facts_once = gathering == Gathering::Smart;
         if is_wanted.unwrap_or(gathering != Gathering::Explicit) {

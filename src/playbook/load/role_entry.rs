@@ -4,7 +4,7 @@ use super::{Builder, keywords};
 use crate::SourceLocation;
 use crate::model::Context;
 use crate::yaml::{Node, Yaml};
-use mesoform_modules::{text_of, truth_of};
+use mesoform_modules::{text_of, to_bool};
 use serde_json::{Map, Value, json};
 
 /// An entry for a role in `roles` or `dependencies`.
@@ -53,7 +53,7 @@ impl RoleEntry {
         vars: Option<Value>,
         is_public: bool,
     ) -> Self {
-        let flag = |name: &str| args.get(name).and_then(truth_of);
+        let flag = |name: &str| args.get(name).and_then(to_bool);
         let may_repeat = flag("allow_duplicates").unwrap_or(true);
         Self {
             name,
@@ -88,7 +88,7 @@ impl RoleFiles {
             handlers: name("handlers_from"),
             defaults: name("defaults_from"),
             vars: name("vars_from"),
-            validates: args.get("rolespec_validate").and_then(truth_of).unwrap_or(true),
+            validates: args.get("rolespec_validate").and_then(to_bool).unwrap_or(true),
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::words::RAW;
 use crate::yaml::{Entry, Node};
 use crate::{Action, PlaybookError, Step, Task};
 use mesoform_inventory::closest_name;
-use mesoform_modules::truth_of;
+use mesoform_modules::to_bool;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -103,12 +103,12 @@ impl Builder<'_, '_> {
         }
         let is_builtin = call.written.starts_with("ansible.builtin.");
         // The reason is `None` for modules that can run.
-        if let Some(reason) = self.loader.own_modules.get(&name).filter(|_| !is_builtin) {
+        if let Some(reason) = self.loader.custom_modules.get(&name).filter(|_| !is_builtin) {
             if let Some(cause) = reason.clone() {
                 let (location, name) = (call.location.clone(), name.clone());
-                self.loader.errors.push(PlaybookError::OwnModule { location, name, cause });
+                self.loader.errors.push(PlaybookError::CustomModule { location, name, cause });
             }
-            return Action::Own(name);
+            return Action::Custom(name);
         }
         let replaced = self.loader.replaced_modules.get(&name).filter(|_| !is_builtin);
         let warning = replaced.map(|file| {
@@ -144,7 +144,7 @@ impl Builder<'_, '_> {
         for error in self.loader.errors.split_off(first_error) {
             let name = match &error {
                 PlaybookError::Module { name, .. } if is_ansible_module(name) => name,
-                PlaybookError::OwnModule { name, .. } => name,
+                PlaybookError::CustomModule { name, .. } => name,
                 PlaybookError::Arguments { .. } => {
                     self.loader.warn_once(format!("{error}. The task fails if it runs"));
                     continue;
@@ -166,7 +166,7 @@ impl Builder<'_, '_> {
         let Action::Module(name) = action else { return };
         let module = mesoform_modules::find(name).filter(|_| !ACTIONS.contains(&name.as_str()));
         let Some(module) = module.filter(|_| !args.contains_key(VARIABLE_PARAMS)) else { return };
-        for cause in mesoform_modules::literal_errors(module, args) {
+        for cause in mesoform_modules::static_argument_errors(module, args) {
             let (location, module) = (call.location.clone(), call.written.clone());
             self.loader.errors.push(PlaybookError::Arguments { location, module, cause });
         }
@@ -277,7 +277,7 @@ impl Builder<'_, '_> {
         let control = node.get("loop_control").map(|control| {
             let text =
                 |key: &str| control.get(key).map(|node| mesoform_modules::text_of(&node.value()));
-            let flag = |key: &str| control.get(key).and_then(|node| truth_of(&node.value()));
+            let flag = |key: &str| control.get(key).and_then(|node| to_bool(&node.value()));
             LoopControl {
                 loop_var: text("loop_var"),
                 index_var: text("index_var"),

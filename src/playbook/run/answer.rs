@@ -4,7 +4,7 @@
 //! answer that is not cached, the host stops. The controller's interpreter reaches the same task and makes the request.
 //! The answer is then sent to the host with its next segment (the part of the play that it runs next).
 
-use super::Elevation;
+use super::BecomeOptions;
 use crate::model::Vars;
 use mesoform_modules::{Attachment, Become, Call};
 use serde::{Deserialize, Serialize};
@@ -85,7 +85,7 @@ pub enum RemoteUser {
     /// `connection: local`: the `become` settings, already resolved from the variables of the task's host.
     LocalConnection(Option<Become>),
     /// `delegate_to`: the task's `become` and `connection` keywords. Variables of the target host override them.
-    Delegated { task: usize, elevation: Elevation, connection: Option<String> },
+    Delegated { task: usize, elevation: BecomeOptions, connection: Option<String> },
 }
 
 impl ControllerRequest {

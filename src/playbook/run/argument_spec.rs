@@ -1,7 +1,7 @@
 //! `validate_argument_spec`: checks variables against `meta/argument_specs.yml` of a role.
 
 use crate::template::{EvalError, Scope, type_name};
-use mesoform_modules::{text_of, truth_of};
+use mesoform_modules::{text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -58,7 +58,7 @@ fn variables(spec: &Fields, scope: &Arc<Scope>) -> Result<Fields, EvalError> {
 fn validate_options(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
     let at = if path.is_empty() { String::new() } else { format!(" found in {path}") };
     let mut errors = Vec::new();
-    let is_required = |option: &Value| option.get("required").and_then(truth_of).unwrap_or(false);
+    let is_required = |option: &Value| option.get("required").and_then(to_bool).unwrap_or(false);
     let missing: Vec<&str> = spec
         .iter()
         .filter(|(name, option)| is_required(option) && !values.contains_key(*name))
@@ -139,7 +139,7 @@ fn is_convertible(value: &Value, kind: &str) -> bool {
     match kind {
         "int" => value.is_boolean() || number().is_some_and(|number| number.fract() == 0.0),
         "float" => value.is_boolean() || number().is_some(),
-        "bool" => truth_of(value).is_some(),
+        "bool" => to_bool(value).is_some(),
         "list" => !value.is_object() && !value.is_null(),
         "dict" => value.is_object() || text.starts_with('{') || text.contains('='),
         _ => true,

@@ -2,7 +2,7 @@
 
 use crate::template::{EvalError, OMIT, Scope};
 use crate::{Dialect, Task};
-use mesoform_modules::{text_of, truth_of};
+use mesoform_modules::{text_of, to_bool};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ impl Task {
     /// A boolean keyword. Defaults to false.
     pub(super) fn flag(&self, scope: &Arc<Scope>, name: &str) -> Result<bool, EvalError> {
         let Some(value) = self.keyword(scope, name)? else { return Ok(false) };
-        truth_of(&value).ok_or_else(|| {
+        to_bool(&value).ok_or_else(|| {
             EvalError::Failed(format!("'{name}' must be true or false, not {value}"))
         })
     }

@@ -56,5 +56,5 @@ pub use resolve::resolve;
 pub use runner::{
     CallId, HostLink, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Unreachable, run_ahead,
 };
-pub use segment::{CommonData, Elevation, EndReason, Permit, Segment, SegmentEnd, Wait};
+pub use segment::{BecomeOptions, CommonData, EndReason, Permit, Segment, SegmentEnd, Wait};
 pub use state::{FatalError, HostState, TaskChanges};

@@ -52,13 +52,13 @@ pub struct CommonData {
     /// The seed for random numbers in templates.
     pub seed: String,
     /// `--become`, `--become-user`, `--become-method`
-    pub elevation: Elevation,
+    pub elevation: BecomeOptions,
 }
 
 /// Options for `become`: those of the command line, or those of a task, whose keywords replace them. The variables of a
 /// host have priority over both.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Elevation {
+pub struct BecomeOptions {
     pub is_on: bool,
     pub user: Option<String>,
     pub method: Option<String>,

@@ -35,7 +35,7 @@ impl Interpreter<'_> {
             (.., true) => Status::Changed,
             _ => Status::Ok,
         };
-        let is_quiet = task.args.get("quiet").and_then(mesoform_modules::truth_of) == Some(true);
+        let is_quiet = task.args.get("quiet").and_then(mesoform_modules::to_bool) == Some(true);
         let is_shown = match task.action.name() {
             "debug" => !has_items && status != Status::Failed,
             "assert" => !has_items && !is_quiet,

@@ -6,7 +6,7 @@ use super::source::{self, Part};
 use super::values::{is_truthy, python_text};
 use super::{EvalError, is_template};
 use crate::Dialect;
-use mesoform_modules::truth_of;
+use mesoform_modules::to_bool;
 use serde_json::Value as Json;
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ impl ScopeData {
         {
             return self.part_holds(inner, depth + 1).map_err(|error| match error {
                 // As an expression, a text such as `yes` is the name of a variable.
-                EvalError::Undefined(cause) if truth_of(inner).is_some() => {
+                EvalError::Undefined(cause) if to_bool(inner).is_some() => {
                     EvalError::Undefined(format!("{cause}; write '{text} | bool'"))
                 }
                 other => other,

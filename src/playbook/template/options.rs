@@ -5,7 +5,7 @@ use super::scope::ScopeData;
 use super::source;
 use super::values::is_truthy;
 use crate::run::{ControllerRequest, FileKind};
-use mesoform_modules::{text_of, truth_of};
+use mesoform_modules::{text_of, to_bool};
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{Environment, Error, ErrorKind};
 use serde_json::{Map, Value};
@@ -49,7 +49,7 @@ impl TemplateOptions {
     pub fn read<'t>(arguments: &Map<String, Value>, text: &'t str) -> (Self, &'t str) {
         let mut options = Self::default();
         for (name, value) in arguments {
-            let truth = truth_of(value).unwrap_or_else(|| is_truthy(value));
+            let truth = to_bool(value).unwrap_or_else(|| is_truthy(value));
             options.set(name, &text_of(value), truth);
         }
         let Some(rest) = text.strip_prefix("#jinja2:") else { return (options, text) };

@@ -5,7 +5,7 @@ use super::filters::{is_changed, is_failed, is_skipped, pattern_with_flags};
 use super::values::{is_truthy, to_json};
 use super::versions;
 use crate::Dialect;
-use mesoform_modules::{text_of, truth_of};
+use mesoform_modules::{text_of, to_bool};
 use minijinja::value::{Kwargs, Rest, ValueKind};
 use minijinja::{Environment, Error, State, Value};
 use serde_json::Value as Json;
@@ -173,7 +173,7 @@ fn uri<'v>(value: &'v Json, call_args: &Arguments) -> Option<(String, &'v str)> 
 
 /// With `convert_bool`, words such as `no` have the truth value that they name.
 fn is_true(value: &Json, call_args: &Arguments) -> bool {
-    let named = Some(value).filter(|_| call_args.flag(0, "convert_bool")).and_then(truth_of);
+    let named = Some(value).filter(|_| call_args.flag(0, "convert_bool")).and_then(to_bool);
     named.unwrap_or_else(|| is_truthy(value))
 }
 

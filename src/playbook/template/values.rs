@@ -103,7 +103,7 @@ pub fn python_text(json: &Json) -> String {
     from_json(json).to_string()
 }
 
-/// Whether Python treats a value as true. Every non-empty string is true; [`mesoform_modules::truth_of`] reads words
+/// Whether Python treats a value as true. Every non-empty string is true; [`mesoform_modules::to_bool`] reads words
 /// such as `no` instead.
 pub fn is_truthy(json: &Json) -> bool {
     match json {

@@ -68,7 +68,7 @@ impl LeaderLoop {
         let ttl = Duration::from_millis(self.settings.leadership_ttl_ms);
         let address = |value: &[u8]| Some(serde_json::from_slice::<Candidate>(value).ok()?.http);
         tokio::select! {
-            never = self.coordination.end_dead_leaders(ELECTION, address) => match never {},
+            never = self.coordination.revoke_dead_leaders(ELECTION, address) => match never {},
             elected = self.coordination.campaign(ELECTION, candidate, ttl) => Ok(elected?),
         }
     }

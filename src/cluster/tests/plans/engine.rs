@@ -11,7 +11,7 @@ use mesoform_inventory::{ExtraVars, Inventory};
 use mesoform_plan::{
     FileKind, HostState, PackageManager, PathState, Plan, Registries, Step, changes, sha256_hex,
 };
-use mesoform_settings::{AgentSettings, ContainerRight, ContainerSettings, parse};
+use mesoform_settings::{AgentSettings, ContainerPermission, ContainerSettings, parse};
 use mesoform_template::Templates;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -337,7 +337,7 @@ fn agents_get_container_settings() {
     let wanted = ContainerSettings {
         sockets: Some(vec!["/run/a.sock".into(), "/run/b.sock".into()]),
         registry_config: Some("/etc/mesoform/pki/agent-registries.json".into()),
-        allow: vec![ContainerRight::Privileged, ContainerRight::HostPaths],
+        allow: vec![ContainerPermission::Privileged, ContainerPermission::HostPaths],
     };
     assert_eq!(settings.containers, wanted);
 }

@@ -145,7 +145,7 @@ async fn leader_with_closed_port_is_replaced_before_its_lease_ends() {
     let client = etcd.client(Role::Master);
     let address = |value: &[u8]| String::from_utf8(value.to_vec()).ok();
     tokio::select! {
-        never = client.end_dead_leaders("master", address) => match never {},
+        never = client.revoke_dead_leaders("master", address) => match never {},
         _ = async {
             // The process ends once the other candidate has connected to it.
             drop(with_timeout(listener.accept()).await.unwrap());

@@ -1,6 +1,6 @@
 use crate::commands::certificate_request;
 use anyhow::{Context as _, bail};
-use mesoform_identity::{Identity, RENEW_PATH, RenewAnswer, RenewRequest, Role};
+use mesoform_identity::{Identity, RENEW_PATH, RenewRequest, RenewResponse, Role};
 use mesoform_settings::PkiPaths;
 use std::time::Duration;
 use tokio::runtime::Handle;
@@ -57,7 +57,7 @@ async fn request_from(
         let text = String::from_utf8_lossy(&bytes);
         bail!("{status}: {}", text.chars().take(300).collect::<String>());
     }
-    let response: RenewAnswer =
+    let response: RenewResponse =
         serde_json::from_slice(&bytes).context("the response is invalid")?;
     Ok(response.chain_pem)
 }

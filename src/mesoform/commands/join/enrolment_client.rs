@@ -1,7 +1,7 @@
 use crate::commands::certificate_request;
 use anyhow::{Context as _, bail};
 use mesoform_apply::JoiningHost;
-use mesoform_identity::{JOIN_PATH, JoinAnswer, JoinRequest, Role, pinned_client_config};
+use mesoform_identity::{JOIN_PATH, JoinRequest, JoinResponse, Role, pinned_client_config};
 use reqwest::StatusCode;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub struct EnrolmentClient(reqwest::Client);
 
 /// The answer of a server.
 pub enum EnrolmentAnswer {
-    Joined(Box<JoinAnswer>),
+    Joined(Box<JoinResponse>),
     /// The request is valid, but the host has to wait. Contains the reason.
     Wait(String),
 }

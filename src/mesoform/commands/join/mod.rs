@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::{log, render};
 use enrolment_client::{EnrolmentAnswer, EnrolmentClient};
 use mesoform_apply::{ApplyError, JoiningHost};
-use mesoform_identity::JoinAnswer;
+use mesoform_identity::JoinResponse;
 use std::time::Duration;
 
 /// The delay between attempts doubles each time, up to [`MAX_BACKOFF`].
@@ -81,7 +81,7 @@ async fn attempt() -> anyhow::Result<Attempt> {
             }
         }
         // Nothing is missing: installing the empty answer deletes the token.
-        None => JoinAnswer::default(),
+        None => JoinResponse::default(),
     };
     let installed = tokio::task::spawn_blocking(move || host.install(answer).map_err(message_of));
     installed.await??;

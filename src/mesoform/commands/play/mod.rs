@@ -15,10 +15,10 @@ use crate::render::{self, Style};
 use anyhow::{Context as _, bail};
 pub use host::execute_request;
 use mesoform_inventory::{
-    AnsibleSettings, ExtraVars, Host, Inventory, LoadOptions, PasswordSource, pattern_with_files,
+    AnsibleSettings, ExtraVars, Host, Inventory, LoadOptions, PasswordSource, inline_pattern_files,
 };
 use mesoform_playbook::run::{
-    self as playbook_run, Elevation, Event, Observer, Outcome, Recap, RunOptions,
+    self as playbook_run, BecomeOptions, Event, Observer, Outcome, Recap, RunOptions,
 };
 use mesoform_playbook::{Dialect, Gathering, Playbook, Tags, VarsPrompt, load, run_expressions};
 use mesoform_provider::counted_hosts;
@@ -154,7 +154,7 @@ fn options(
 ) -> anyhow::Result<RunOptions> {
     let extra_vars: Map<String, Value> =
         load_options.extra.iter().map(|(name, var)| (name.to_owned(), var.value.clone())).collect();
-    let limit = args.limit.as_deref().map(pattern_with_files).transpose()?;
+    let limit = args.limit.as_deref().map(inline_pattern_files).transpose()?;
     if let Some(pattern) = &limit {
         // Before the run, a pattern without a match is an error.
         inventory.select_for_play(pattern)?;
@@ -205,7 +205,7 @@ fn options(
         verbosity: args.verbose,
         forks: args.forks.map(usize::from),
         force_handlers: args.force_handlers,
-        elevation: Elevation {
+        elevation: BecomeOptions {
             is_on: args.is_become || is_become == Some(true),
             user: args.become_user.clone().or_else(|| settings.become_user.clone()),
             method: args.become_method.clone().or_else(method),

@@ -28,7 +28,8 @@ pub async fn query(etc: &Path) -> Option<EtcdView> {
         false => reads.into_iter().find_map(Result::err),
     };
     let client = etcd.tls.as_ref().and_then(|tls| tls.client.as_ref());
-    let not_after = client.and_then(|client| ExternalIdentity::certificate_end(&client.cert).ok());
+    let not_after =
+        client.and_then(|client| ExternalIdentity::certificate_expiry(&client.cert).ok());
     Some(EtcdView { members, error, not_after })
 }
 

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use mesoform_cluster::{OperatorDir, Secrets, certificate_grants};
 use mesoform_http::{Encrypted, error_response};
 use mesoform_identity::{
-    IdentityError, JOIN_PATH, JoinAnswer, JoinRateLimiter, JoinRefusal, JoinRequest, JoinServer,
+    IdentityError, JOIN_PATH, JoinRateLimiter, JoinRefusal, JoinRequest, JoinResponse, JoinServer,
     MAX_JOIN_REQUEST, TokenVerifier, VerifiedJoin,
 };
 use mesoform_plan::{Plan, Step};
@@ -31,7 +31,7 @@ pub struct EnrolmentApi {
 
 /// Result of a valid request.
 enum EnrolmentResult {
-    Joined(JoinAnswer),
+    Joined(JoinResponse),
     /// The host has to wait for masters that have not joined yet. `is_new`: this is its first request.
     Waiting {
         reason: String,
@@ -121,8 +121,8 @@ impl EnrolmentApi {
         &self,
         names: Vec<String>,
         join: &VerifiedJoin,
-    ) -> Result<JoinAnswer, EnrolmentError> {
-        let mut answer = JoinAnswer::default();
+    ) -> Result<JoinResponse, EnrolmentError> {
+        let mut answer = JoinResponse::default();
         for name in names {
             let secret = self.secrets.of(&name, &join.claims.roles);
             let secret =

@@ -2,7 +2,7 @@
 
 use crate::kit::{Folder, REFUSED};
 use mesoform_identity::{
-    JOIN_PATH, JoinAnswer, JoinRequest, KeyRequest, Role, inspect, pinned_client_config,
+    JOIN_PATH, JoinRequest, JoinResponse, KeyRequest, Role, inspect, pinned_client_config,
 };
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -99,7 +99,7 @@ async fn token_is_accepted_once_over_tls() {
     assert_eq!((status, message.contains("use https:// to join")), (403, true), "{message}");
     let (status, body) = post(&client, &https, &first).await;
     assert_eq!(status, 200, "{body}");
-    let answer: JoinAnswer = serde_json::from_str(&body).unwrap();
+    let answer: JoinResponse = serde_json::from_str(&body).unwrap();
     let ca = folder.read(".mesoform/hosts/ca.crt");
     let info = inspect(&answer.chains[&Role::Agent], &ca).unwrap();
     assert_eq!((info.role, info.host.as_str()), (Role::Agent, "a1"));

@@ -1,4 +1,4 @@
-use super::{Fields, Result, fields, is_set, truth_of, unexpected};
+use super::{Fields, Result, fields, is_set, to_bool, unexpected};
 use crate::Task;
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
@@ -39,7 +39,7 @@ impl Interpreter<'_> {
         let call = Call { module: "slurp".to_owned(), arguments, ..Call::default() };
         let found = self.call_module(task, at, scope, call)?;
         let Some(Value::String(content)) = found.get("content") else {
-            let is_needed = args.get("fail_on_missing").is_none_or(truth_of);
+            let is_needed = args.get("fail_on_missing").is_none_or(to_bool);
             return Ok(match is_needed {
                 true => found,
                 false => fields(json!({

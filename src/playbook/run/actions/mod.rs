@@ -28,7 +28,7 @@ use crate::load::VARIABLE_PARAMS;
 use crate::template::{EvalError, OMIT, Scope, is_plain, is_template, is_truthy, type_name};
 use crate::words::{RAW, unquote};
 use crate::{Action, Dialect, Task};
-use mesoform_modules::{Call, integer_of};
+use mesoform_modules::{Call, to_integer};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
@@ -69,7 +69,7 @@ impl Interpreter<'_> {
         }
         let name = task.action.name();
         let is_action = ACTIONS.contains(&name) || OTHER_ACTIONS.contains(&name);
-        if !is_action || matches!(task.action, Action::Own(_)) {
+        if !is_action || matches!(task.action, Action::Custom(_)) {
             return self.run_module(task, at, scope);
         }
         // The arguments of these actions are conditions and names of variables, which are not rendered here.
@@ -193,7 +193,7 @@ fn min_verbosity(task: &Task, scope: &Arc<Scope>) -> Result<i64> {
     if value.is_null() || value == OMIT {
         return Ok(0);
     }
-    integer_of(&value)
+    to_integer(&value)
         .ok_or_else(|| EvalError::Failed(format!("verbosity must be a whole number, not {value}")))
 }
 
@@ -292,12 +292,12 @@ fn fields(value: Value) -> Fields {
     }
 }
 
-fn truth_of(value: &Value) -> bool {
-    mesoform_modules::truth_of(value).unwrap_or_else(|| is_truthy(value))
+fn to_bool(value: &Value) -> bool {
+    mesoform_modules::to_bool(value).unwrap_or_else(|| is_truthy(value))
 }
 
 fn is_set(args: &Fields, name: &str) -> bool {
-    args.get(name).is_some_and(truth_of)
+    args.get(name).is_some_and(to_bool)
 }
 
 fn unexpected(answer: &Answer) -> Fields {

@@ -1,6 +1,6 @@
 //! Runs the module of a task, on its host or where the task is delegated to.
 
-use super::{Fields, Result, arguments, is_set, truth_of};
+use super::{Fields, Result, arguments, is_set, to_bool};
 use crate::run::cursor::TaskPosition;
 use crate::run::interpreter::Interpreter;
 use crate::run::runner::Unreachable;
@@ -92,7 +92,7 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         args: &Fields,
     ) -> Result<Vec<Attachment>> {
-        if let Action::Own(name) = &task.action {
+        if let Action::Custom(name) = &task.action {
             return self.request_files(at, FileKind::Module, name.clone());
         }
         let source = || args.get("src").map(text_of).unwrap_or_default();
@@ -102,7 +102,7 @@ impl Interpreter<'_> {
             "copy" if args.contains_key("src") => self.request_files(at, FileKind::File, source()),
             "synchronize" => self.request_files(at, FileKind::File, source()),
             // Unlike `copy`, this module reads files of the host by default.
-            "assemble" if args.get("remote_src").is_some_and(|remote| !truth_of(remote)) => {
+            "assemble" if args.get("remote_src").is_some_and(|remote| !to_bool(remote)) => {
                 self.request_files(at, FileKind::File, source())
             }
             "uri" if args.contains_key("src") && !is_set(args, "remote_src") => {
@@ -222,7 +222,7 @@ impl Interpreter<'_> {
 fn module_name(action: &Action) -> String {
     match action {
         Action::Module(name) | Action::Template(name) => name.clone(),
-        Action::Own(name) => format!("own:{name}"),
+        Action::Custom(name) => format!("own:{name}"),
     }
 }
 
@@ -243,5 +243,5 @@ fn environment(task: &Task, scope: &Arc<Scope>) -> Result<Vec<(String, String)>>
 /// Whether the archive is on the operator's machine, and not on the host or at a URL.
 fn is_local_archive(args: &Fields) -> bool {
     let source = args.get("src").map(text_of).unwrap_or_default();
-    !is_set(args, "remote_src") && args.get("copy").is_none_or(truth_of) && !source.contains("://")
+    !is_set(args, "remote_src") && args.get("copy").is_none_or(to_bool) && !source.contains("://")
 }

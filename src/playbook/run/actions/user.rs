@@ -2,11 +2,11 @@
 
 use super::Result;
 use crate::Task;
-use crate::run::Elevation;
+use crate::run::BecomeOptions;
 use crate::run::interpreter::Interpreter;
 use crate::template::{EvalError, Scope};
-use mesoform_inventory::{BecomeVariables, without_collection};
-use mesoform_modules::{Become, text_of, truth_of};
+use mesoform_inventory::{BecomeVariables, strip_collection_prefix};
+use mesoform_modules::{Become, text_of, to_bool};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ impl Interpreter<'_> {
     }
 
     /// The options for `become`: keywords have priority over the command line.
-    pub(super) fn elevation(&self, task: &Task, scope: &Arc<Scope>) -> Result<Elevation> {
+    pub(super) fn elevation(&self, task: &Task, scope: &Arc<Scope>) -> Result<BecomeOptions> {
         let command_line = &self.segment.common.elevation;
         let is_on = match task.settings.contains_key("become") {
             true => task.flag(scope, "become")?,
@@ -34,7 +34,7 @@ impl Interpreter<'_> {
         };
         let user = word("become_user")?.or_else(|| command_line.user.clone());
         let method = word("become_method")?.or_else(|| command_line.method.clone());
-        Ok(Elevation { is_on, user, method, password: command_line.password.clone() })
+        Ok(BecomeOptions { is_on, user, method, password: command_line.password.clone() })
     }
 
     /// The keyword `remote_user`, unless a variable names the user who logs in.
@@ -47,7 +47,7 @@ impl Interpreter<'_> {
     }
 }
 
-impl Elevation {
+impl BecomeOptions {
     /// How to become the user on a host, whose variables have priority over these options. `None`: without `become`.
     ///
     /// # Errors
@@ -63,14 +63,14 @@ impl Elevation {
             }
         };
         let is_on = match variable(&["ansible_sudo", "ansible_become"])? {
-            Some(text) => truth_of(&json!(text)) == Some(true),
+            Some(text) => to_bool(&json!(text)) == Some(true),
             None => self.is_on,
         };
         if !is_on {
             return Ok(None);
         }
         let method = variable(&["ansible_become_method"])?.or_else(|| self.method.clone());
-        let method = method.as_deref().map_or("sudo", without_collection);
+        let method = method.as_deref().map_or("sudo", strip_collection_prefix);
         let names = BecomeVariables::of(method);
         let user = variable(&names.user)?.or_else(|| self.user.clone());
         Ok(Some(Become {

@@ -6,7 +6,7 @@
 use super::{Controller, Result};
 use crate::template::is_truthy;
 use mesoform_inventory::matches_glob;
-use mesoform_modules::{Pattern, text_of, truth_of};
+use mesoform_modules::{Pattern, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -105,7 +105,7 @@ impl Controller<'_> {
         let option = |name: &str, default: &str| {
             term_options.get(name).map_or_else(|| default.to_owned(), text_of)
         };
-        let is_enabled = |name: &str| term_options.get(name).and_then(truth_of) == Some(true);
+        let is_enabled = |name: &str| term_options.get(name).and_then(to_bool) == Some(true);
         let path = self.find_path(task, "files", &option("file", "ansible.ini"))?;
         let text = fs::read_to_string(path).map_err(|error| error.to_string())?;
         // Python's configparser lowercases keys, so regular expressions are matched against the lowercased key.

@@ -3,7 +3,7 @@
 use super::password::password;
 use super::{Controller, Result, expanded, is_encrypted};
 use crate::template::is_truthy;
-use mesoform_inventory::with_variables;
+use mesoform_inventory::expand_env_vars;
 use mesoform_modules::{Call, Command, System, Worker, text_of, user_name};
 use serde_json::{Map, Value, json};
 use std::os::unix::fs::MetadataExt as _;
@@ -73,7 +73,7 @@ impl Controller<'_> {
                 Ok(hosts.map(Value::String).collect())
             }
             "expanduser" => each(&|path| Ok(expanded(path).display().to_string().into())),
-            "expandvars" => each(&|text| Ok(with_variables(text).into())),
+            "expandvars" => each(&|text| Ok(expand_env_vars(text).into())),
             "realpath" => each(&|path| {
                 let path = PathBuf::from(path);
                 Ok(path.canonicalize().unwrap_or(path).display().to_string().into())

@@ -13,7 +13,7 @@ use crate::load::{
 use crate::{Program, Role, Task};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use mesoform_modules::{Attachment, Pattern, text_of, truth_of};
+use mesoform_modules::{Attachment, Pattern, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::io::Write as _;
@@ -156,7 +156,7 @@ impl<'a> Controller<'a> {
         let task = self.task(task);
         let is_on = |name: &str| {
             let value = task.as_ref().and_then(|task| task.args.get(name));
-            value.and_then(truth_of) != Some(false)
+            value.and_then(to_bool) != Some(false)
         };
         // `decrypt: no` copies Vault files encrypted. `local_follow: no` copies symlinks in folders as symlinks.
         let mut files = self.attachments(&path, is_on("decrypt"), is_on("local_follow"))?;

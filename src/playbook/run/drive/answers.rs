@@ -16,7 +16,7 @@ use crate::run::{
 };
 use crate::template::{PLAY_HOSTS, TaskContext};
 use mesoform_inventory::short_name;
-use mesoform_modules::{Become, Call, text_of, truth_of};
+use mesoform_modules::{Become, Call, text_of, to_bool};
 use serde_json::{Map, Value, json};
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -226,7 +226,7 @@ impl Run<'_> {
             (seconds, minutes) => seconds.or(minutes.map(|minutes| minutes * 60.0)),
         };
         let prompt = args.get("prompt").map(text_of);
-        let echo = args.get("echo").and_then(truth_of).unwrap_or(true);
+        let echo = args.get("echo").and_then(to_bool).unwrap_or(true);
         let mut input = String::new();
         match seconds {
             Some(seconds) => {

@@ -1,6 +1,6 @@
 //! The interface between a run and the command line: options, host connections, events and the outcome.
 
-use crate::run::{Elevation, ModuleRunner, Recap, Report, Unreachable};
+use crate::run::{BecomeOptions, ModuleRunner, Recap, Report, Unreachable};
 use crate::{LoadOptions, VarsPrompt};
 use mesoform_modules::{Become, Call};
 use serde_json::{Map, Value};
@@ -71,7 +71,7 @@ pub struct RunOptions {
     /// Maximum number of hosts that run at the same time. `None`: all of a batch.
     pub forks: Option<usize>,
     pub force_handlers: bool,
-    pub elevation: Elevation,
+    pub elevation: BecomeOptions,
     /// The pattern of `--limit`, with the lines of its files. Each play evaluates it, since tasks may have added hosts and
     /// groups.
     pub limit: Option<String>,

@@ -355,7 +355,7 @@ impl Run<'_> {
         // A template counts as true, since its value is not known yet.
         let is_fatal = |task: &Arc<Task>| {
             let value = task.settings.get("any_errors_fatal");
-            value.is_some_and(|value| mesoform_modules::truth_of(value).unwrap_or(true))
+            value.is_some_and(|value| mesoform_modules::to_bool(value).unwrap_or(true))
         };
         let has_fatal_tasks = program.tasks.iter().any(is_fatal);
         let any_errors_fatal =

@@ -63,7 +63,7 @@ impl Fixture {
     }
 
     /// Returns the answer, or the message if the host has to wait.
-    fn join(&self, request: &JoinRequest) -> Result<JoinAnswer, String> {
+    fn join(&self, request: &JoinRequest) -> Result<JoinResponse, String> {
         let from = request.address.unwrap();
         match self.api.enrol(request, from) {
             Ok(EnrolmentResult::Joined(answer)) => Ok(answer),
@@ -92,7 +92,7 @@ fn api(folder: &tempfile::TempDir) -> EnrolmentApi {
 }
 
 /// The content of a file in the plan that the host gets.
-fn file_in_plan(answer: &JoinAnswer, file: &str) -> String {
+fn file_in_plan(answer: &JoinResponse, file: &str) -> String {
     let plan = Plan::parse_join_part(answer.plan.as_ref().unwrap()).unwrap();
     let content = plan.steps.iter().find_map(|step| match step {
         Step::File { path, content, .. } if path.ends_with(file) => Some(content.clone()),
@@ -121,7 +121,7 @@ fn three_unlisted_masters_join() {
 
     let last = fixture.join(&masters[2]).unwrap();
     let answers = masters.iter().map(|request| fixture.join(request).unwrap());
-    let answers: Vec<JoinAnswer> = answers.chain([last]).collect();
+    let answers: Vec<JoinResponse> = answers.chain([last]).collect();
     let inventory =
         Inventory::load(fixture.path().to_str().unwrap(), &ExtraVars::default()).unwrap();
     let spec = resolve(&inventory).unwrap();
