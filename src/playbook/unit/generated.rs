@@ -80,7 +80,13 @@ impl Generator {
     fn step(&mut self, depth: usize) -> Value {
         let number = self.below(4);
         let is_1_9 = self.version == Version::V1_9;
-        let kinds = if depth < 2 && !is_1_9 { 7 } else { 5 };
+        let max_depth = match self.version {
+            Version::V1_9 => 0,
+            // This version can forget a failure in deeper blocks.
+            Version::V2_7 => 1,
+            Version::Current => 2,
+        };
+        let kinds = if depth < max_depth { 7 } else { 5 };
         let mut task = match self.below(kinds) {
             0 => json!({ "debug": { "msg": "{{ seen | default([]) | length }}" } }),
             1 => {
@@ -103,7 +109,9 @@ impl Generator {
             _ => {
                 let mut block = json!({ "block": self.steps(depth + 1) });
                 for part in ["rescue", "always"] {
-                    if self.below(2) == 1 {
+                    // Ansible 2.7 forgets a failure in `always` after a successful `rescue`.
+                    let is_allowed = self.version != Version::V2_7 || block.get("rescue").is_none();
+                    if self.below(2) == 1 && is_allowed {
                         block[part] = self.steps(depth + 1).into();
                     }
                 }
