@@ -15,7 +15,7 @@ const EXCEPTIONS: [&str; 5] = [
 
 #[test]
 fn every_variable_is_documented() {
-    let known = constants("src/cluster/spec/variables.rs", "KNOWN");
+    let known = constants("src/cluster/spec/variables.rs", "KNOWN_VARIABLES");
     let known: BTreeSet<String> = known.iter().map(|name| format!("mesoform_{name}")).collect();
     compare(&known, &listed("mesoform_"));
     compare(&constants("src/inventory/connection/mod.rs", "NAMES"), &listed("ansible_"));

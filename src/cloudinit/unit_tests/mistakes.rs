@@ -165,6 +165,6 @@ fn header_is_found_as_editors_save_it() {
     for header in ["\u{feff}#cloud-config\n", "\n#cloud-config\n", "\u{feff}\r\n#Cloud-Config \r\n"]
     {
         let document = Document::parse("d.yaml", &format!("{header}runcmd: [date]\n")).unwrap();
-        assert_eq!(document.modules().len(), 1, "{header:?}");
+        assert!(document.modules().iter().any(|module| module.name() == "runcmd"), "{header:?}");
     }
 }

@@ -189,6 +189,7 @@ mod tests {
         let command = |to: &Path| {
             let mut command = Command::new("sh");
             command.args(["-c", "echo I: unpacking; touch file"]).current_dir(to);
+            command.stdout(std::process::Stdio::piped());
             command
         };
         for _ in 0..2 {

@@ -71,7 +71,7 @@ mod tests {
             omitted.add(host, Omitted::Token(format!("{host}: 9 bytes more")));
         }
         let parts = omitted.warnings().join("\n");
-        assert!(parts.contains("certificates: h0, h1, h2, h3, h4 and 2 more\n"), "{parts}");
+        assert!(parts.contains("are issued: h0, h1, h2, h3, h4 and 2 more\n"), "{parts}");
         assert!(
             parts.ends_with("not included for these hosts: m1, m2\nm1: 9 bytes more"),
             "{parts}"
