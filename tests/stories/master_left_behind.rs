@@ -35,11 +35,13 @@ fn master_left_behind() {
 
     // The other suggestion: add the host to the inventory again, and remove it with `down`.
     let leader = leading_host(&others, &hosts, "leading_master").name();
-    let last: Vec<&str> = left.iter().copied().filter(|name| *name != leader).collect();
+    let standby = left.iter().find(|name| **name != leader).unwrap();
+    // An inventory needs an odd number of voters.
     let commands =
-        commands_for(&cluster_of(&last.join("\n")), &format!("the master on {leader} leads, but"));
-    let down = run_mesoform(&cluster_of(&left.join("\n")), &commands[1]).expect_success();
+        commands_for(&cluster_of(standby), &format!("the master on {leader} leads, but"));
+    let others = cluster_of(&left.join("\n"));
+    let down = run_mesoform(&others, &commands[1]).expect_success();
     // The output also names a removed host that had no agent.
     down.expect_output(&format!("{leader} was removed from the cluster"));
-    cluster_of(&last.join("\n")).expect_healthy();
+    assert_ne!(leading_host(&others, &hosts, "leading_master").name(), leader);
 }

@@ -5,14 +5,21 @@ use std::fs;
 use std::time::Duration;
 
 use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
-use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 
 use crate::hosts_move::hosts_move;
 use crate::quorum_rebuilt::quorum_rebuilt;
 
 const LOCK_TIMEOUT: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(300);
+/// Delays the next start of the agent until the file `/run/delayed` is removed, which this start creates.
+const DELAY_AGENT: &str = "set -e
+mkdir /run/systemd/system/mesoform-agent.service.d
+cat >/run/systemd/system/mesoform-agent.service.d/delay.conf <<'END'
+[Service]
+ExecStartPre=+/bin/sh -c 'touch /run/delayed; while [ -e /run/delayed ]; do sleep 0.2; done'
+END
+systemctl daemon-reload";
+const RESUME_AGENT: &str = "rm -r /run/systemd/system/mesoform-agent.service.d && systemctl daemon-reload && rm /run/delayed";
 
 #[test]
 fn two_operators_at_once() {
@@ -34,18 +41,20 @@ fn two_operators_at_once() {
     let tasks = web.expect_responding(3);
     any_master_gives_credentials(&rig, &cluster, h1);
 
-    // Another run is in progress, and paused.
+    // Another run is in progress: it waits for an agent. A paused run would lose its locks after 30 s.
+    h1.run(DELAY_AGENT).expect_success();
     let attribute = "[masters]\nh[1:3]\n\n[agents]\nh[1:3] mesoform_attributes='rack:blue'\n";
     let cluster = rig.cluster(attribute);
     let mut first = rig.start_mesoform(&["up", "-i", "cluster.ini"]);
-    eventually("the first run has all locks", LOCK_TIMEOUT, || {
+    eventually("the first run restarts the agent", LOCK_TIMEOUT, || {
         assert!(first.is_running(), "the run has ended too early");
-        hosts.iter().all(|host| host.run("test -e /var/lib/mesoform/lock").success())
+        h1.run("test -e /run/delayed").success()
     });
-    let holder = Pid::from_raw(first.pid());
-    kill(holder, Signal::SIGSTOP).unwrap();
-    // Start all at once, since a session without heartbeats ends after 30 s.
-    let commands = [&["up"][..], &["down", "--yes"], &["restart", "agent"]];
+    let commands = [
+        &["up", "-e", "mesoform_attributes=rack:red"][..],
+        &["down", "--yes"],
+        &["restart", "agent"],
+    ];
     let second_runs =
         commands.map(|args| rig.start_mesoform(&[args, &["-i", "cluster.ini"]].concat()));
     for second in second_runs.map(|second| second.wait(TIMEOUT)) {
@@ -54,7 +63,7 @@ fn two_operators_at_once() {
         let second = second.expect_output(&who).expect_output("nothing was changed");
         second.expect_output("h1: failed: ");
     }
-    kill(holder, Signal::SIGCONT).unwrap();
+    h1.run(RESUME_AGENT).expect_success();
     first.wait(TIMEOUT).expect_success();
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     cluster.expect_healthy();
