@@ -202,7 +202,9 @@ pub async fn check_network(engine: &Engine, container: &Container) -> Result<(),
 /// Returns the message for a failed container start. Shortens common errors of the container runtime.
 pub fn explain(error: &EngineError) -> String {
     let message = error.to_string();
-    if let Some((_, program)) = message.split_once("exec: \"")
+    // The engine reports its own missing programs on the host, such as `apparmor_parser`, in the same way.
+    if let Some((before, program)) = message.split_once("exec: \"")
+        && before.contains("container process")
         && let Some((program, cause)) = program.split_once('"')
     {
         let program = program.rsplit('/').next().unwrap_or(program);
@@ -310,5 +312,13 @@ mod tests {
                        caused: exec: \"foo\": executable file not found in $PATH: unknown";
         let error = EngineError::Refused { message: message.into() };
         assert_eq!(explain(&error), "command not found in the image: foo");
+    }
+
+    #[test]
+    fn missing_programs_of_the_host_are_not_blamed_on_the_image() {
+        let message = "AppArmor enabled on system but the docker-default profile could not be loaded: \
+                       exec: \"apparmor_parser\": executable file not found in $PATH";
+        let error = EngineError::Refused { message: message.into() };
+        assert_eq!(explain(&error), error.to_string());
     }
 }
