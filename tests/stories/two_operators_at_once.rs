@@ -11,12 +11,13 @@ use crate::quorum_rebuilt::quorum_rebuilt;
 
 const LOCK_TIMEOUT: Duration = Duration::from_secs(120);
 const TIMEOUT: Duration = Duration::from_secs(300);
-/// Delays the next start of the agent until the file `/run/delayed` is removed, which this start creates.
+/// After the next start of the agent, its unit creates `/run/delayed` and stays in the state `activating` until this file
+/// is removed. The agent runs in the meantime, so its tasks are not replaced.
 const DELAY_AGENT: &str = "set -e
 mkdir /run/systemd/system/mesoform-agent.service.d
 cat >/run/systemd/system/mesoform-agent.service.d/delay.conf <<'END'
 [Service]
-ExecStartPre=+/bin/sh -c 'touch /run/delayed; while [ -e /run/delayed ]; do sleep 0.2; done'
+ExecStartPost=+/bin/sh -c 'touch /run/delayed; while [ -e /run/delayed ]; do sleep 0.2; done'
 END
 systemctl daemon-reload";
 const RESUME_AGENT: &str = "rm -r /run/systemd/system/mesoform-agent.service.d && systemctl daemon-reload && rm /run/delayed";
