@@ -67,10 +67,10 @@ fn create_apps(rig: &Rig) {
     (0..APPS).map(app).collect::<Vec<_>>().chunks(APPS_PER_REQUEST).for_each(put);
     let labels: Value = (0..LABELS).map(|n| (format!("label{n}"), "x".repeat(1000))).collect();
     put(&[json!({
-        "id": "/tasks", "cmd": "exec sleep 100000", "instances": TASKS, "cpus": 0.01, "mem": 32, "labels": labels
+        "id": "/labelled", "cmd": "exec sleep 100000", "instances": TASKS, "cpus": 0.01, "mem": 32, "labels": labels
     })]);
     eventually("all tasks run", TIMEOUT, || {
-        rig.http(&Request::get(&format!("{url}/tasks"))).json()["app"]["tasksRunning"] == TASKS
+        rig.http(&Request::get(&format!("{url}/labelled"))).json()["app"]["tasksRunning"] == TASKS
     });
 }
 
