@@ -10,6 +10,9 @@ use std::net::SocketAddr;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+/// Connections that may wait for `accept`. The kernel drops further ones, and their clients try again only after a second.
+const LISTEN_BACKLOG: i32 = 4096;
+
 /// An HTTP listener with TLS, authentication and limits. It listens from the start, and answers
 /// requests once [`Self::serve`] runs.
 #[derive(Debug)]
@@ -91,6 +94,7 @@ impl HttpServer {
     ) -> Result<Self, HttpError> {
         let fail = |source| HttpError::Listen { addr, source };
         let listener = TcpListener::bind(addr).await.map_err(fail)?;
+        socket2::SockRef::from(&listener).listen(LISTEN_BACKLOG).map_err(fail)?;
         let addr = listener.local_addr().map_err(fail)?;
         Ok(Self { listener, addr, protocol, policy, limits: Limits::default(), threads: None })
     }
