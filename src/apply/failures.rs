@@ -82,8 +82,8 @@ fn run_failure(error: &ApplyError) -> Failure {
         ApplyError::UnitTimeout { unit, waited_ms, active, status, lines } => {
             let suffix = if status.is_empty() { String::new() } else { format!(": {status}") };
             let cause = format!("still {active} after {} s{suffix}", waited_ms / 1000);
-            let cure = format!("see `systemctl status {unit}`");
-            Failure { lines: lines.clone(), ..Failure::new(unit, cause, cure) }
+            let remedy = format!("see `systemctl status {unit}`");
+            Failure { lines: lines.clone(), ..Failure::new(unit, cause, remedy) }
         }
         other => session_failure(other),
     }
@@ -156,7 +156,7 @@ fn not_uploaded(path: &Path, found: Option<&str>) -> Failure {
 fn io_failure(action: &str, path: &Path, source: &io::Error) -> Failure {
     use nix::errno::Errno;
     let errno = source.raw_os_error().map(Errno::from_raw);
-    let (cause, cure) = match errno {
+    let (cause, remedy) = match errno {
         Some(Errno::ENOSPC) => ("the disk is full", "free some space (see `df -h` and `df -i`)"),
         Some(Errno::EDQUOT) => {
             ("the disk quota is exceeded", "free some space, or raise the quota")
@@ -183,5 +183,5 @@ fn io_failure(action: &str, path: &Path, source: &io::Error) -> Failure {
         _ => ("", "check dmesg for disk errors"),
     };
     let cause = if cause.is_empty() { source.to_string() } else { cause.to_owned() };
-    Failure::new(path.display().to_string(), format!("cannot {action}: {cause}"), cure)
+    Failure::new(path.display().to_string(), format!("cannot {action}: {cause}"), remedy)
 }

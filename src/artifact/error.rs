@@ -40,8 +40,9 @@ pub enum ArtifactError {
     #[error("the binary cannot be downloaded from {url} (mesoform_artifact_url): {cause}")]
     Fetch { url: String, cause: String },
     /// Tools for the build are missing.
-    #[error("the build needs {what}, which this machine does not have; run `{cure}`")]
-    MissingTools { what: String, cure: String },
+    #[error("the build needs {what}, which this machine does not have; run `{remedy}`")]
+    MissingTools { what: String, remedy: String },
+    /// The binary cannot be prepared for the upload to hosts.
     #[error(transparent)]
     Load(#[from] TransportError),
 }

@@ -158,7 +158,7 @@ mod tests {
         let on_event = |event: BuildEvent| notices.lock().unwrap().push(event);
         let target = Target::STATIC[0];
         let find = || {
-            let missing = MissingTools { what: "cargo".into(), cure: "install it".into() };
+            let missing = MissingTools { what: "cargo".into(), remedy: "install it".into() };
             last_build(&checkout, target, missing, &on_event)
         };
         let error = find().unwrap_err().to_string();

@@ -26,7 +26,7 @@ thread_local! {
     static COMPRESS: RefCell<Compress> = RefCell::new(Compress::new(Compression::best(), false));
 }
 
-/// Compresses a text.
+/// Compresses a string.
 ///
 /// # Errors
 /// None in practice, since it writes to memory.
@@ -44,7 +44,7 @@ pub fn compress(content: &str) -> io::Result<CompressedContent> {
 fn deflate(compress: &mut Compress, content: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     compress.reset();
     loop {
-        // Sufficient for most texts.
+        // Sufficient for most strings.
         out.reserve(content.len() / 2 + 64);
         let consumed = usize::try_from(compress.total_in()).unwrap_or(usize::MAX);
         let rest = content.get(consumed..).unwrap_or_default();

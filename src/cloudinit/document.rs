@@ -42,7 +42,7 @@ impl Document {
 /// Checks the first line that is not empty, which identifies the format. Like cloud-init, ignores its letter case.
 fn is_cloud_config(text: &str, errors: &ErrorCollector) -> bool {
     let first = text.trim_start().lines().next().unwrap_or_default().trim_end();
-    let (cause, cure) = match first {
+    let (cause, remedy) = match first {
         _ if text.len() > MAX_DOCUMENT_SIZE => {
             ("the document has more than 4 MiB", "download the files with runcmd")
         }
@@ -59,7 +59,7 @@ fn is_cloud_config(text: &str, errors: &ErrorCollector) -> bool {
         }
         _ => ("this is not a #cloud-config", "start the first line with #cloud-config"),
     };
-    errors.add(1, cause, cure);
+    errors.add(1, cause, remedy);
     false
 }
 

@@ -10,7 +10,7 @@ pub struct DocumentError {
     /// 1-based.
     pub line: usize,
     pub cause: String,
-    pub cure: String,
+    pub remedy: String,
 }
 
 /// All errors in a document, sorted by line.
@@ -29,9 +29,9 @@ impl DocumentErrors {
 impl fmt::Display for DocumentErrors {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, error) in self.all.iter().enumerate() {
-            let DocumentError { line, cause, cure } = error;
+            let DocumentError { line, cause, remedy } = error;
             let separator = if number > 0 { "\n" } else { "" };
-            write!(f, "{separator}{}:{line}: {cause}; {cure}", self.file)?;
+            write!(f, "{separator}{}:{line}: {cause}; {remedy}", self.file)?;
         }
         Ok(())
     }
@@ -44,10 +44,10 @@ impl std::error::Error for DocumentErrors {}
 pub struct ErrorCollector(RefCell<Vec<DocumentError>>);
 
 impl ErrorCollector {
-    pub fn add(&self, line: usize, cause: impl Into<String>, cure: impl Into<String>) {
+    pub fn add(&self, line: usize, cause: impl Into<String>, remedy: impl Into<String>) {
         let mut all = self.0.borrow_mut();
         if all.len() < MAX_ERRORS {
-            all.push(DocumentError { line, cause: cause.into(), cure: cure.into() });
+            all.push(DocumentError { line, cause: cause.into(), remedy: remedy.into() });
         }
     }
 

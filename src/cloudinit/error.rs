@@ -14,8 +14,8 @@ pub enum CloudInitError {
     #[error(transparent)]
     Apply(#[from] ApplyError),
     /// A part of the document cannot be applied to this host in its present state.
-    #[error("{what}: {cause}; {cure}")]
-    Host { what: String, cause: String, cure: String },
+    #[error("{what}: {cause}; {remedy}")]
+    Host { what: String, cause: String, remedy: String },
     #[error("{command}: {cause}; see the output in {}", log.display())]
     Command { command: String, cause: String, log: PathBuf },
 }
@@ -32,9 +32,9 @@ impl CloudInitError {
     pub(crate) fn host(
         what: impl Into<String>,
         cause: impl Into<String>,
-        cure: impl Into<String>,
+        remedy: impl Into<String>,
     ) -> Self {
-        Self::Host { what: what.into(), cause: cause.into(), cure: cure.into() }
+        Self::Host { what: what.into(), cause: cause.into(), remedy: remedy.into() }
     }
 
     /// The failure with its place, cause and remedy (if there is one), as sent to the operator.
@@ -44,7 +44,7 @@ impl CloudInitError {
                 Failure::new(path.display().to_string(), format!("{doing} failed: {source}"), "")
             }
             Self::Apply(error) => error.failure(),
-            Self::Host { what, cause, cure } => Failure::new(what, cause, cure),
+            Self::Host { what, cause, remedy } => Failure::new(what, cause, remedy),
             Self::Command { command, cause, log } => Failure::new(
                 command,
                 cause,

@@ -84,16 +84,16 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A list of texts. A single text is a list with one item.
+    /// A list of strings. A single text is a list with one item.
     pub fn texts(&mut self, key: &'static str) -> Option<Vec<String>> {
         let node = self.node(key)?;
         texts(node, &self.at(key), self.errors)
     }
 
     /// Reports an error if the unsupported `key` is set.
-    pub fn unsupported(&mut self, key: &'static str, cure: &str) {
+    pub fn unsupported(&mut self, key: &'static str, remedy: &str) {
         if let Some(node) = self.node(key) {
-            self.errors.add(node.line, format!("{} is not supported", self.at(key)), cure);
+            self.errors.add(node.line, format!("{} is not supported", self.at(key)), remedy);
         }
     }
 
@@ -102,16 +102,16 @@ impl<'a> Fields<'a> {
         for entry in
             self.entries.iter().filter(|entry| !self.known_keys.contains(&entry.key.as_str()))
         {
-            let cure = match closest_name(&entry.key, self.known_keys.iter().copied()) {
+            let remedy = match closest_name(&entry.key, self.known_keys.iter().copied()) {
                 Some(word) => format!("did you mean {word}?"),
                 None => "remove it".to_owned(),
             };
-            self.errors.add(entry.line, format!("{} is unknown", self.at(&entry.key)), cure);
+            self.errors.add(entry.line, format!("{} is unknown", self.at(&entry.key)), remedy);
         }
     }
 }
 
-/// A text, or a number as text. Reports an error for other values.
+/// A string, or a number as text. Reports an error for other values.
 pub fn text(node: &Node, location: &str, errors: &ErrorCollector) -> Option<String> {
     match node.value {
         Value::Text(_) | Value::Int(..) | Value::Float(_) => node.word(),
@@ -122,7 +122,7 @@ pub fn text(node: &Node, location: &str, errors: &ErrorCollector) -> Option<Stri
     }
 }
 
-/// A list of texts, or a single text.
+/// A list of strings, or a single string.
 pub fn texts(node: &Node, location: &str, errors: &ErrorCollector) -> Option<Vec<String>> {
     match &node.value {
         Value::List(items) => {

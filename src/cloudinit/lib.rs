@@ -7,7 +7,7 @@
 //! All errors in a document, including unsupported keys, are reported before anything is changed. A
 //! [`modules::Module`] reads the host ([`host::HostReader`]) and returns [`Action`]s. Each action is
 //! compared with the host again right before it is performed, since earlier actions may have changed
-//! the state. All changes go through [`host::HostWriter`], which a check does not call.
+//! the state. All changes go through [`host::HostWriter`], which a dry run does not call.
 //!
 //! The behaviour is that of cloud-init 22.4 in Debian. Each module runs once per document ([`Record`]):
 //! the hash of the document replaces cloud-init's instance id. Comments explain intended differences,

@@ -34,7 +34,8 @@ pub struct HealthProblem {
     #[serde(rename = "what")]
     pub message: String,
     /// What the operator can do.
-    pub cure: String,
+    #[serde(rename = "cure")]
+    pub remedy: String,
     /// Waiting does not solve the problem.
     #[serde(rename = "lasting")]
     pub permanent: bool,
@@ -45,9 +46,9 @@ pub struct HealthProblem {
 
 impl HealthProblem {
     /// Creates a transient, cluster-wide problem. The builder methods below narrow it or make it permanent.
-    fn new(message: impl Into<String>, cure: &str) -> Self {
-        let (message, cure) = (message.into(), cure.into());
-        Self { host: None, service: None, message, cure, permanent: false, stopped: false }
+    fn new(message: impl Into<String>, remedy: &str) -> Self {
+        let (message, remedy) = (message.into(), remedy.into());
+        Self { host: None, service: None, message, remedy, permanent: false, stopped: false }
     }
 
     fn on_host(self, name: &str) -> Self {
@@ -91,7 +92,7 @@ impl fmt::Display for HealthProblem {
         if let Some(host) = &self.host {
             write!(f, "{host}: ")?;
         }
-        write!(f, "{}; {}", self.message, self.cure)
+        write!(f, "{}; {}", self.message, self.remedy)
     }
 }
 
@@ -156,8 +157,8 @@ impl Health {
                     health.problems.push(problem.on_host(&host.name));
                 }
                 Some(Err(cause)) => {
-                    let cure = "repair the host, then run `mesoform up`";
-                    let problem = HealthProblem::new(cause.to_string(), cure);
+                    let remedy = "repair the host, then run `mesoform up`";
+                    let problem = HealthProblem::new(cause.to_string(), remedy);
                     health.problems.push(problem.on_host(&host.name));
                 }
                 // Excluded by --limit.
@@ -189,17 +190,17 @@ impl Health {
     }
 
     fn check_service(&mut self, host: &HostSpec, service: Service, found: &ServiceReport) {
-        let problem = |message: String, cure: &str| {
-            HealthProblem::new(message, cure).on_host(&host.name).with_service(service)
+        let problem = |message: String, remedy: &str| {
+            HealthProblem::new(message, remedy).on_host(&host.name).with_service(service)
         };
         let logs = format!("see `journalctl -u {}` there", service.unit());
         let is_up = found.is_up();
         if found.active == "inactive" {
-            let cure = format!(
+            let remedy = format!(
                 "`mesoform up` starts it; `journalctl -u {}` there shows why it stopped",
                 service.unit()
             );
-            let problem = problem(format!("the {service} is not running"), &cure);
+            let problem = problem(format!("the {service} is not running"), &remedy);
             return self.problems.push(HealthProblem { stopped: true, ..problem });
         }
         if let Some(dir) = &found.full_disk {
@@ -211,17 +212,18 @@ impl Health {
                  which did not restart it; its state is unknown, since its new address does not \
                  answer"
             );
-            let cure = "`mesoform up` restarts it, after the reason for the last failure is fixed";
-            return self.problems.push(problem(message, cure));
+            let remedy =
+                "`mesoform up` restarts it, after the reason for the last failure is fixed";
+            return self.problems.push(problem(message, remedy));
         }
         if found.active == "activating" {
             let status_text = match found.status.as_str() {
                 "" => String::new(),
                 status => format!(": {status}"),
             };
-            let cure = format!("wait; if it does not start, {logs}");
+            let remedy = format!("wait; if it does not start, {logs}");
             let message = format!("the {service} is starting{status_text}");
-            return self.problems.push(problem(message, &cure));
+            return self.problems.push(problem(message, &remedy));
         }
         let message = match (&found.error, found.status.as_str()) {
             (None, _) if is_up => return,
@@ -233,11 +235,11 @@ impl Health {
             (_, status) => format!("the {service} is {} ({status})", found.active),
         };
         let restart = format!("mesoform restart {service} --limit {}", host.name);
-        let cure = match found.timed_out {
+        let remedy = match found.timed_out {
             true => format!("if it hangs, `{restart}` restarts it; {logs}"),
             false => logs,
         };
-        self.problems.push(problem(message, &cure));
+        self.problems.push(problem(message, &remedy));
     }
 
     fn check_quorum(&mut self, spec: &ClusterSpec, views: &Views) {
@@ -257,7 +259,7 @@ impl Health {
             self.problems
                 .retain(|problem| problem.service != Some(Service::Quorum) || !problem.stopped);
             let lost = LostQuorum(voters().map(str::to_owned).collect());
-            let problem = HealthProblem::new(lost.message(), LostQuorum::CURE);
+            let problem = HealthProblem::new(lost.message(), LostQuorum::REMEDY);
             self.problems.push(problem.with_service(Service::Quorum).made_permanent());
         } else if let Some(problem) = lost::lost_majority(views) {
             self.problems.push(problem.with_service(Service::Quorum));

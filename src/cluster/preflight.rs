@@ -17,7 +17,7 @@ const SYSTEMD_MIN: u32 = 243;
 /// behind refuses them.
 const SKEW_MAX_MS: u64 = 60_000;
 /// The suggested fix for clock skew.
-pub(crate) const CLOCK_CURE: &str = "start an NTP client there (`timedatectl set-ntp true`; if \
+pub(crate) const CLOCK_REMEDY: &str = "start an NTP client there (`timedatectl set-ntp true`; if \
     the host has none, install chrony first), or correct this machine's clock if all hosts differ";
 
 /// Required free space for the initial data of the quorum, logs and sandboxes.
@@ -36,7 +36,7 @@ pub enum PreflightProblem {
          host"
     )]
     OldSystemd(u32),
-    #[error("{}; {CLOCK_CURE}", clock_difference(*.0))]
+    #[error("{}; {CLOCK_REMEDY}", clock_difference(*.0))]
     ClockSkew(i64),
     #[error(
         "port {port} of its {service} is in use by {}; stop that process, or set \

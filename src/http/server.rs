@@ -110,7 +110,7 @@ impl HttpServer {
     }
 
     /// Serves `router` until `shutdown`. Then the server accepts no more connections, and
-    /// aborts requests that are still open after [`Limits::drain`]. Every request carries a
+    /// aborts requests that are still open after [`Limits::drain_timeout`]. Every request carries a
     /// [`crate::Caller`] and axum's `ConnectInfo<SocketAddr>`. An error on one connection
     /// ends only that connection.
     pub async fn serve(self, router: Router, shutdown: CancellationToken) {

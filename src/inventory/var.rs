@@ -24,7 +24,7 @@ impl Var {
         Self { value, origin, source_text: None, is_rendered: false }
     }
 
-    /// The result of a template, or a text that is not a template.
+    /// The result of a template, or a string that is not a template.
     pub(crate) fn rendered(value: Value, origin: Origin) -> Self {
         Self { is_rendered: true, ..Self::new(value, origin) }
     }
@@ -98,7 +98,7 @@ pub(crate) fn parse_bool(word: &str) -> Option<bool> {
 /// A dictionary with only this key wraps a string that must not be rendered, as in the output of `ansible-inventory`.
 pub const UNSAFE: &str = "__ansible_unsafe";
 
-/// Whether a text contains something to render.
+/// Whether a string contains something to render.
 pub(crate) fn is_template(text: &str) -> bool {
     text.contains("{{") || text.contains("{%") || text.contains("{#")
 }

@@ -112,12 +112,12 @@ impl Folder {
         };
         let options = serde_json::from_str(&text).map_err(|error| error.to_string());
         options.and_then(SavedOptions::validated).map_err(|cause| {
-            let cure = match self.has_machines() {
+            let remedy = match self.has_machines() {
                 // With default options, the existing machines could not be found and removed.
                 true => "correct the file; it describes the existing machines",
                 false => "correct the file, or delete it to use the defaults",
             };
-            MachineError::File { path, cause: format!("{cause}; {cure}") }
+            MachineError::File { path, cause: format!("{cause}; {remedy}") }
         })
     }
 

@@ -62,8 +62,12 @@ async fn bind_http_servers(
         None => None,
     };
     let public =
-        public.with_limits(HttpLimits { connections: public_connections, ..defaults.clone() });
-    let limits = HttpLimits { connections: internal_connections, body: AGENT_BODY, ..defaults };
+        public.with_limits(HttpLimits { max_connections: public_connections, ..defaults.clone() });
+    let limits = HttpLimits {
+        max_connections: internal_connections,
+        max_body_bytes: AGENT_BODY,
+        ..defaults
+    };
     Ok(HttpServers { public, internal: internal.with_limits(limits), enrolment })
 }
 

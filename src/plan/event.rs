@@ -9,7 +9,8 @@ pub struct Failure {
     pub place: String,
     pub cause: String,
     /// What the operator can do about it; may be empty.
-    pub cure: String,
+    #[serde(rename = "cure")]
+    pub remedy: String,
     /// Details, for example the last journal lines of a unit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,
@@ -19,17 +20,17 @@ impl Failure {
     pub fn new(
         place: impl Into<String>,
         cause: impl Into<String>,
-        cure: impl Into<String>,
+        remedy: impl Into<String>,
     ) -> Self {
-        Self { place: place.into(), cause: cause.into(), cure: cure.into(), lines: Vec::new() }
+        Self { place: place.into(), cause: cause.into(), remedy: remedy.into(), lines: Vec::new() }
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.place, self.cause)?;
-        if !self.cure.is_empty() {
-            write!(f, "; {}", self.cure)?;
+        if !self.remedy.is_empty() {
+            write!(f, "; {}", self.remedy)?;
         }
         for line in &self.lines {
             write!(f, "\n    {line}")?;

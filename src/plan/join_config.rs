@@ -109,7 +109,7 @@ fn is_setting(path: &Path) -> bool {
     path.parent() == cluster_file.parent() && path != cluster_file
 }
 
-/// Whether a text contains a placeholder for a name or an address.
+/// Whether a string contains a placeholder for a name or an address.
 pub fn has_placeholder(text: &str) -> bool {
     text.contains(PLACEHOLDER)
 }

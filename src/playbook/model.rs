@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Variables by name. Their texts can be templates.
+/// Variables by name. Their strings can be templates.
 pub type Vars = Arc<Map<String, Value>>;
 
 /// All plays of a run.

@@ -23,7 +23,7 @@ pub struct Device {
     pub location: String,
     pub created: Option<Timestamp>,
     /// When the provider deletes the machine.
-    pub ends: Option<Timestamp>,
+    pub terminate_at: Option<Timestamp>,
     /// The labels of mesoform.
     pub labels: Labels,
     /// All other labels; `name=value` if the provider has names and values.
@@ -58,7 +58,7 @@ pub struct NewDevice {
     pub keys: Vec<String>,
     pub user_data: String,
     pub purchase: Purchase,
-    pub ends: Option<Timestamp>,
+    pub terminate_at: Option<Timestamp>,
 }
 
 /// The order of a machine that the provider has accepted and still works on. It may not list the machine yet.

@@ -3,7 +3,7 @@ use mesoform_identity::IdentityError;
 use std::path::PathBuf;
 use thiserror::Error;
 
-/// An error of a provider's API. `cure` tells the operator what to do; it is `None` if only the API's own words explain
+/// An error of a provider's API. `remedy` tells the operator what to do; it is `None` if only the API's own words explain
 /// the error.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProviderError {
@@ -21,27 +21,27 @@ pub enum ProviderError {
         "{service} refuses the token (HTTP {status}): {cause}; set {variable} to one that may write to this project"
     )]
     Token { service: &'static str, status: u16, cause: String, variable: &'static str },
-    #[error("{service}: {request}: {cause} (HTTP {status}){}", advice(*cure))]
+    #[error("{service}: {request}: {cause} (HTTP {status}){}", advice(*remedy))]
     Refused {
         service: &'static str,
         request: String,
         status: u16,
         cause: String,
-        cure: Option<&'static str>,
+        remedy: Option<&'static str>,
     },
     #[error(
         "{service}: the answer to {request} cannot be read: {cause}; check that the URL is the one of its API"
     )]
     Malformed { service: &'static str, request: String, cause: String },
-    #[error("{service} could not create all machines: {cause}{}", advice(*cure))]
-    NotCreated { service: &'static str, cause: String, cure: Option<&'static str> },
+    #[error("{service} could not create all machines: {cause}{}", advice(*remedy))]
+    NotCreated { service: &'static str, cause: String, remedy: Option<&'static str> },
     /// The provider accepted the request, but could not carry it out.
-    #[error("{service}: {request} failed: {cause}{}", advice(*cure))]
-    Failed { service: &'static str, request: String, cause: String, cure: Option<&'static str> },
+    #[error("{service}: {request} failed: {cause}{}", advice(*remedy))]
+    Failed { service: &'static str, request: String, cause: String, remedy: Option<&'static str> },
 }
 
-fn advice(cure: Option<&str>) -> String {
-    cure.map(|cure| format!("; {cure}")).unwrap_or_default()
+fn advice(remedy: Option<&str>) -> String {
+    remedy.map(|remedy| format!("; {remedy}")).unwrap_or_default()
 }
 
 impl ProviderError {

@@ -26,7 +26,7 @@ pub use error::{FleetConfigError, FleetError, ProviderError};
 pub use fleet::{Estimate, Fleet, Found, Timing};
 pub use hetzner::Hetzner;
 pub use host_key::{HostKey, OneTimeKey};
-pub use http::{Client, Cures, Endpoint, Retries};
+pub use http::{Client, Endpoint, Remedies, Retries};
 pub use labels::{HostKeys, Labels};
 pub use metal::Metal;
 pub use order::{Account, Order, ProviderKind, counted_hosts, orders};

@@ -14,7 +14,7 @@ pub type OnAccepted<'a> = &'a mut (dyn FnMut(Vec<String>) + Send);
 /// 1. Create a folder like `metal/`: `mod.rs` implements this trait with a [`crate::Client`], and `read.rs` parses the
 ///    responses. Read only the necessary fields, and accept `null` for each of them.
 /// 2. Add it to [`crate::ProviderKind`], with its default URL, the environment variables for its token, and what the
-///    operator can do about its errors ([`crate::Cures`]).
+///    operator can do about its errors ([`crate::Remedies`]).
 /// 3. Read its variables in `order/NAME.rs`, and list them in `src/cluster/spec/variables.rs` and
 ///    `docs/configuration.md`.
 /// 4. Write a fake of its API in `tests/clouds/`, and add scenarios to `src/provider/tests/scenarios/`.

@@ -1,4 +1,4 @@
-use crate::disk_space::VotersIfLeader;
+use crate::disk_space::VoterListSource;
 use crate::metrics::Counter;
 use crate::raft::{Member, Raft};
 use openraft::metrics::RaftServerMetrics;
@@ -91,7 +91,7 @@ impl Leadership {
     }
 
     /// Returns a function that gives the joint configuration of the voters while this voter leads.
-    pub fn voters_if_leader(&self) -> VotersIfLeader {
+    pub fn voters_if_leader(&self) -> VoterListSource {
         let metrics = self.raft.metrics.clone();
         Box::new(move || {
             let metrics = metrics.borrow();

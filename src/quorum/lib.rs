@@ -6,7 +6,7 @@
 //! until the voter has applied the log up to there, and reads the local state.
 //!
 //! The modules form layers. Each uses only modules in the same or an earlier layer, without cycles; the test
-//! `tests/house` checks that.
+//! `tests/conventions` checks that.
 
 // Utilities, formats and errors.
 mod blocking;

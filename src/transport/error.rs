@@ -7,12 +7,12 @@ use crate::shell::shell_word;
 
 /// A host cannot be reached, or a connection failed.
 ///
-/// Each message names the host, the cause, and a suggested fix (`cure`).
+/// Each message names the host, the cause, and a suggested fix (`remedy`).
 /// [`TransportError::exit_code`] returns the exit code for the command line.
 #[derive(Debug, Clone, Error)]
 pub enum TransportError {
-    #[error("{host}: no connection to {address}: {cause}; {cure}")]
-    Unreachable { host: String, address: String, cause: String, cure: &'static str },
+    #[error("{host}: no connection to {address}: {cause}; {remedy}")]
+    Unreachable { host: String, address: String, cause: String, remedy: &'static str },
     #[error(
         "{host}: the connection was lost while {during}: {cause}; run the command again to \
          continue"
@@ -79,8 +79,8 @@ pub enum TransportError {
     /// `answer` names the methods that the host accepts, and a suggested fix.
     #[error("{host}: login as {user} failed; tried {tried}; {answer}")]
     Authentication { host: String, user: String, tried: String, answer: String },
-    #[error("{host}: the host refuses user {user}: {message}; {cure}")]
-    UserRefused { host: String, user: String, message: String, cure: String },
+    #[error("{host}: the host refuses user {user}: {message}; {remedy}")]
+    UserRefused { host: String, user: String, message: String, remedy: String },
     #[error(
         "{host}: user {user} needs a sudo password; set ansible_become_password for the host, or allow {user} NOPASSWD in sudoers"
     )]
@@ -104,13 +104,13 @@ pub enum TransportError {
          ~/.ssh/config"
     )]
     SshConfig { host: String, context: String, cause: String },
-    #[error("{host}: {program} refused user {user}: {cause}; {cure}")]
+    #[error("{host}: {program} refused user {user}: {cause}; {remedy}")]
     BecomeRefused {
         host: String,
         program: &'static str,
         user: String,
         cause: String,
-        cure: Box<str>,
+        remedy: Box<str>,
     },
     /// Images of cloud providers refuse root, and name the user who may log in.
     #[error("{host}: the host refuses user {user}: {message}; set ansible_user={instead}")]

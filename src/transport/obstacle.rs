@@ -60,7 +60,7 @@ impl Obstacle {
     }
 
     /// What the operator can do. `program` is `ssh` for a login.
-    pub fn cure(self, program: &str, user: &str) -> String {
+    pub fn remedy(self, program: &str, user: &str) -> String {
         // `su` checks the account of root, while the other programs check the calling user's.
         let owner = if program == "su" { "root" } else { user };
         match self {
@@ -91,7 +91,7 @@ impl Obstacle {
 mod tests {
     use super::*;
 
-    /// The texts were recorded on Debian 12.
+    /// The strings were recorded on Debian 12.
     #[test]
     fn messages_of_programs_are_recognised() {
         for (text, obstacle) in [
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn second_factor_of_a_login_is_configured_for_sshd() {
-        let cure = Obstacle::SecondFactor.cure("ssh", "ann");
-        assert_eq!(cure, "exempt ann from the second factor in /etc/pam.d/sshd on the host");
+        let remedy = Obstacle::SecondFactor.remedy("ssh", "ann");
+        assert_eq!(remedy, "exempt ann from the second factor in /etc/pam.d/sshd on the host");
     }
 }

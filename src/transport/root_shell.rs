@@ -39,7 +39,7 @@ pub(crate) fn command(marker: &str) -> String {
     format!("exec sh -c {} mesoform {marker}", quote(&program))
 }
 
-/// Replaces the newlines in a text, since the shell reads commands and their input as single lines. Returns `None` for
+/// Replaces the newlines in a string, since the shell reads commands and their input as single lines. Returns `None` for
 /// binary data.
 pub(crate) fn encode_newlines(text: &[u8]) -> Option<String> {
     let text = std::str::from_utf8(text).ok()?;
@@ -87,7 +87,7 @@ impl RootShell {
         Ok(shell)
     }
 
-    /// Runs a command to completion. Both texts must come from [`encode_newlines`].
+    /// Runs a command to completion. Both strings must come from [`encode_newlines`].
     pub async fn run(&mut self, command: &str, input: &str) -> Result<Output> {
         self.send(&format!("run\n{command}\n{input}\n")).await?;
         let mut stdout = Vec::new();

@@ -176,8 +176,14 @@ pub(crate) fn sudo_error(
                 // A wrong password would be an "incorrect password attempt". So sudo has asked another question.
                 Some(_) if line.contains("password is required") => {
                     let cause = "it accepts the password, and asks for a second factor".to_owned();
-                    let cure = Obstacle::SecondFactor.cure("sudo", &user).into();
-                    Some(TransportError::BecomeRefused { host, program: "sudo", user, cause, cure })
+                    let remedy = Obstacle::SecondFactor.remedy("sudo", &user).into();
+                    Some(TransportError::BecomeRefused {
+                        host,
+                        program: "sudo",
+                        user,
+                        cause,
+                        remedy,
+                    })
                 }
                 Some(variable) if is_password => {
                     let variable = variable.clone();
@@ -227,8 +233,8 @@ fn is_refusal(line: &str) -> bool {
 /// The error if sudo, su or doas does not start the root shell, with its messages.
 pub(crate) fn refusal(host: &str, sudo_user: &SudoUser, message: &str) -> TransportError {
     let (program, user) = (sudo_user.method.name(), sudo_user.user.clone());
-    let cure: Box<str> = match (Obstacle::find(message), sudo_user.method) {
-        (Some(obstacle), _) => obstacle.cure(program, &user).into(),
+    let remedy: Box<str> = match (Obstacle::find(message), sudo_user.method) {
+        (Some(obstacle), _) => obstacle.remedy(program, &user).into(),
         (None, BecomeMethod::Doas) => {
             "allow it without a password in doas.conf (`permit nopass`), since doas reads passwords from terminals only"
                 .into()
@@ -236,7 +242,7 @@ pub(crate) fn refusal(host: &str, sudo_user: &SudoUser, message: &str) -> Transp
         (None, _) => "set ansible_become_password to the password that it asks for".into(),
     };
     let cause = one_line(&sudo_user.without_password(message));
-    TransportError::BecomeRefused { host: host.to_owned(), program, user, cause, cure }
+    TransportError::BecomeRefused { host: host.to_owned(), program, user, cause, remedy }
 }
 
 #[cfg(test)]

@@ -154,7 +154,7 @@ impl<'a> Composer<'a> {
         Ok(node)
     }
 
-    /// The parser adds a line break to a block such as `|` at the end of a text without one. PyYAML does not.
+    /// The parser adds a line break to a block such as `|` at the end of a string without one. PyYAML does not.
     fn without_added_break<'t>(&self, text: &'t str, style: ScalarStyle, span: &Span) -> &'t str {
         let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
         match is_block && self.open_end.is_some() && span.end.byte_offset() == self.open_end {
@@ -276,7 +276,7 @@ impl<'a> Composer<'a> {
         last_entries.into_values().map(|(_, entry)| entry).collect()
     }
 
-    /// Applies the tag of a text, a list or a mapping, if it has one.
+    /// Applies the tag of a string, a list or a mapping, if it has one.
     fn with_tag(&self, data: Data, tag: Option<&Tag>, span: &Span) -> Result<Data, YamlError> {
         let Some(tag) = tag else { return Ok(data) };
         // The value may begin in another line.
@@ -324,7 +324,7 @@ fn error(span: &Span, cause: &str) -> YamlError {
 
 fn syntax_error(error: &ScanError) -> YamlError {
     let mut cause = error.info();
-    // The usual reason is a colon within a text.
+    // The usual reason is a colon within a string.
     if cause.contains("mapping values") {
         cause.push_str("; put quotes around the whole value");
     }

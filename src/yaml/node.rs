@@ -18,7 +18,7 @@ pub struct Node {
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Data {
-    /// A text, number, boolean or null, or an object for a tag such as `!vault`.
+    /// A string, number, boolean or null, or an object for a tag such as `!vault`.
     Plain(Value),
     List(Vec<Node>),
     /// With distinct keys, in the order of Python: merged entries (`<<`) come first.
@@ -56,7 +56,7 @@ impl Node {
 }
 
 impl Entry {
-    /// An entry whose key is a text.
+    /// An entry whose key is a string.
     pub fn new(key: impl Into<String>, at: Position, node: Node) -> Self {
         Self { key: key.into(), non_text_source: None, at, node }
     }

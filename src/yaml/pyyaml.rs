@@ -3,7 +3,7 @@
 
 use serde_saphyr::granit_parser::{ErrorKind, Marker, Options, Parser, ScanError, StrInput};
 
-/// Limit for the total number of bytes parsed while correcting a text. Each correction parses the text twice.
+/// Limit for the total number of bytes parsed while correcting a string. Each correction parses the text twice.
 const MAX_PARSED_BYTES: usize = 256 << 20;
 
 /// A parser without events for comments. With them, it would refuse more than 96 comment lines in a row.
@@ -47,7 +47,7 @@ fn without_error(text: &str, error: &ScanError) -> Option<String> {
             Some(format!("{before}: {}", after.strip_prefix(':')?))
         }
         ErrorKind::InvalidQuotedScalarIndent | ErrorKind::TabInIndentation => {
-            // For a text that ends within quotes, the parser reports where they begin. A line break or a backslash at
+            // For a string that ends within quotes, the parser reports where they begin. A line break or a backslash at
             // the end could cause another error.
             let open = first_error(before.trim_end().trim_end_matches('\\'))?;
             let is_quoted = *open.kind() == ErrorKind::UnclosedQuotedScalar;

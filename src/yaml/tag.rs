@@ -4,11 +4,11 @@ use crate::{Data, Entry, Node, plain_scalar};
 use serde_json::{Number, Value};
 use serde_saphyr::granit_parser::Tag;
 
-/// Returns the value of a text, a list or a mapping with a tag such as `!vault`, or why the tag does not fit it.
+/// Returns the value of a string, a list or a mapping with a tag such as `!vault`, or why the tag does not fit it.
 /// `None`: the tag is unknown.
 pub type ReadTag = fn(tag: &str, data: Data) -> Option<Result<Data, String>>;
 
-/// Applies a tag to a text, a list or a mapping. `read_tag` is for the tags that this function does not know.
+/// Applies a tag to a string, a list or a mapping. `read_tag` is for the tags that this function does not know.
 pub(crate) fn tagged(tag: &Tag, data: Data, read_tag: ReadTag) -> Result<Data, String> {
     let name = tag.original();
     match (tag.core_suffix(), data) {

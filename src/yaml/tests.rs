@@ -1,7 +1,7 @@
 use crate::{Data, document};
 use serde_json::{Value, json};
 
-/// Reads a document in which texts can have the tag `!marked`.
+/// Reads a document in which strings can have the tag `!marked`.
 fn read(text: &str) -> Result<Value, String> {
     let found = document(text, |tag, data| match data {
         Data::Plain(text) if tag == "!marked" => Some(Ok(Data::Plain(json!({ "marked": text })))),
@@ -25,7 +25,7 @@ fn scalars_follow_yaml_1_1() {
     assert_eq!(read(text), Ok(expected));
 }
 
-/// Each value is what PyYAML reads, except that infinities are texts, and sets and tuples are lists.
+/// Each value is what PyYAML reads, except that infinities are strings, and sets and tuples are lists.
 #[test]
 fn tags_choose_types() {
     let text = "{a: !!float 5, b: !!float '0777', c: !!float 1e3, d: !!float 1:30, e: !!float .inf, \
@@ -98,7 +98,7 @@ fn errors_have_positions_and_causes() {
     }
 }
 
-/// The standard forbids these texts.
+/// The standard forbids these strings.
 #[test]
 fn texts_that_pyyaml_accepts_are_read() {
     for (text, expected) in [

@@ -165,7 +165,7 @@ fn files_are_fetched_before_the_start(rig: &Rig, cluster: &Cluster<'_>) {
         definition["container"]["docker"] = json!({ "image": image, "forcePullImage": true });
         cluster.create_app(id, &definition).expect_responding(1);
     }
-    rig.log("archives are unpacked, and a private image is pulled with the credentials of one");
+    rig.log("archives are unpacked, and a private image is pulled with the credentials in a fetched archive");
 }
 
 fn settings_of_images_apply(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {

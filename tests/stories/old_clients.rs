@@ -1,5 +1,5 @@
-//! Old clients without TLS, and some without passwords. Only the required protections are disabled,
-//! and `status` prints warnings.
+//! Old clients without TLS, and some without passwords. The inventory disables only what they cannot use, and `status`
+//! warns about it.
 
 use mesoform_tests::{App, Cluster, Host, Request, Rig};
 

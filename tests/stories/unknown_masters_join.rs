@@ -1,5 +1,5 @@
-//! The inventory contains no hosts. Machines boot minutes apart from one document for masters and
-//! one for agents, and form a cluster that is added to the inventory.
+//! The inventory contains no hosts. Machines boot at different times, with one cloud-config for masters and one for
+//! agents, and form a cluster. `mesoform serve` adds each host that joins to the inventory.
 
 use std::time::Duration;
 

@@ -76,6 +76,7 @@ impl Session {
         self.start_run(run_id, &pending.plan, &plan_secrets)
     }
 
+    /// Applies a cloud-config, or a part of an Ansible play.
     pub(super) fn apply_document(
         &mut self,
         run_id: &str,
@@ -95,7 +96,7 @@ impl Session {
         self.require_no_active_job()?;
         let run = RunFolder::create_for_document(&self.state, run_id, request)?;
         let reply = self.launch_and_follow(&run)?;
-        self.keep_until_next_request(run);
+        self.keep_journal_until_next_request(run);
         Ok(reply)
     }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 /// A monotonic clock that returns the time since a fixed instant. Tests use a fake one.
 pub type Clock = Arc<dyn Fn() -> Duration + Send + Sync>;
 
-/// After this time without a message, the operator counts as disconnected. Operators send a
+/// After this time without a message, the operator counts as disconnected. The operator's `mesoform` sends a
 /// heartbeat every ten seconds.
 const OPERATOR_TIMEOUT: Duration = Duration::from_millis(Lock::OPERATOR_TIMEOUT_MS.unsigned_abs());
 

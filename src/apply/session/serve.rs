@@ -98,7 +98,7 @@ impl Session {
     }
 
     fn answer(&mut self, request: Request) -> Result<Reply> {
-        self.delete_answered_play(&request);
+        self.delete_journal_of_answered_play(&request);
         match request {
             Request::Hello { protocol } => self.hello(protocol),
             Request::Observe { query } => {
@@ -113,7 +113,7 @@ impl Session {
             Request::Follow { run_id, offset } => {
                 let run = RunFolder::of(&self.state, &run_id)?;
                 let followed = self.follow(&run, offset)?;
-                self.keep_until_next_request(run);
+                self.keep_journal_until_next_request(run);
                 Ok(followed)
             }
             Request::Start { units, restart, deadline_ms } => {
@@ -163,7 +163,7 @@ impl Session {
 
     fn unlock(&mut self) -> Result<Reply> {
         if let Some(held_lock) = self.held_lock.take() {
-            // Sessions that lost their operator leave journals behind. Without the lock, another run may need them.
+            // Sessions that lost their operator leave journals behind. Only the holder of the lock deletes them.
             if held_lock.renew().is_ok() {
                 runs::delete_play_journals(&self.state);
             }
@@ -173,12 +173,12 @@ impl Session {
     }
 
     /// Keeps the journal of a play while its last reply may get lost: the operator then reads it in another session.
-    pub(super) fn keep_until_next_request(&mut self, run: RunFolder) {
+    pub(super) fn keep_journal_until_next_request(&mut self, run: RunFolder) {
         self.answered_play = Some(run).filter(RunFolder::is_play);
     }
 
     /// Deletes the journal of the previous play: a new request shows that the operator has received its last reply.
-    fn delete_answered_play(&mut self, request: &Request) {
+    fn delete_journal_of_answered_play(&mut self, request: &Request) {
         let followed = match request {
             Request::Follow { run_id, .. } => Some(run_id),
             _ => None,

@@ -35,8 +35,8 @@ pub fn write_settings(host: &mut Host, registries: &Registries, change: &Change)
         }
         Ok(None) => Ok(()),
         Err(error) => {
-            let cure = "correct the file by hand, then run the same command again";
-            let failure = Failure::new(error.path.display().to_string(), error.cause, cure);
+            let remedy = "correct the file by hand, then run the same command again";
+            let failure = Failure::new(error.path.display().to_string(), error.cause, remedy);
             Err(ApplyError::Step { failure })
         }
     }

@@ -24,11 +24,11 @@ pub fn install(
     on_event: &mut dyn FnMut(Event),
 ) -> Result<()> {
     let Some(manager) = find_manager(&host.tree)? else {
-        let cure = "install a supported package manager, or install the packages by hand";
+        let remedy = "install a supported package manager, or install the packages by hand";
         let failure = Failure::new(
             wanted,
             "the host has none of the supported package managers (apt-get, dnf, yum, apk)",
-            cure,
+            remedy,
         );
         return Err(ApplyError::Step { failure });
     };
@@ -124,7 +124,7 @@ enum PackageError {
     UnknownPackage,
 }
 
-/// Error texts of the package managers, by priority: an unreachable mirror also causes errors about
+/// Error strings of the package managers, by priority: an unreachable mirror also causes errors about
 /// unknown packages.
 const ERROR_TEXTS: [(PackageError, &[&str]); 6] = [
     (
@@ -183,7 +183,7 @@ impl PackageError {
         ERROR_TEXTS.iter().find(matches_output).map(|(kind, _)| *kind)
     }
 
-    fn cure(self) -> &'static str {
+    fn remedy(self) -> &'static str {
         match self {
             Self::Locked => "wait until that process ends, then run the same command again",
             Self::Interrupted => "run `dpkg --configure -a` on the host",
@@ -225,8 +225,8 @@ fn failure(command: String, updated: &CommandResult, installed: &CommandResult) 
         error_lines(&updated.stdout).collect::<Vec<_>>().join("\n"),
         installed.stdout
     );
-    let cure = PackageError::from_output(&all_output)
-        .map_or("run the command by hand to see more", PackageError::cure);
+    let remedy = PackageError::from_output(&all_output)
+        .map_or("run the command by hand to see more", PackageError::remedy);
     let mut lines: Vec<&str> = error_lines(&updated.stdout).collect();
     lines.extend(error_lines(&installed.stdout));
     if lines.is_empty() {
@@ -234,5 +234,5 @@ fn failure(command: String, updated: &CommandResult, installed: &CommandResult) 
     }
     let skipped = lines.len().saturating_sub(MAX_SHOWN_LINES);
     let lines = lines.into_iter().skip(skipped).map(str::to_owned).collect();
-    Failure { lines, ..Failure::new(command, cause, cure) }
+    Failure { lines, ..Failure::new(command, cause, remedy) }
 }

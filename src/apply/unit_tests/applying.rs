@@ -82,7 +82,7 @@ fn full_disk_keeps_old_files() {
             panic!("{successful_writes}: {outcome:?}")
         };
         assert!(failure.cause.contains("the disk is full"), "{failure}");
-        assert!(failure.cure.contains("df -h"), "{failure}");
+        assert!(failure.remedy.contains("df -h"), "{failure}");
         let content = test_host.text("/etc/mesoform/a.yml");
         assert!(["a: 1\n", "a: 2\n"].contains(&content.as_str()), "{content:?}");
         assert!(fs::read_link(test_host.at("/opt/mesoform/current")).is_ok());
@@ -121,7 +121,7 @@ fn failure_text(outcome: Outcome) -> String {
 }
 
 #[test]
-fn failures_have_cause_and_cure() {
+fn failures_have_cause_and_remedy() {
     let test_host = TestHost::new();
     let owner = Ownership::new("nobody-here", "", 0o600);
     let file_of_unknown_user =

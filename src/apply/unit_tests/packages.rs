@@ -260,7 +260,7 @@ esac
     let failure = failure(&test_host);
     assert_eq!(failure.place, "apt-get install docker.io iptables");
     assert_eq!(failure.cause, "exited with code 100: E: Unable to locate package docker.io");
-    assert!(failure.cure.contains("reaches the mirrors"), "{failure}");
+    assert!(failure.remedy.contains("reaches the mirrors"), "{failure}");
     assert!(failure.lines[1].contains("Temporary failure resolving"), "{failure}");
     // The earlier changes stay, and the next run makes the remaining ones.
     stub(&test_host, "apt-get", APT);
@@ -297,7 +297,7 @@ fn package_lock_wait_is_limited() {
     let host = Host { package_lock_timeout: Duration::ZERO, ..test_host.host() };
     let Outcome::Failed { failure, .. } = apply_on(host, &engine_plan(&[])).0 else { panic!() };
     assert!(failure.cause.contains("held by process 7"), "{failure}");
-    assert!(failure.cure.contains("wait until that process ends"), "{failure}");
+    assert!(failure.remedy.contains("wait until that process ends"), "{failure}");
 }
 
 #[test]

@@ -46,8 +46,8 @@ pub(super) fn missing_tools(formats: &BTreeSet<PackageFormat>) -> Option<Missing
     };
     let missing: Vec<&str> =
         formats.iter().filter(|format| !is_installed(format)).map(|format| format.tool()).collect();
-    let cure = format!("cargo install {}", missing.join(" "));
-    (!missing.is_empty()).then(|| MissingTools { what: missing.join(" and "), cure })
+    let remedy = format!("cargo install {}", missing.join(" "));
+    (!missing.is_empty()).then(|| MissingTools { what: missing.join(" and "), remedy })
 }
 
 /// Builds a package from the binary for `target`.

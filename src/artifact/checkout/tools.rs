@@ -32,12 +32,12 @@ pub(crate) struct Tools {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct MissingTools {
     pub what: String,
-    pub cure: String,
+    pub remedy: String,
 }
 
 impl From<MissingTools> for ArtifactError {
-    fn from(MissingTools { what, cure }: MissingTools) -> Self {
-        Self::MissingTools { what, cure }
+    fn from(MissingTools { what, remedy }: MissingTools) -> Self {
+        Self::MissingTools { what, remedy }
     }
 }
 
@@ -62,10 +62,10 @@ impl Tools {
     /// Returns the missing tools for `targets`. If cargo is missing, reports nothing else.
     pub fn missing(&self, targets: &[Target]) -> Option<MissingTools> {
         if !self.cargo {
-            let cure = "curl https://sh.rustup.rs | sh".to_owned();
-            return Some(MissingTools { what: "cargo".to_owned(), cure });
+            let remedy = "curl https://sh.rustup.rs | sh".to_owned();
+            return Some(MissingTools { what: "cargo".to_owned(), remedy });
         }
-        let (mut what, mut cures) = (Vec::new(), Vec::new());
+        let (mut what, mut remedies) = (Vec::new(), Vec::new());
         let libraries: Vec<String> = targets
             .iter()
             .filter(|t| !self.libraries.contains(t))
@@ -74,7 +74,7 @@ impl Tools {
         if !libraries.is_empty() {
             what.push(format!("Rust's standard library for {}", libraries.join(" and ")));
             let names = libraries.join(" ");
-            cures.push(match self.rustup {
+            remedies.push(match self.rustup {
                 true => format!("rustup target add {names}"),
                 // Rust packages of distributions support only some targets.
                 false => format!("curl https://sh.rustup.rs | sh -s -- --target {names}"),
@@ -90,10 +90,10 @@ impl Tools {
         if !compilers.is_empty() {
             let archs: Vec<&str> = compilers.iter().copied().collect();
             what.push(format!("a C compiler with headers for {}", archs.join(" and ")));
-            cures.push(self.compiler_packages(&archs));
+            remedies.push(self.compiler_packages(&archs));
         }
         (!what.is_empty())
-            .then(|| MissingTools { what: what.join(", and "), cure: cures.join(" && ") })
+            .then(|| MissingTools { what: what.join(", and "), remedy: remedies.join(" && ") })
     }
 
     fn compiler_packages(&self, archs: &[&str]) -> String {
@@ -186,14 +186,14 @@ mod tests {
     #[test]
     fn one_command_installs_all_missing_tools() {
         let without_cargo = Tools { cargo: false, ..minimal() }.missing(&[other_arch()]).unwrap();
-        assert_eq!(without_cargo.cure, "curl https://sh.rustup.rs | sh");
+        assert_eq!(without_cargo.remedy, "curl https://sh.rustup.rs | sh");
         let missing = minimal().missing(&[other_arch()]).unwrap();
         assert!(
             missing
-                .cure
+                .remedy
                 .starts_with(&format!("rustup target add {} && sudo apt-get", other_arch()))
         );
-        assert!(missing.cure.contains("-cross"), "{}", missing.cure);
+        assert!(missing.remedy.contains("-cross"), "{}", missing.remedy);
         let all = Target::STATIC.into_iter().collect::<BTreeSet<_>>();
         let complete = Tools { libraries: all.clone(), compilers: all, ..minimal() };
         assert_eq!(complete.missing(&Target::STATIC), None);
@@ -206,6 +206,6 @@ mod tests {
         assert_eq!(zig.missing(&Target::STATIC), None);
         let missing =
             Tools { apt: false, libraries, ..minimal() }.missing(&Target::STATIC).unwrap();
-        assert_eq!(missing.cure, "pip install cargo-zigbuild ziglang");
+        assert_eq!(missing.remedy, "pip install cargo-zigbuild ziglang");
     }
 }

@@ -1,6 +1,6 @@
 //! Decides which strings need quotes, and which can be block scalars.
 
-/// Formats a text on one line, with double quotes if any parser could misread it.
+/// Formats a string on one line, with double quotes if any parser could misread it.
 pub(super) fn scalar(text: &str) -> String {
     if is_plain(text) { text.to_owned() } else { quoted(text) }
 }

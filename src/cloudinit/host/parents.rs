@@ -45,8 +45,8 @@ fn link_target(reader: &dyn HostReader, path: &Path) -> Result<Option<PathBuf>> 
         return Ok(Some(target));
     }
     let cause = "it is a link that root does not own";
-    let cure = "remove the link, or make root its owner";
-    Err(CloudInitError::host(path.display().to_string(), cause, cure))
+    let remedy = "remove the link, or make root its owner";
+    Err(CloudInitError::host(path.display().to_string(), cause, remedy))
 }
 
 /// Removes `.` and `..` like Python's `os.path.abspath`.

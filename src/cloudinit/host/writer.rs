@@ -109,12 +109,12 @@ fn owner_ids(reader: &dyn HostReader, path: &Path, owner: &Owner) -> Result<Owne
     let accounts = Accounts::of(reader)?;
     let existing = reader.status(path)?;
     let (uid, gid) = owner.owner_ids(&accounts).map_err(|(kind, name)| {
-        let cure = "files are written before users are created; add `defer: true` to write the \
+        let remedy = "files are written before users are created; add `defer: true` to write the \
             file later";
         CloudInitError::host(
             path.display().to_string(),
             format!("the {kind} {name:?} does not exist"),
-            cure,
+            remedy,
         )
     })?;
     let id = |requested: Option<u32>, present: Option<u32>| requested.or(present).or(Some(0));

@@ -57,8 +57,8 @@ pub fn devices(reader: &dyn HostReader, path: &str) -> Result<Vec<Device>> {
     let output = reader.query("lsblk", &columns);
     let listing = output.and_then(|output| serde_json::from_str::<LsblkOutput>(&output).ok());
     let listing = listing.filter(|listing| !listing.blockdevices.is_empty()).ok_or_else(|| {
-        let cure = "use a name that `lsblk` shows, or define it in device_aliases";
-        CloudInitError::host(path, "the disk does not exist", cure)
+        let remedy = "use a name that `lsblk` shows, or define it in device_aliases";
+        CloudInitError::host(path, "the disk does not exist", remedy)
     })?;
     let device = |listed: LsblkDevice| Device {
         signature: signature(reader, &listed.name),

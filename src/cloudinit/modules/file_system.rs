@@ -71,8 +71,8 @@ impl FileSystem {
                 self.device_to_format(disk::devices(reader, &path)?.swap_remove(0)).map(Ok)
             }
             Location::WholeDisk if all.len() > 1 && !self.may_replace(None) => {
-                let cure = "`overwrite: true` replaces them";
-                Err(CloudInitError::host(&self.disk, "it has partitions", cure))
+                let remedy = "`overwrite: true` replaces them";
+                Err(CloudInitError::host(&self.disk, "it has partitions", remedy))
             }
             Location::WholeDisk => self.device_to_format(all.swap_remove(0)).map(Ok),
         }
@@ -85,8 +85,8 @@ impl FileSystem {
             Some(existing) if *existing == self.wanted && !self.overwrite => Ok(None),
             Some(existing) if !self.may_replace(Some(&existing.kind)) => {
                 let cause = format!("it contains {existing}, which would be lost");
-                let cure = "`overwrite: true` replaces it";
-                Err(CloudInitError::host(&device.path, cause, cure))
+                let remedy = "`overwrite: true` replaces it";
+                Err(CloudInitError::host(&device.path, cause, remedy))
             }
             _ => Ok(Some(device)),
         }

@@ -49,13 +49,15 @@ impl Module for Growpart {
             return note("growpart: disabled by /etc/growroot-disabled".to_owned());
         }
         if reader.which("growpart").is_none() {
-            let cure = "install cloud-guest-utils (or cloud-utils-growpart)";
+            let remedy = "install cloud-guest-utils (or cloud-utils-growpart)";
             return match self.is_required {
-                true => {
-                    Err(CloudInitError::host("growpart", "it is not installed on this host", cure))
-                }
+                true => Err(CloudInitError::host(
+                    "growpart",
+                    "it is not installed on this host",
+                    remedy,
+                )),
                 false => note(format!(
-                    "growpart is not installed on this host, so no partition grows; {cure}"
+                    "growpart is not installed on this host, so no partition grows; {remedy}"
                 )),
             };
         }

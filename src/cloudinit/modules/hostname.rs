@@ -44,8 +44,8 @@ fn read_name(fields: &mut Fields<'_>, key: &'static str) -> Option<String> {
         || name.starts_with(['-', '.'])
     {
         let cause = format!("{key} {name:?} is not a valid host name");
-        let cure = "use 1 to 64 letters, digits and -._, without - or . at the start";
-        fields.errors.add(line, cause, cure);
+        let remedy = "use 1 to 64 letters, digits and -._, without - or . at the start";
+        fields.errors.add(line, cause, remedy);
         return None;
     }
     Some(name)

@@ -60,7 +60,7 @@ fn options_length(line: &str) -> usize {
     line.len()
 }
 
-/// Reads `ssh_authorized_keys`. Texts that are not keys are errors; cloud-init ignores them.
+/// Reads `ssh_authorized_keys`. Strings that are not keys are errors; cloud-init ignores them.
 pub fn read(fields: &mut Fields<'_>) -> Vec<String> {
     let Some(node) = fields.node("ssh_authorized_keys") else { return Vec::new() };
     let keys = fields.texts("ssh_authorized_keys").unwrap_or_default();

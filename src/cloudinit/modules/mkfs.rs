@@ -21,7 +21,7 @@ pub struct Mkfs {
 impl Mkfs {
     pub fn read(fields: &mut Fields<'_>, wanted: &Signature) -> Option<Self> {
         let options = fields.node("extra_opts").and_then(|node| match &node.value {
-            // cloud-init would split a text into letters.
+            // Given a string instead of a list, cloud-init would pass each character as an argument.
             Value::Text(text) => Some(text.split_whitespace().map(str::to_owned).collect()),
             _ => texts(node, &fields.at("extra_opts"), fields.errors),
         });
@@ -30,7 +30,7 @@ impl Mkfs {
         let mkfs = Self { wanted: wanted.clone(), options, cmd };
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
         let kind = &wanted.kind;
-        let (cause, cure) = match &mkfs.cmd {
+        let (cause, remedy) = match &mkfs.cmd {
             None if kind.is_empty() => {
                 ("filesystem is missing".to_owned(), "add it, for example ext4, xfs or swap")
             }
@@ -52,7 +52,7 @@ impl Mkfs {
             },
             None => return Some(mkfs),
         };
-        fields.errors.add(fields.line, format!("{}: {cause}", fields.location), cure);
+        fields.errors.add(fields.line, format!("{}: {cause}", fields.location), remedy);
         None
     }
 
@@ -73,9 +73,9 @@ impl Mkfs {
         let programs = [format!("mkfs.{kind}"), format!("mk{kind}")];
         let program = programs.iter().find(|program| reader.which(program).is_some());
         let program = program.ok_or_else(|| {
-            let cure = "install the tools for this file system (e2fsprogs, xfsprogs, btrfs-progs, \
+            let remedy = "install the tools for this file system (e2fsprogs, xfsprogs, btrfs-progs, \
                 dosfstools)";
-            CloudInitError::host(device, format!("{} is not installed", programs[0]), cure)
+            CloudInitError::host(device, format!("{} is not installed", programs[0]), remedy)
         })?;
         let mut args: Vec<&str> = Vec::new();
         if !label.is_empty() {

@@ -66,8 +66,8 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
     if !is_known_client && !ntp.config.is_complete() {
         let cause =
             format!("the ntp_client {:?} is unknown", ntp.client.as_deref().unwrap_or_default());
-        let cure = "use chrony, systemd-timesyncd, ntp or ntpdate, or set all keys of config";
-        section.errors.add(section.line, cause, cure);
+        let remedy = "use chrony, systemd-timesyncd, ntp or ntpdate, or set all keys of config";
+        section.errors.add(section.line, cause, remedy);
     }
     section.finish();
     enabled.then(|| Box::new(ntp) as Box<dyn Module>)

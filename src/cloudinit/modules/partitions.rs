@@ -119,8 +119,8 @@ impl DeferredStep for Table {
             return Ok(self.removal_actions(reader, &devices));
         }
         if !self.overwrite && (devices.len() > 1 || disk.signature.is_some()) {
-            let cure = "`overwrite: true` replaces the existing data";
-            let text = format!("{} is not empty, and keeps its partitions; {cure}", self.disk);
+            let remedy = "`overwrite: true` replaces the existing data";
+            let text = format!("{} is not empty, and keeps its partitions; {remedy}", self.disk);
             return Ok(vec![Action::Note(text)]);
         }
         disk::check_unused(&devices)?;

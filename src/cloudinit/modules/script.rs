@@ -4,7 +4,7 @@ use crate::document_error::ErrorCollector;
 use crate::fields::{Fields, items, wrong_type};
 use crate::yaml::{Node, Value};
 
-/// Converts a list of commands to a shell script. Texts are used as they are; lists are quoted word
+/// Converts a list of commands to a shell script. Strings are used as they are; lists are quoted word
 /// by word.
 pub fn read(fields: &mut Fields<'_>, key: &'static str) -> Option<String> {
     let node = fields.node(key)?;

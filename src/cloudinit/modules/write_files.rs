@@ -160,8 +160,8 @@ fn read_content(
         }
         _ => Err(format!("the encoding {encoding:?} is unknown")),
     };
-    let cure = "use text/plain, b64, gzip or gz+b64";
-    decoded.inspect_err(|cause| errors.add(node.line, format!("{location}: {cause}"), cure)).ok()
+    let remedy = "use text/plain, b64, gzip or gz+b64";
+    decoded.inspect_err(|cause| errors.add(node.line, format!("{location}: {cause}"), remedy)).ok()
 }
 
 fn base64(bytes: &[u8]) -> Result<Vec<u8>, String> {

@@ -12,20 +12,20 @@ use serde_json::{Value as Json, json};
 
 /// The only supported tag that is not in YAML's core schema. [`read_tag`] returns its text as an object with this key.
 const BINARY: &str = "!!binary";
-const CURE: &str = "correct the YAML syntax";
+const REMEDY: &str = "correct the YAML syntax";
 
 /// Parses the only document in `text`, and reports errors.
 pub fn document(text: &str, errors: &ErrorCollector) -> Option<Node> {
     let document = match mesoform_yaml::document(text, read_tag) {
         Ok(document) => document?,
         Err(error) => {
-            errors.add(error.at.line, error.cause, CURE);
+            errors.add(error.at.line, error.cause, REMEDY);
             return None;
         }
     };
     for Duplicate { key, second, .. } in document.duplicates {
-        let cure = "remove one of them; cloud-init would only use the last one";
-        errors.add(second.line, format!("{key} is defined twice"), cure);
+        let remedy = "remove one of them; cloud-init would only use the last one";
+        errors.add(second.line, format!("{key} is defined twice"), remedy);
     }
     Some(node(document.top, errors))
 }
@@ -69,7 +69,7 @@ fn node(node: mesoform_yaml::Node, errors: &ErrorCollector) -> Node {
 fn binary(text: &str, line: usize, errors: &ErrorCollector) -> Value {
     let letters: String = text.split_whitespace().collect();
     let bytes = STANDARD.decode(letters).unwrap_or_else(|error| {
-        errors.add(line, format!("!!binary is not valid base64: {error}"), CURE);
+        errors.add(line, format!("!!binary is not valid base64: {error}"), REMEDY);
         Vec::new()
     });
     Value::Bytes(bytes)

@@ -59,7 +59,7 @@ mod tests {
             host,
             service,
             message,
-            cure: String::new(),
+            remedy: String::new(),
             permanent: false,
             stopped: false,
         }

@@ -72,9 +72,9 @@ impl Health {
     pub fn without_ca_key(mut self) -> Self {
         let all = self.problems.iter_mut().chain(&mut self.warnings);
         for problem in all.filter(|problem| {
-            problem.cure == RUN_UP && problem.message.contains(Role::Issuer.as_str())
+            problem.remedy == RUN_UP && problem.message.contains(Role::Issuer.as_str())
         }) {
-            RUN_UP_WITH_KEY.clone_into(&mut problem.cure);
+            RUN_UP_WITH_KEY.clone_into(&mut problem.remedy);
         }
         self
     }
@@ -135,8 +135,8 @@ impl Health {
     }
 
     /// Adds a permanent problem, since waiting never fixes a certificate.
-    fn push_problem(&mut self, host: Option<&String>, message: String, cure: &str) {
-        let problem = HealthProblem::new(message, cure).made_permanent();
+    fn push_problem(&mut self, host: Option<&String>, message: String, remedy: &str) {
+        let problem = HealthProblem::new(message, remedy).made_permanent();
         self.problems.push(HealthProblem { host: host.cloned(), ..problem });
     }
 }
@@ -148,8 +148,8 @@ fn has_expired_voter(all: &[CertificateView], now: Timestamp) -> bool {
 }
 
 fn suggest_renewal_instead_of_restart(problems: &mut [HealthProblem]) {
-    for problem in problems.iter_mut().filter(|problem| problem.cure == RESTART_QUORUM) {
-        RENEW_CERTIFICATES_FIRST.clone_into(&mut problem.cure);
+    for problem in problems.iter_mut().filter(|problem| problem.remedy == RESTART_QUORUM) {
+        RENEW_CERTIFICATES_FIRST.clone_into(&mut problem.remedy);
     }
 }
 

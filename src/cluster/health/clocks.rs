@@ -1,7 +1,7 @@
 //! Reports hosts whose clocks differ from the clock of this machine.
 
 use super::{Health, HealthProblem};
-use crate::preflight::{CLOCK_CURE, clock_difference};
+use crate::preflight::{CLOCK_REMEDY, clock_difference};
 use std::collections::BTreeMap;
 
 impl Health {
@@ -10,7 +10,7 @@ impl Health {
     #[must_use]
     pub(crate) fn with_clocks(mut self, skews: &BTreeMap<String, i64>) -> Self {
         let problem = |(host, seconds): (&String, &i64)| {
-            HealthProblem::new(clock_difference(*seconds), CLOCK_CURE)
+            HealthProblem::new(clock_difference(*seconds), CLOCK_REMEDY)
                 .on_host(host)
                 .made_permanent()
         };

@@ -16,9 +16,9 @@ impl Health {
             format!("`mesoform restart quorum --force-new-cluster {host}` keeps the data of {host}")
         };
         let choices: Vec<String> = leaders.iter().map(keep).collect();
-        let cure =
+        let remedy =
             format!("choose one: {}; the data of the others is moved aside", choices.join(", "));
-        let problem = HealthProblem::new(message, &cure).with_service(Service::Quorum);
+        let problem = HealthProblem::new(message, &remedy).with_service(Service::Quorum);
         self.problems.push(problem.made_permanent());
     }
 }

@@ -15,10 +15,10 @@ impl Health {
     pub(super) fn report_full_agent_disk(&mut self, host: &HostSpec, dir: &Path) {
         let message = "the disk with the data of its agent is full, so tasks cannot start or write \
             files";
-        let cure =
+        let remedy =
             format!("free some space in {}; the agent then continues automatically", dir.display());
         let problem =
-            HealthProblem::new(message, &cure).on_host(&host.name).with_service(Service::Agent);
+            HealthProblem::new(message, &remedy).on_host(&host.name).with_service(Service::Agent);
         self.problems.push(problem.made_permanent());
     }
 
@@ -48,7 +48,7 @@ impl Health {
         let is_paused = view_of_voter.is_some() && views.quorum.iter().any(continues);
         let location =
             folder.map_or_else(|| "there".to_owned(), |path| format!("in {}", path.display()));
-        let (message, cure) = match is_paused {
+        let (message, remedy) = match is_paused {
             true => (
                 format!(
                     "{disk} is nearly full, so this voter accepts no writes; the other \
@@ -65,7 +65,7 @@ impl Health {
                 ),
             ),
         };
-        let problem = HealthProblem::new(message, &cure).with_service(Service::Quorum);
+        let problem = HealthProblem::new(message, &remedy).with_service(Service::Quorum);
         self.problems.push(HealthProblem { host, ..problem.made_permanent() });
     }
 }

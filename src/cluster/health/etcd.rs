@@ -54,16 +54,16 @@ impl Health {
         if failures().count() == views.len() {
             let message =
                 format!("the quorum has no consensus: no answer from the etcd at {urls} ({first})");
-            let cure = match etcd.tls {
+            let remedy = match etcd.tls {
                 Some(_) => format!("{EXTERNAL_ETCD}; {CORRECT_CERTIFICATES}"),
                 None => EXTERNAL_ETCD.to_owned(),
             };
-            return self.problems.push(HealthProblem::new(message, &cure));
+            return self.problems.push(HealthProblem::new(message, &remedy));
         }
         for (host, cause) in failures() {
             let message = format!("cannot reach the etcd at {urls}: {cause}");
-            let cure = "other hosts can reach it; check the network between them";
-            self.warnings.push(HealthProblem::new(message, cure).on_host(host));
+            let remedy = "other hosts can reach it; check the network between them";
+            self.warnings.push(HealthProblem::new(message, remedy).on_host(host));
         }
     }
 
@@ -91,9 +91,10 @@ impl Health {
         let (day, is_expired) = (expires_at.strftime("%Y-%m-%d"), expires_at <= now);
         let verb = if is_expired { "ended" } else { "ends" };
         let message = format!("the cluster's client certificate for etcd {verb} on {day}");
-        let cure = "replace the files in mesoform_quorum_cert_file and mesoform_quorum_key_file, \
+        let remedy = "replace the files in mesoform_quorum_cert_file and mesoform_quorum_key_file, \
             then run `mesoform up`";
-        let problem = HealthProblem { permanent: is_expired, ..HealthProblem::new(message, cure) };
+        let problem =
+            HealthProblem { permanent: is_expired, ..HealthProblem::new(message, remedy) };
         if is_expired { self.problems.push(problem) } else { self.warnings.push(problem) }
     }
 }

@@ -25,8 +25,9 @@ impl Health {
             |problem: &HealthProblem| problem.permanent && problem.service == Some(Service::Master);
         if !self.scheduler_connected && !self.problems.iter().any(is_unlisted_master) {
             let message = "the leading scheduler is not connected to a master";
-            let cure = format!("see `journalctl -u mesoform-scheduler` on {host}");
-            self.problems.push(HealthProblem::new(message, &cure).with_service(Service::Scheduler));
+            let remedy = format!("see `journalctl -u mesoform-scheduler` on {host}");
+            self.problems
+                .push(HealthProblem::new(message, &remedy).with_service(Service::Scheduler));
         }
         if let Some(cause) = &view.refused {
             let message = format!("the leading scheduler refuses changes: {cause}");
@@ -108,7 +109,7 @@ impl Health {
             "the {service} on {} leads, but it is not in the inventory",
             unlisted_leader.host
         );
-        let cure = match spec.hosts.iter().any(|host| host.hostname == unlisted_leader.host) {
+        let remedy = match spec.hosts.iter().any(|host| host.hostname == unlisted_leader.host) {
             true => "`mesoform up --prune` removes it".to_owned(),
             false => format!(
                 "stop it there (`systemctl disable --now {}`); or add the host to the inventory \
@@ -117,7 +118,7 @@ impl Health {
                 unlisted_leader.host
             ),
         };
-        let problem = HealthProblem::new(message, &cure).with_service(service);
+        let problem = HealthProblem::new(message, &remedy).with_service(service);
         self.problems.push(problem.made_permanent());
     }
 }

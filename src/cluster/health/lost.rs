@@ -11,7 +11,7 @@ use std::fmt;
 pub struct LostQuorum(pub Vec<String>);
 
 impl LostQuorum {
-    pub(crate) const CURE: &str = "restore a backup with `mesoform restore FILE`; without a \
+    pub(crate) const REMEDY: &str = "restore a backup with `mesoform restore FILE`; without a \
         backup, `mesoform restart quorum` asks for confirmation and starts an empty quorum";
 
     pub(crate) fn message(&self) -> String {
@@ -22,7 +22,7 @@ impl LostQuorum {
 
 impl fmt::Display for LostQuorum {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}; {}", self.message(), Self::CURE)
+        write!(f, "{}; {}", self.message(), Self::REMEDY)
     }
 }
 
@@ -56,12 +56,12 @@ pub(super) fn lost_majority(views: &Views) -> Option<HealthProblem> {
         voters.len(),
         lost.join(", ")
     );
-    let cure = format!(
+    let remedy = format!(
         "if their disks are lost for good, `mesoform restart quorum --force-new-cluster \
          {newest_host}` starts a new quorum with the data of {newest_host}, and first lists what may \
          be lost"
     );
-    Some(HealthProblem::new(message, &cure))
+    Some(HealthProblem::new(message, &remedy))
 }
 
 /// Returns a problem if the voters on reachable hosts are not a majority. Restarting them does not
@@ -81,7 +81,7 @@ pub(super) fn unreachable_majority(spec: &ClusterSpec, views: &Views) -> Option<
         unreachable.join(", ")
     );
     let with_data = views.quorum.iter().filter(|(_, view)| view.cluster_id != 0);
-    let cure = match with_data.max_by_key(|(_, view)| view.raft_index) {
+    let remedy = match with_data.max_by_key(|(_, view)| view.raft_index) {
         Some((newest_host, _)) => format!(
             "repair these hosts; only if they are lost for good, `mesoform restart quorum \
              --force-new-cluster {newest_host}` starts a new quorum with the data of {newest_host}, \
@@ -89,7 +89,7 @@ pub(super) fn unreachable_majority(spec: &ClusterSpec, views: &Views) -> Option<
         ),
         None => "repair these hosts".to_owned(),
     };
-    Some(HealthProblem::new(message, &cure))
+    Some(HealthProblem::new(message, &remedy))
 }
 
 #[cfg(test)]
@@ -122,7 +122,7 @@ mod tests {
         let (kept, [second, third]) = (voter_with_data(1, 9), [empty_voter(12), empty_voter(13)]);
         let found = problem(&[("h1", &kept), ("h2", &second), ("h3", &third)]).unwrap();
         assert!(found.message.contains("2 of its 3 voters, h2, h3"), "{found}");
-        assert!(found.cure.contains("--force-new-cluster h1"), "{found}");
+        assert!(found.remedy.contains("--force-new-cluster h1"), "{found}");
         // The last voter does not answer, and may still have its data.
         assert_eq!(problem(&[("h1", &kept), ("h2", &second)]), None);
         assert_eq!(problem(&[("h1", &kept), ("h2", &voter_with_data(2, 8)), ("h3", &third)]), None);

@@ -61,7 +61,7 @@ impl Health {
     fn check_unlisted_agents(&mut self, spec: &ClusterSpec, view: &MasterView) {
         for agent in view.agents.iter().filter(|agent| agent.registered) {
             let name = &agent.hostname;
-            let cure = match spec.hosts.iter().find(|host| host.hostname == *name) {
+            let remedy = match spec.hosts.iter().find(|host| host.hostname == *name) {
                 Some(host) if host.runs(Service::Agent) => continue,
                 Some(_) => "`mesoform up --prune` removes it".to_owned(),
                 None => format!(
@@ -70,7 +70,7 @@ impl Health {
             };
             let message =
                 format!("the agent on {name} receives tasks, but it is not in the inventory");
-            self.warnings.push(HealthProblem::new(message, &cure));
+            self.warnings.push(HealthProblem::new(message, &remedy));
         }
     }
 
@@ -102,7 +102,7 @@ impl Health {
             or_unknown(&view.quorum),
             view.revision.unwrap_or_default()
         );
-        let cure = match view.revision {
+        let remedy = match view.revision {
             Some(revision) if revision > REVISION_BUMP => {
                 "if the first quorum is lost for good, run `mesoform restart agent \
                  --accept-quorum`; otherwise start that quorum again"
@@ -114,7 +114,7 @@ impl Health {
                  --accept-quorum`; otherwise start that quorum again"
             }
         };
-        let problem = HealthProblem::new(message, cure).on_host(&host.name);
+        let problem = HealthProblem::new(message, remedy).on_host(&host.name);
         self.problems.push(problem.with_service(Service::Agent).made_permanent());
     }
 
@@ -127,10 +127,10 @@ impl Health {
         let tasks = if *tasks == 1 { "one task".into() } else { format!("{tasks} tasks") };
         let message = format!("{tasks} of the disconnected framework {name} ({id}) still run");
         let master = view.leader.as_ref().map_or("the leading master", |leader| &leader.http);
-        let cure = format!(
+        let remedy = format!(
             "they end with its failover time-out, or at once by POST of frameworkId={id} to \
              {master}/master/teardown"
         );
-        self.warnings.push(HealthProblem::new(message, &cure));
+        self.warnings.push(HealthProblem::new(message, &remedy));
     }
 }

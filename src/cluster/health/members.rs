@@ -24,8 +24,8 @@ impl Health {
             match newest.roster.iter().find(|member| member.id == view.member_id) {
                 Some(member) if member.learner => {
                     let message = "its voter has the quorum's data, but no vote";
-                    let cure = "`mesoform up` makes it a voting member";
-                    self.problems.push(HealthProblem::new(message, cure).on_host(&host.name));
+                    let remedy = "`mesoform up` makes it a voting member";
+                    self.problems.push(HealthProblem::new(message, remedy).on_host(&host.name));
                 }
                 Some(_) => {}
                 None if view.cluster_id != 0 && view.cluster_id != newest.cluster_id => {
@@ -36,8 +36,8 @@ impl Health {
                     };
                     self.problems.retain(|problem| !is_from_voter(problem));
                     let message = "its voter has the data of another quorum";
-                    let cure = "`mesoform up` moves this data aside and adds the voter";
-                    self.problems.push(HealthProblem::new(message, cure).on_host(&host.name));
+                    let remedy = "`mesoform up` moves this data aside and adds the voter";
+                    self.problems.push(HealthProblem::new(message, remedy).on_host(&host.name));
                 }
                 None => {
                     let message = "its voter is not a member of the quorum";
@@ -52,8 +52,8 @@ impl Health {
                     "{} is a member of the quorum, but not a voter in the inventory",
                     member.name
                 );
-                let cure = "`mesoform up --prune` removes it";
-                self.warnings.push(HealthProblem::new(message, cure));
+                let remedy = "`mesoform up --prune` removes it";
+                self.warnings.push(HealthProblem::new(message, remedy));
             }
         }
     }

@@ -7,7 +7,7 @@ use mesoform_settings::{AcceptedQuorum, to_yaml};
 ///
 /// # Errors
 /// The acceptance cannot be serialised.
-pub fn accept_quorum_plan(
+pub fn trusted_quorum_plan(
     spec: &ClusterSpec,
     host: &HostSpec,
     quorum: &str,
@@ -34,7 +34,7 @@ mod tests {
         let inventory = Inventory::load("h1,", &ExtraVars::default()).unwrap();
         let spec = crate::resolve(&inventory).unwrap();
         for quorum in ["cdf818194e3a8c32", "12e4", "7"] {
-            let plan = accept_quorum_plan(&spec, &spec.hosts[0], quorum).unwrap();
+            let plan = trusted_quorum_plan(&spec, &spec.hosts[0], quorum).unwrap();
             plan.validate().unwrap();
             let [Step::File { path, content, .. }] = plan.steps.as_slice() else { panic!() };
             assert_eq!(path, Path::new("/var/lib/mesoform/agent/accept-quorum.yml"));

@@ -14,10 +14,10 @@ mod service_removal;
 mod services;
 mod settings;
 
-pub use acceptance::accept_quorum_plan;
+pub use acceptance::trusted_quorum_plan;
 pub use removal::removal_plan;
 pub(crate) use service_removal::{
-    installation_files, last_copies, service_removal_plan, stop_plan,
+    installation_files, retained_quorum_data, service_removal_plan, stop_plan,
 };
 pub(crate) use settings::HostContext;
 
@@ -87,7 +87,7 @@ impl PlanBuilder<'_> {
         }
         steps.extend(host.extras.files.iter().cloned());
         steps.extend(engine::steps(host));
-        // `mesoform render` omits these steps, since its documents install these units.
+        // `mesoform render` omits the next steps, since its boot documents install the first-boot units.
         steps.extend(layout::remove_first_boot_units());
         steps.extend(extras::units(self, &host_context, accounts)?);
         steps.extend(renewal::steps(self, &host_context, accounts)?);

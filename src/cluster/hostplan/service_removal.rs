@@ -58,7 +58,7 @@ pub(crate) fn service_removal_plan(
 }
 
 /// Old data of a quorum that [`service_removal_plan`] keeps, since it may be the last copy.
-pub(crate) fn last_copies(service: Service, data: &[String]) -> Vec<PathBuf> {
+pub(crate) fn retained_quorum_data(service: Service, data: &[String]) -> Vec<PathBuf> {
     let folder = HostPaths::system().var.join(service.name());
     data.iter().filter(|name| is_last_copy(name)).map(|name| folder.join(name)).collect()
 }
@@ -91,7 +91,7 @@ mod tests {
             .filter_map(|path| path.strip_prefix("/var/lib/mesoform/quorum"))
             .collect();
         assert_eq!(below, ["/log.redb", "/state.redb"]);
-        let kept = last_copies(Service::Quorum, &data.map(str::to_owned));
+        let kept = retained_quorum_data(Service::Quorum, &data.map(str::to_owned));
         assert_eq!(kept, [PathBuf::from("/var/lib/mesoform/quorum/.replaced-20261120-1")]);
     }
 

@@ -1,7 +1,7 @@
 //! Lets agents accept a new quorum, after confirmation by the operator.
 
 use super::{apply, connect, host_reports, preflight, units, wait_healthy};
-use crate::hostplan::accept_quorum_plan;
+use crate::hostplan::trusted_quorum_plan;
 use crate::report::{FencedEntry, MasterView, View};
 use crate::run::{HostRun, Run, RunError, RunSummary, event_reporter};
 use crate::{ClusterSpec, Reports, RunObserver, Service};
@@ -112,12 +112,12 @@ async fn open_and_lock(run: &mut Run, acceptance: &Arc<QuorumAcceptance>) -> Res
 
 async fn accept(run: &mut Run, acceptance: &QuorumAcceptance) -> Result<(), RunError> {
     run.summary.changed += acceptance.agents.len();
-    write_acceptance(run, &acceptance.quorum, acceptance.agents.keys().cloned().collect()).await
+    write_trusted_quorum(run, &acceptance.quorum, acceptance.agents.keys().cloned().collect()).await
 }
 
 /// Lets the agents on these hosts accept `quorum`: writes a file that they read at their start, and
 /// restarts them. Tasks continue to run.
-pub(super) async fn write_acceptance(
+pub(super) async fn write_trusted_quorum(
     run: &mut Run,
     quorum: &str,
     hosts: BTreeSet<String>,
@@ -161,7 +161,7 @@ impl AcceptanceFile {
         host: &mut HostRun,
         observer: &Arc<dyn RunObserver>,
     ) -> Result<(), RunError> {
-        let plan = accept_quorum_plan(&self.spec, &host.spec, &self.quorum);
+        let plan = trusted_quorum_plan(&self.spec, &host.spec, &self.quorum);
         let plan = plan.map_err(|e| RunError::Failed(e.to_string()))?;
         let on_event = event_reporter(&host.spec.name, observer, BTreeMap::new());
         apply::apply_without_certificates(host, &self.run_id, plan, &on_event).await

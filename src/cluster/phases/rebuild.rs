@@ -5,7 +5,7 @@
 //! the old and the new quorum never both have a majority, and the same command continues after an
 //! interruption.
 
-use super::accept::write_acceptance;
+use super::accept::write_trusted_quorum;
 use super::voter::{self, reachable_host, replace_data};
 use super::voter_data::has_reachable_voter;
 use super::{membership, units};
@@ -108,7 +108,7 @@ async fn switch_to_new_quorum(
     );
     run.observer.on_event(RunEvent::Notice { message });
     start_voter(run, host).await?;
-    accept_on_agents(run, new_quorum.cluster_id).await?;
+    trust_quorum_on_agents(run, new_quorum.cluster_id).await?;
     for other in &others {
         start_voter(run, other).await?;
     }
@@ -187,10 +187,10 @@ async fn start_voter(run: &mut Run, name: &str) -> Result<(), RunError> {
 }
 
 /// Agents accept messages from the masters of one quorum only, so tell them about the new one.
-async fn accept_on_agents(run: &mut Run, cluster_id: u64) -> Result<(), RunError> {
+async fn trust_quorum_on_agents(run: &mut Run, cluster_id: u64) -> Result<(), RunError> {
     let agents = run.hosts.iter().filter(|h| h.failure.is_none() && h.spec.runs(Service::Agent));
     let agents = agents.map(|host| host.spec.name.clone()).collect();
-    write_acceptance(run, &format!("{cluster_id:x}"), agents).await
+    write_trusted_quorum(run, &format!("{cluster_id:x}"), agents).await
 }
 
 #[cfg(test)]

@@ -122,7 +122,7 @@ pub(super) async fn remove_service(
     let data = list_data(host, service).await?;
     let removal = hostplan::service_removal_plan(&cluster, name, service, &data);
     apply_without_certificates(host, &id, removal, &|_| ()).await?;
-    for path in hostplan::last_copies(service, &data) {
+    for path in hostplan::retained_quorum_data(service, &data) {
         let message = format!(
             "{name}: old data of its {service}, from before a new quorum started, is in {}; \
              delete it if nobody needs it",

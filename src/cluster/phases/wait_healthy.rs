@@ -97,7 +97,7 @@ fn evaluate(run: &Run, reports: &Reports) -> Health {
 fn timeout_error(run: &Run, summary: &str, health: &Health) -> RunError {
     for problem in &health.problems {
         let host = problem.host.clone().unwrap_or_else(|| "cluster".into());
-        let message = format!("{}; {}", problem.message, problem.cure);
+        let message = format!("{}; {}", problem.message, problem.remedy);
         run.observer.on_event(RunEvent::Failure { host, message });
     }
     if health.problems.iter().all(|problem| problem.permanent) {

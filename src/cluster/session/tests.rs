@@ -68,7 +68,7 @@ async fn refused_signature_ends_apply() {
 }
 
 #[tokio::test]
-async fn failed_plan_is_reported_with_place_cause_and_cure() {
+async fn failed_plan_is_reported_with_place_cause_and_remedy() {
     let failed = r#"{"reply":"applied","run_id":"r","outcome":{"outcome":"failed","changed":1,
         "step":2,"failure":{"place":"/x","cause":"disk full","cure":"make room"}}}"#;
     let mut session = session_with_answers(&[HELLO, &failed.replace('\n', "")]).await.unwrap();

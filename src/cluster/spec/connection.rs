@@ -136,9 +136,15 @@ fn host_key_checking(
 }
 
 /// Reports an error at the position of the first variable in `names` that is set, or of the host.
-fn report_at(host: &Host, names: &[&str], cause: String, cure: &str, spec_errors: &mut SpecErrors) {
+fn report_at(
+    host: &Host,
+    names: &[&str],
+    cause: String,
+    remedy: &str,
+    spec_errors: &mut SpecErrors,
+) {
     let var = names.iter().find_map(|name| host.var(name));
-    spec_errors.add(var.map_or(host.origin(), |var| &var.origin), cause, cure);
+    spec_errors.add(var.map_or(host.origin(), |var| &var.origin), cause, remedy);
 }
 
 #[cfg(test)]

@@ -80,9 +80,9 @@ pub(super) fn registry_config(reader: &mut Reader, folder: &Path) -> Option<Regi
     let read = read_secret(&path).map_err(|error| (error.to_string(), ""));
     let read = read.and_then(|content| match check_credentials(content.expose()) {
         Ok(()) => Ok(RegistryConfig { path: path.clone(), content }),
-        Err((cause, cure)) => Err((format!("{}: {cause}", path.display()), cure)),
+        Err((cause, remedy)) => Err((format!("{}: {cause}", path.display()), remedy)),
     });
-    read.map_err(|(cause, cure)| reader.spec_errors.add(&var.origin, cause, cure)).ok()
+    read.map_err(|(cause, remedy)| reader.spec_errors.add(&var.origin, cause, remedy)).ok()
 }
 
 /// Checks that the content of a `config.json` has credentials.

@@ -19,17 +19,17 @@ pub(super) fn read(host: &Host, spec_errors: &mut SpecErrors) -> Option<Registri
         return (wanted == Some(true)).then(Registries::default);
     };
     let registries = registries(var).unwrap_or_else(|cause| {
-        let cure = "write host:port of registries without TLS, separated by commas, or a \
+        let remedy = "write host:port of registries without TLS, separated by commas, or a \
             dictionary: {'insecure': ['10.0.0.1:5000'], 'mirrors': \
             ['https://mirror.example.org']}";
-        spec_errors.add(&var.origin, format!("{REGISTRIES} {cause}"), cure);
+        spec_errors.add(&var.origin, format!("{REGISTRIES} {cause}"), remedy);
         Registries::default()
     });
     if docker.is_none() {
         let cause = format!("{REGISTRIES} is set without {DOCKER}");
-        let cure = "set mesoform_docker=yes, so that the registries are added to the settings of the \
+        let remedy = "set mesoform_docker=yes, so that the registries are added to the settings of the \
              engine";
-        spec_errors.add(&var.origin, cause, cure);
+        spec_errors.add(&var.origin, cause, remedy);
     }
     (wanted == Some(true)).then_some(registries)
 }

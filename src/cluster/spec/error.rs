@@ -8,14 +8,14 @@ pub struct SpecError {
     pub origin: Origin,
     pub cause: String,
     /// The suggested fix. Empty if `cause` already includes it.
-    pub cure: String,
+    pub remedy: String,
 }
 
 impl fmt::Display for SpecError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.origin, self.cause)?;
-        if !self.cure.is_empty() {
-            write!(f, "\n    {}", self.cure)?;
+        if !self.remedy.is_empty() {
+            write!(f, "\n    {}", self.remedy)?;
         }
         Ok(())
     }
@@ -40,10 +40,10 @@ impl SpecErrors {
         &mut self,
         origin: &Origin,
         cause: impl Into<String>,
-        cure: impl Into<String>,
+        remedy: impl Into<String>,
     ) {
-        let (origin, cause, cure) = (origin.clone(), cause.into(), cure.into());
-        self.errors.push(SpecError { origin, cause, cure });
+        let (origin, cause, remedy) = (origin.clone(), cause.into(), remedy.into());
+        self.errors.push(SpecError { origin, cause, remedy });
     }
 
     /// Adds errors about the variables of a host.

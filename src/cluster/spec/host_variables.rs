@@ -54,11 +54,11 @@ fn address(host: &Host, spec_errors: &mut SpecErrors) -> String {
         && zone.is_none_or(|zone| !zone.is_empty() && zone.chars().all(is_in_name));
     if has_port || !is_valid {
         let cause = format!("{name} is {}", var.value);
-        let cure = match has_port {
+        let remedy = match has_port {
             true => "set it to an IP address or a DNS name, and the port with ansible_port",
             false => "set it to an IP address or a DNS name",
         };
-        spec_errors.add(&var.origin, cause, cure);
+        spec_errors.add(&var.origin, cause, remedy);
     }
     text
 }
@@ -106,8 +106,8 @@ fn extra_cloud_config(host: &Host, spec_errors: &mut SpecErrors) -> Option<Value
     let var = host.non_null_var("mesoform_extra_cloud_config")?;
     if !var.value.is_object() {
         let cause = "mesoform_extra_cloud_config is not a dictionary";
-        let cure = "write modules of cloud-init as its keys, in group_vars or host_vars";
-        spec_errors.add(&var.origin, cause, cure);
+        let remedy = "write modules of cloud-init as its keys, in group_vars or host_vars";
+        spec_errors.add(&var.origin, cause, remedy);
     }
     // Other types would replace mesoform's own lists.
     for key in ["users", "write_files", "runcmd"] {

@@ -21,12 +21,12 @@ pub fn check_keys(
         let Some(error) = host.connection.key_error() else { continue };
         let Some(found) = inventory.host(&host.name) else { continue };
         let var = NAMES.iter().find_map(|name| found.var(name));
-        // The message has the form `HOST: CAUSE; CURE`.
+        // The message has the form `HOST: CAUSE; REMEDY`.
         let text = error.to_string();
         let prefix = format!("{}: ", host.name);
         let text = text.strip_prefix(&prefix).unwrap_or(&text);
-        let (cause, cure) = text.split_once("; ").unwrap_or((text, ""));
-        spec_errors.add(var.map_or(found.origin(), |var| &var.origin), cause, cure);
+        let (cause, remedy) = text.split_once("; ").unwrap_or((text, ""));
+        spec_errors.add(var.map_or(found.origin(), |var| &var.origin), cause, remedy);
     }
     spec_errors.sorted()
 }

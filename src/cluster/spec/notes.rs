@@ -59,8 +59,8 @@ pub(super) fn find_ignored_settings(
     }
     // On the cluster's own hosts, unknown variables are errors, and are reported elsewhere.
     let others = inventory.hosts().filter(|host| !members.contains_key(host.name()));
-    for (name, var, cure) in unknown_variables(others) {
-        add(&var.origin, name, format!("the variable {name} does not exist; {cure}"));
+    for (name, var, remedy) in unknown_variables(others) {
+        add(&var.origin, name, format!("the variable {name} does not exist; {remedy}"));
     }
     notes.sort();
     notes.into_iter().map(|(origin, text)| format!("{origin}: {text}")).collect()

@@ -126,11 +126,11 @@ fn check_privileged_ports(hosts: &[&Host], ports: &Ports, spec_errors: &mut Spec
             "{name} is {port}, but the {service} does not run as root and cannot use ports below \
              {FIRST_UNPRIVILEGED_PORT}"
         );
-        let cure = format!(
+        let remedy = format!(
             "set it to {FIRST_UNPRIVILEGED_PORT} or higher; if clients need {port}, use a proxy or a port \
              redirection"
         );
-        spec_errors.add(&origin, cause, cure);
+        spec_errors.add(&origin, cause, remedy);
     }
 }
 
@@ -191,9 +191,9 @@ fn check_addresses(inventory: &Inventory, hosts: &[HostSpec], spec_errors: &mut 
         let Some(origin) = inventory.host(&host.name).map(Host::origin) else { continue };
         if let Some(first) = addresses.insert(canonical(&host.address), &host.name) {
             let cause = format!("{} and {first} have the same address {}", host.name, host.address);
-            let cure = "give each host its own address (ansible_host, or mesoform_address if the \
+            let remedy = "give each host its own address (ansible_host, or mesoform_address if the \
                 cluster uses another network)";
-            spec_errors.add(origin, cause, cure);
+            spec_errors.add(origin, cause, remedy);
         }
         let zoned = host.address.split_once('%');
         if zoned.is_some_and(|(ip, _)| ip.parse::<IpAddr>().is_ok()) {
@@ -201,14 +201,14 @@ fn check_addresses(inventory: &Inventory, hosts: &[HostSpec], spec_errors: &mut 
                 "the address {1} of {0} is valid on this machine only, since it names an interface",
                 host.name, host.address
             );
-            let cure = "set mesoform_address to an address that the other hosts can reach";
-            spec_errors.add(origin, cause, cure);
+            let remedy = "set mesoform_address to an address that the other hosts can reach";
+            spec_errors.add(origin, cause, remedy);
         }
         if hosts.len() > 1 && is_loopback(&host.address) {
             let cause =
                 format!("the address {1} of {0} means the local machine", host.name, host.address);
-            let cure = "set mesoform_address to an address that the other hosts can reach";
-            spec_errors.add(origin, cause, cure);
+            let remedy = "set mesoform_address to an address that the other hosts can reach";
+            spec_errors.add(origin, cause, remedy);
         }
     }
 }

@@ -42,8 +42,8 @@ pub(super) fn read(reader: &mut Reader, folder: &Path) -> Option<SecretsFolder> 
         let cause = format!("{} has more than {MAX_FILES} files", path.display());
         found.errors.push((cause, "keep only files that apps refer to"));
     }
-    for (cause, cure) in found.errors {
-        reader.spec_errors.add(&var.origin, cause, cure);
+    for (cause, remedy) in found.errors {
+        reader.spec_errors.add(&var.origin, cause, remedy);
     }
     Some(SecretsFolder { path, files: found.files })
 }

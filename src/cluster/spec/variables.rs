@@ -87,8 +87,8 @@ const KNOWN_VARIABLES: &[&str] = &[
 
 /// Reports unknown variables with mesoform's prefix.
 pub(super) fn report_unknown(hosts: &[&Host], spec_errors: &mut SpecErrors) {
-    for (name, var, cure) in unknown_variables(hosts.iter().copied()) {
-        spec_errors.add(&var.origin, format!("the variable {name} does not exist"), cure);
+    for (name, var, remedy) in unknown_variables(hosts.iter().copied()) {
+        spec_errors.add(&var.origin, format!("the variable {name} does not exist"), remedy);
     }
 }
 
@@ -165,8 +165,8 @@ fn timing(timing: &mut Timing, reader: &mut Reader) {
             "the election time-out of {} ms is too short for a heartbeat interval of {} ms",
             timing.election_timeout, timing.heartbeat
         );
-        let cure = "set mesoform_election_timeout_ms to at least three times \
+        let remedy = "set mesoform_election_timeout_ms to at least three times \
             mesoform_heartbeat_ms; ten times is usual";
-        reader.spec_errors.add(&origin, cause, cure);
+        reader.spec_errors.add(&origin, cause, remedy);
     }
 }

@@ -33,8 +33,8 @@ impl ServerContext {
         shutdown: CancellationToken,
     ) -> Self {
         let (policy, limits) = (Arc::new(policy), Arc::new(limits));
-        let body_budget = BodyBudget::new(limits.bodies);
-        let backlog = Backlog::new(limits.responses);
+        let body_budget = BodyBudget::new(limits.max_total_body_bytes);
+        let backlog = Backlog::new(limits.max_total_response_bytes);
         let pacer = Pacer::new(thread_count());
         let state = MiddlewareState { policy: policy.clone(), limits: limits.clone(), body_budget };
         let router = router

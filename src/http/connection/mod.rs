@@ -64,7 +64,7 @@ impl Connection {
     }
 
     pub(crate) async fn run(self, stream: TcpStream) {
-        let handshake = timeout(self.context.limits.handshake, self.handshake(stream));
+        let handshake = timeout(self.context.limits.handshake_timeout, self.handshake(stream));
         let handshake_result = tokio::select! {
             () = self.context.shutdown.cancelled() => return,
             () = self.slot.evicted.cancelled() => {
@@ -150,7 +150,7 @@ impl Connection {
             }
         }
         served.as_mut().graceful_shutdown();
-        if let Ok(result) = timeout(limits.drain, served).await {
+        if let Ok(result) = timeout(limits.drain_timeout, served).await {
             log_end(remote, result);
         }
     }

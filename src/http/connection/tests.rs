@@ -37,7 +37,7 @@ impl TestConnection {
         let policy = AccessPolicy::Api { credentials, loopback_only: false, host: None };
         let (client, server_end) = duplex(PIPE_CAPACITY);
         let stop = CancellationToken::new();
-        let limits = Limits { body: 10_000, ..Limits::default() };
+        let limits = Limits { max_body_bytes: 10_000, ..Limits::default() };
         let context =
             ServerContext::new(WireProtocol::Plain, policy, routes(), limits, stop.clone());
         let connection = Connection::new(context, "10.0.0.1:1".parse().unwrap(), slot().await);

@@ -55,7 +55,7 @@ impl MiddlewareState {
         if let (Caller::User(_), Some(monitor)) = (&caller, monitor) {
             monitor.set_authenticated();
         }
-        if content_length(parts).is_some_and(|bytes| bytes > self.limits.body as u64) {
+        if content_length(parts).is_some_and(|bytes| bytes > self.limits.max_body_bytes as u64) {
             return Err(self.too_large().into());
         }
         parts.extensions.insert(caller);
@@ -90,7 +90,8 @@ impl MiddlewareState {
     }
 
     fn too_large(&self) -> Response {
-        let message = format!("the request body is larger than {} bytes", self.limits.body);
+        let message =
+            format!("the request body is larger than {} bytes", self.limits.max_body_bytes);
         error_response(StatusCode::PAYLOAD_TOO_LARGE, message)
     }
 }

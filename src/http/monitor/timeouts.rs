@@ -54,10 +54,10 @@ enum Phase {
 impl ConnectionTimeouts {
     pub(crate) fn new(limits: &Limits, authenticated: bool, now: Instant) -> Self {
         Self {
-            head: limits.head,
-            idle: if authenticated { limits.idle } else { limits.idle_anonymous },
-            stall: limits.stall,
-            idle_authenticated: limits.idle,
+            head: limits.header_timeout,
+            idle: if authenticated { limits.idle_timeout } else { limits.anonymous_idle_timeout },
+            stall: limits.stall_timeout,
+            idle_authenticated: limits.idle_timeout,
             phase: Phase::First { since: now },
             open_requests: 0,
             blocked_since: None,
@@ -189,10 +189,10 @@ mod tests {
 
     fn limits() -> Limits {
         Limits {
-            head: 10 * SECOND,
-            idle: 120 * SECOND,
-            idle_anonymous: 15 * SECOND,
-            stall: 20 * SECOND,
+            header_timeout: 10 * SECOND,
+            idle_timeout: 120 * SECOND,
+            anonymous_idle_timeout: 15 * SECOND,
+            stall_timeout: 20 * SECOND,
             ..Limits::default()
         }
     }

@@ -65,14 +65,14 @@ impl RequestBody {
         shared_outcome: SharedOutcome,
     ) -> Self {
         let deadline = BodyDeadline {
-            stall: limits.stall,
-            rate: limits.rate.max(1),
+            stall: limits.stall_timeout,
+            rate: limits.min_body_rate.max(1),
             received_bytes: 0,
             first_and_last: None,
         };
         // `poll_frame` resets the timer before it waits.
         let timer = Box::pin(sleep_until(Instant::now()));
-        Self { body, limit: limits.body, deadline, timer, reservation, shared_outcome }
+        Self { body, limit: limits.max_body_bytes, deadline, timer, reservation, shared_outcome }
     }
 }
 

@@ -63,7 +63,7 @@ fn errors_name_line_and_remedy() {
 }
 
 #[test]
-fn errors_in_additional_lines_follow_the_first_file() {
+fn additional_lines_are_numbered_as_if_appended_to_the_first_file() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
         let path = folder.path().join(name);
@@ -157,7 +157,7 @@ fn failing_script_is_an_error_with_its_last_line() {
 
 /// `ansible-inventory` marks strings from plugins as unsafe, so that they are not rendered.
 #[test]
-fn saved_lists_of_ansible_are_read() {
+fn output_of_ansible_inventory_list_is_read() {
     let text = r#"{"agents": {"hosts": ["h1", "h2"]}, "_meta": {"hostvars": {
         "h2": {"ansible_host": {"__ansible_unsafe": "10.0.0.2"}, "ansible_port": 2222},
         "h1": {"ansible_host": {"__ansible_unsafe": "10.0.0.1"}}}}}"#;

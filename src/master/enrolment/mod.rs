@@ -74,8 +74,12 @@ impl EnrolmentServer {
             &[JOIN_PATH],
         )
         .await?;
-        let limits =
-            Limits { connections, body: MAX_BODY, bodies: MAX_BODIES, ..Limits::default() };
+        let limits = Limits {
+            max_connections: connections,
+            max_body_bytes: MAX_BODY,
+            max_total_body_bytes: MAX_BODIES,
+            ..Limits::default()
+        };
         let limiter = Mutex::new(RateLimiter::new(RENEWAL_BURST, RENEWAL_INTERVAL, MAX_SERVICES));
         let issuer = CertificateIssuer { ca: settings.issuer.clone(), limiter };
         Ok(Self { server: server.with_limits(limits), issuer: Arc::new(issuer) })

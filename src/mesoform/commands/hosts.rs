@@ -51,7 +51,7 @@ fn list(machines: &Machines, options: &MachineOptions) -> anyhow::Result<()> {
             render::json_line(&json!({
                 "event": "machine", "host": device.labels.host, "id": device.id, "state": device.provider_state,
                 "address": device.public, "private_address": device.private, "plan": device.plan,
-                "place": device.location, "created": device.created, "ends": device.ends,
+                "place": device.location, "created": device.created, "ends": device.terminate_at,
                 "host_keys": keys(device.labels.keys),
             }));
         }
@@ -69,7 +69,7 @@ fn list(machines: &Machines, options: &MachineOptions) -> anyhow::Result<()> {
             text(device.address().map(|address| address.to_string())),
             text(Some(device.plan.clone())),
             text(Some(device.location.clone())),
-            text(device.ends.map(|end| end.strftime("%Y-%m-%d %H:%M UTC").to_string())),
+            text(device.terminate_at.map(|end| end.strftime("%Y-%m-%d %H:%M UTC").to_string())),
             device.id.clone(),
         ]);
     });

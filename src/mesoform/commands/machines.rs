@@ -312,15 +312,15 @@ pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyh
 
 /// `hosts`: those with a machine, or `None` if the provider has not listed them.
 fn after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> RunError {
-    const CURE: &str =
+    const REMEDY: &str =
         "the next `mesoform up` continues with them, and `mesoform down --destroy` deletes them";
     let costs = match hosts {
         Some(hosts) if hosts.is_empty() => String::new(),
         Some(hosts) => {
-            format!("\nthese machines exist and cost money: {}; {CURE}", hosts.join(", "))
+            format!("\nthese machines exist and cost money: {}; {REMEDY}", hosts.join(", "))
         }
         None => format!(
-            "\nthe machines that were ordered cost money; `mesoform hosts list` shows them, {CURE}"
+            "\nthe machines that were ordered cost money; `mesoform hosts list` shows them, {REMEDY}"
         ),
     };
     // The phases over SSH do not know about the machines.

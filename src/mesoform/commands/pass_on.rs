@@ -62,7 +62,8 @@ fn drop_privileges() -> nix::Result<()> {
 async fn bind(listen: &str) -> anyhow::Result<HttpServer> {
     let all_addresses = IpAddr::from(Ipv4Addr::UNSPECIFIED);
     let address = listen.parse().unwrap_or(all_addresses);
-    let limits = Limits { connections: MAX_CONNECTIONS, body: 0, ..Limits::default() };
+    let limits =
+        Limits { max_connections: MAX_CONNECTIONS, max_body_bytes: 0, ..Limits::default() };
     let no_identity = None;
     let server = match HttpServer::bind(&settings(address), no_identity).await {
         Err(_) if address != all_addresses => {

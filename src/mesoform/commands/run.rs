@@ -43,13 +43,13 @@ pub fn checked_inventory(
         // Also report mistakes in the part of the inventory that could be read.
         let Some(inventory) = readable_part else { return SpecErrors::default().with(errors) };
         report_notices(&inventory);
-        let mistakes = match resolve(&inventory) {
+        let spec_errors = match resolve(&inventory) {
             Ok(spec) => {
                 SpecErrors { notes: ignored_settings(&inventory, &spec), ..SpecErrors::default() }
             }
-            Err(mistakes) => mistakes,
+            Err(spec_errors) => spec_errors,
         };
-        mistakes.with(errors)
+        spec_errors.with(errors)
     })?;
     report_notices(&inventory);
     Ok(inventory)
@@ -240,8 +240,8 @@ impl Scope {
                 login::apply_login_options(&mut spec, inventory, &options.login)?;
                 (spec, limit)
             }
-            (Err(mistakes), Err(errors)) => bail!("{mistakes}\n{errors}"),
-            (Err(mistakes), Ok(_)) => return Err(mistakes.into()),
+            (Err(spec_errors), Err(errors)) => bail!("{spec_errors}\n{errors}"),
+            (Err(spec_errors), Ok(_)) => return Err(spec_errors.into()),
             (Ok(_), Err(errors)) => return Err(errors.into()),
         };
         let limit: Option<BTreeSet<String>> = limit.map(|hosts| hosts.into_iter().collect());
@@ -252,9 +252,9 @@ impl Scope {
                  hosts"
             );
         }
-        let mistakes = check_keys(inventory, &spec, |host| is_selected(&host.to_owned()));
-        if !mistakes.errors.is_empty() {
-            return Err(mistakes.into());
+        let spec_errors = check_keys(inventory, &spec, |host| is_selected(&host.to_owned()));
+        if !spec_errors.errors.is_empty() {
+            return Err(spec_errors.into());
         }
         Ok(Self { spec, machines: None, limit })
     }

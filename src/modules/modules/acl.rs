@@ -63,7 +63,7 @@ impl Module for Acl {
             let planned = lines(&setfacl(Some("--test")), system)?;
             changed = !planned.iter().all(|line| line.ends_with("*,*"));
             if changed {
-                system.change(&setfacl(None))?;
+                system.run_change(&setfacl(None))?;
             }
         }
         let get = Command::new("getfacl").args(["--omit-header", "--absolute-names"]);

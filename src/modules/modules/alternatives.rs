@@ -40,7 +40,7 @@ impl Module for Alternatives {
         let mut messages = Vec::new();
         let mut call = |args: &[&str], message: String| -> Result<()> {
             messages.push(message);
-            system.change(&Command::new("update-alternatives").args(args)).map(drop)
+            system.run_change(&Command::new("update-alternatives").args(args)).map(drop)
         };
         if state == "absent" {
             if alternative.is_some() {

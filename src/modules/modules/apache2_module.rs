@@ -41,7 +41,7 @@ impl Module for Apache2Module {
         if changed {
             let program = if is_wanted { "a2enmod" } else { "a2dismod" };
             let force = (!is_wanted && arguments.flag("force")).then_some("-f");
-            let output = system.change(&Command::new(program).args(force).args([&name]))?;
+            let output = system.run_change(&Command::new(program).args(force).args([&name]))?;
             if !system.check && is_enabled(system)? != is_wanted {
                 return Err(ModuleError::new(format!(
                     "{program} {name} has not changed {identifier} in 'apache2ctl -M': {}; if the module has another \

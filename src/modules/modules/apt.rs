@@ -131,7 +131,7 @@ impl Module for Apt {
         outcome.changed |= (updated || arguments.flag("clean")) && !has_other_work;
         if arguments.flag("autoclean") || arguments.flag("clean") {
             let verb = if arguments.flag("clean") { "clean" } else { "autoclean" };
-            let output = system.change(&Command::new("apt-get").args(["-y", verb]))?;
+            let output = system.run_change(&Command::new("apt-get").args(["-y", verb]))?;
             // `autoclean` prints each package file that it deletes.
             outcome.changed |= output.text().contains("Del ");
         }
@@ -208,7 +208,7 @@ fn mark_as_manual(names: &[&str], system: &System) -> Result<()> {
     let names = names.iter().filter(|name| is_automatic(package_name(name), &states));
     let names: Vec<&str> = names.map(|name| without_version(name)).collect();
     if !names.is_empty() {
-        system.change(&Command::new("apt-mark").args(["manual"]).args(names))?;
+        system.run_change(&Command::new("apt-mark").args(["manual"]).args(names))?;
     }
     Ok(())
 }

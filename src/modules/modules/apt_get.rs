@@ -160,7 +160,7 @@ pub fn update_cache(arguments: &Arguments, system: &System) -> Result<bool> {
     // Without this option, apt-get keeps old lists and succeeds if it cannot reach a server.
     let command = update_command(arguments).args(["-o", "APT::Update::Error-Mode=any"]);
     system
-        .change(&command)
+        .run_change(&command)
         .map_err(|error| ModuleError::new(format!("Failed to update apt cache: {error}")))?;
     Ok(true)
 }

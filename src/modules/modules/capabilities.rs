@@ -39,7 +39,7 @@ impl Module for Capabilities {
             text if text.is_empty() => Command::new("setcap").args(["-r", &path]),
             text => Command::new("setcap").args([&text, &path]),
         };
-        let output = system.change(&command)?;
+        let output = system.run_change(&command)?;
         Ok(outcome.with("msg", "capabilities changed").with("stdout", output.text()))
     }
 }

@@ -144,7 +144,7 @@ impl Crontab {
                 let attributes = Attributes { mode, ..Attributes::default() };
                 system.write(file, text.as_bytes(), &attributes).map(drop)
             }
-            None => system.change(&self.command(&["-"]).stdin(text)).map(drop),
+            None => system.run_change(&self.command(&["-"]).stdin(text)).map(drop),
         }
     }
 

@@ -71,7 +71,7 @@ impl Module for Dnf {
         let command =
             |args: &[&str]| Command::new(program).args(["-y", "-q"]).args(&options).args(args);
         if arguments.flag("update_cache") {
-            system.change(&command(&["makecache"]))?;
+            system.run_change(&command(&["makecache"]))?;
         }
         if let Some(what) = arguments.text("list") {
             let found = dnf_list::list(&what, program == "yum", &command, system)?;
@@ -145,11 +145,11 @@ impl Module for Dnf {
                 return Ok(Outcome::new(changed).with("results", json!(words)).with("rc", 0));
             }
             for (verb, names) in change.into_iter().chain(update) {
-                system.change(&command(&[&[verb], names].concat()))?;
+                system.run_change(&command(&[&[verb], names].concat()))?;
             }
         }
         if names.is_empty() && arguments.flag("autoremove") {
-            system.change(&command(&["autoremove"]))?;
+            system.run_change(&command(&["autoremove"]))?;
         }
         let after = package_list(&root, system)?;
         let installed = after.difference(&before).map(|name| format!("Installed: {name}"));

@@ -87,9 +87,9 @@ struct Task<'a> {
 }
 
 impl Task<'_> {
-    fn change(&mut self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
+    fn run_change(&mut self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
         self.changed = true;
-        self.engine.change(method, path, body)
+        self.engine.run_change(method, path, body)
     }
 
     /// The container with the task's settings. `None` if check mode would create it.
@@ -118,7 +118,7 @@ impl Task<'_> {
             } else if !updatable.is_empty() {
                 let id = text_of(&existing["Id"]);
                 let update = config.update_body();
-                self.change("POST", &format!("/containers/{id}/update"), Some(&update))?;
+                self.run_change("POST", &format!("/containers/{id}/update"), Some(&update))?;
             }
         }
         if is_new {
@@ -194,7 +194,7 @@ impl Task<'_> {
         let platform = platform.map(|name| format!("&platform={}", escaped(&name)));
         let platform = platform.unwrap_or_default();
         let path = format!("/containers/create?name={}{platform}", escaped(name));
-        self.change("POST", &path, Some(&body)).map(drop)
+        self.run_change("POST", &path, Some(&body)).map(drop)
     }
 
     /// The names of the wanted networks, and the settings of their endpoints.
@@ -254,7 +254,11 @@ impl Task<'_> {
                 self.disconnect(name, network)?;
             }
             let body = json!({ "Container": name, "EndpointConfig": endpoint });
-            self.change("POST", &format!("/networks/{}/connect", escaped(network)), Some(&body))?;
+            self.run_change(
+                "POST",
+                &format!("/networks/{}/connect", escaped(network)),
+                Some(&body),
+            )?;
         }
         let is_exact =
             self.arguments.flag("purge_networks") || comparison.as_deref() == Some("strict");
@@ -271,7 +275,7 @@ impl Task<'_> {
     fn disconnect(&mut self, name: &str, network: &str) -> Result<()> {
         let body = json!({ "Container": name });
         let path = format!("/networks/{}/disconnect", escaped(network));
-        self.change("POST", &path, Some(&body)).map(drop)
+        self.run_change("POST", &path, Some(&body)).map(drop)
     }
 
     fn remove(&mut self, container: &Value) -> Result<()> {
@@ -298,7 +302,7 @@ impl Task<'_> {
             Some(seconds) => format!("/containers/{id}/stop?t={seconds}"),
             None => format!("/containers/{id}/stop"),
         };
-        self.change("POST", &path, None).map(drop)
+        self.run_change("POST", &path, None).map(drop)
     }
 
     /// Waits until `is_done` returns true for the container. Returns `false` on timeout.
@@ -324,20 +328,20 @@ impl Task<'_> {
         let id = text_of(&container["Id"]);
         let must_run = matches!(state.as_str(), "started" | "healthy");
         if must_run && !is_running(&container) {
-            self.change("POST", &format!("/containers/{id}/start"), None)?;
+            self.run_change("POST", &format!("/containers/{id}/start"), None)?;
             if !self.arguments.flag("detach") && !self.is_check {
                 return self.wait_for_exit(&container);
             }
         } else if must_run && self.arguments.flag("restart") {
             let seconds = self.arguments.integer("stop_timeout").unwrap_or(10);
-            self.change("POST", &format!("/containers/{id}/restart?t={seconds}"), None)?;
+            self.run_change("POST", &format!("/containers/{id}/restart?t={seconds}"), None)?;
         } else if state == "stopped" && is_running(&container) {
             self.stop(&id)?;
         }
         let paused = self.arguments.optional_flag("paused").filter(|_| must_run);
         if let Some(paused) = paused.filter(|paused| container["State"]["Paused"] != *paused) {
             let action = if paused { "pause" } else { "unpause" };
-            self.change("POST", &format!("/containers/{id}/{action}"), None)?;
+            self.run_change("POST", &format!("/containers/{id}/{action}"), None)?;
         }
         if state == "healthy" {
             let timeout = self.arguments.seconds("healthy_wait_timeout");
@@ -359,7 +363,7 @@ impl Task<'_> {
     /// For `detach: no`: waits for the container to exit. Its exit code is the result.
     fn wait_for_exit(mut self, container: &Value) -> Result<Outcome> {
         let id = text_of(&container["Id"]);
-        let ended = self.change("POST", &format!("/containers/{id}/wait"), None)?;
+        let ended = self.run_change("POST", &format!("/containers/{id}/wait"), None)?;
         let status = ended["StatusCode"].as_i64().unwrap_or_default();
         let output = match self.arguments.flag("auto_remove") {
             true => "Cannot retrieve result as auto_remove is enabled".to_owned(),

@@ -154,7 +154,7 @@ impl Engine {
     }
 
     /// Sends a request that changes something. Does nothing in check mode.
-    pub fn change(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
+    pub fn run_change(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value> {
         if self.check {
             return Ok(Value::Null);
         }

@@ -96,7 +96,7 @@ impl Module for DockerImage {
                 let (repository, tag) = (escaped(repository), escaped(tag));
                 let path =
                     format!("/images/{}/tag?repo={repository}&tag={tag}&force=1", escaped(&name));
-                engine.change("POST", &path, None)?;
+                engine.run_change("POST", &path, None)?;
                 actions.push(format!("Tagged image {name} to {pushed}"));
                 outcome.changed |= tagged.is_none() || id(&tagged) != id(&image);
                 image = engine.image(&pushed)?.or(image);
@@ -140,7 +140,7 @@ fn fetch_image(
                 );
                 return Err(ModuleError::new(message));
             }
-            let output = system.change(&docker.args(build_options(name, &build, &path)))?;
+            let output = system.run_change(&docker.args(build_options(name, &build, &path)))?;
             let output = output.text() + &output.error_text();
             Ok(Some((format!("Built image {name} from {}", path.display()), output)))
         }
@@ -153,7 +153,7 @@ fn fetch_image(
                 return Err(ModuleError::new(message));
             }
             let path = path.display().to_string();
-            let output = system.change(&docker.args(["load", "--input", &path]))?;
+            let output = system.run_change(&docker.args(["load", "--input", &path]))?;
             if !system.check && engine.image(name)?.is_none() {
                 let message = format!("The archive did not contain image '{name}'.");
                 return Err(ModuleError::new(message).with("stdout", output.text()));
@@ -300,7 +300,8 @@ impl Module for DockerLogin {
                 let body = json!({
                     "username": user, "password": password, "serveraddress": registry,
                 });
-                let response = Engine::new(arguments, system).change("POST", "/auth", Some(&body));
+                let response =
+                    Engine::new(arguments, system).run_change("POST", "/auth", Some(&body));
                 let response = response.map_err(|error| {
                     let message =
                         format!("Logging into {registry} for user {user} failed - {error}");

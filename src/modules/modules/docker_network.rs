@@ -66,14 +66,14 @@ impl Module for DockerNetwork {
             return Ok(outcome);
         }
         if existing.is_none() {
-            engine.change("POST", "/networks/create", Some(&wanted))?;
+            engine.run_change("POST", "/networks/create", Some(&wanted))?;
             outcome.changed = true;
         }
         for container in members.iter().filter(|name| !connected.contains(name)) {
             // As in Ansible, missing containers are ignored.
             if engine.container(container)?.is_some() {
                 let body = json!({ "Container": container });
-                engine.change("POST", &format!("{path}/connect"), Some(&body))?;
+                engine.run_change("POST", &format!("{path}/connect"), Some(&body))?;
                 outcome.changed = true;
             }
         }
@@ -140,7 +140,7 @@ fn containers(network: &Value) -> Vec<String> {
 
 fn disconnect(engine: &Engine, network: &str, container: &str) -> Result<()> {
     let body = json!({ "Container": container, "Force": true });
-    engine.change("POST", &format!("{network}/disconnect"), Some(&body)).map(drop)
+    engine.run_change("POST", &format!("{network}/disconnect"), Some(&body)).map(drop)
 }
 
 /// Manages a Docker volume.
@@ -197,7 +197,7 @@ impl Module for DockerVolume {
             let body = json!({
                 "Name": name, "Driver": driver, "DriverOpts": options, "Labels": labels,
             });
-            engine.change("POST", "/volumes/create", Some(&body))?;
+            engine.run_change("POST", "/volumes/create", Some(&body))?;
             outcome.changed = true;
         }
         Ok(outcome.with("volume", engine.get(&path)?))

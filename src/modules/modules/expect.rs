@@ -134,7 +134,7 @@ fn answer(
     }
 }
 
-/// The first prompt in a text, and its end offset.
+/// The first prompt in a string, and its end offset.
 fn find_prompt<'a>(prompts: &'a mut [Prompt], text: &str) -> Option<(&'a mut Prompt, usize)> {
     let begin = text.len().saturating_sub(SEARCHED_BYTES);
     let begin = (begin..text.len()).find(|at| text.is_char_boundary(*at))?;

@@ -71,7 +71,7 @@ impl Module for Filesystem {
         };
         if arguments.value("state") == "absent" {
             if !existing.is_empty() {
-                system.change(&Command::new("wipefs").args(["--all", &device]))?;
+                system.run_change(&Command::new("wipefs").args(["--all", &device]))?;
             }
             return Ok(Outcome::new(!existing.is_empty()));
         }
@@ -94,7 +94,7 @@ impl Module for Filesystem {
                      the module 'command' to run a tool such as 'swaplabel -U'"
                 ))
             })?;
-            let output = system.change(&command)?;
+            let output = system.run_change(&command)?;
             return Ok(Outcome::new(true).with("msg", output.text()));
         }
         if is_same && !force {
@@ -130,9 +130,9 @@ impl Module for Filesystem {
         };
         let options = split_words(&arguments.text("opts").unwrap_or_default())?;
         let command = Command::new(program).args(*force_option).args(uuid_args).args(options);
-        system.change(&command.args([&device]))?;
+        system.run_change(&command.args([&device]))?;
         if let Some(change) = change {
-            system.change(&change)?;
+            system.run_change(&change)?;
         }
         Ok(Outcome::new(true))
     }
@@ -188,7 +188,7 @@ fn grow(name: &str, path: &Path, system: &System) -> Result<Outcome> {
         let message = format!("{name} filesystem is using the whole device {device}");
         return Ok(Outcome::new(false).with("msg", message));
     }
-    let output = system.change(&command)?;
+    let output = system.run_change(&command)?;
     Ok(Outcome::new(true).with("msg", output.text()))
 }
 

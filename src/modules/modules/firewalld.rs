@@ -229,7 +229,7 @@ impl Zone {
             _ => None,
         };
         let change = self.command(configuration).args([setting.option_with(verb)]).args(timeout);
-        system.change(&change)?;
+        system.run_change(&change)?;
         Ok(true)
     }
 
@@ -258,7 +258,9 @@ impl Zone {
             let existing = system.query(&self.command(permanent).args(["--get-target"]))?.text();
             let changed = existing.trim() != wanted;
             if changed {
-                system.change(&self.command(permanent).args([format!("--set-target={wanted}")]))?;
+                system.run_change(
+                    &self.command(permanent).args([format!("--set-target={wanted}")]),
+                )?;
             }
             let message = format!("Set zone {name} target to {wanted}");
             return Ok(Outcome::new(changed).with("msg", message));
@@ -267,7 +269,9 @@ impl Zone {
         let exists = zones.split_whitespace().any(|zone| zone == name);
         if exists != is_wanted {
             let verb = if is_wanted { "new" } else { "delete" };
-            system.change(&all_zones.command(permanent).args([format!("--{verb}-zone={name}")]))?;
+            system.run_change(
+                &all_zones.command(permanent).args([format!("--{verb}-zone={name}")]),
+            )?;
         }
         let verb = if is_wanted { "Added" } else { "Removed" };
         let message =

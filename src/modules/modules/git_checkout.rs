@@ -69,9 +69,9 @@ impl Checkout {
         Ok(system.query(&self.command_in_folder(args))?.text().trim().to_owned())
     }
 
-    fn change(&self, args: &[&str], system: &System) -> Result<()> {
+    fn run_change(&self, args: &[&str], system: &System) -> Result<()> {
         let command = self.command_in_folder(args);
-        system.change(&command.umask(self.umask.as_deref())).map(drop)
+        system.run_change(&command.umask(self.umask.as_deref())).map(drop)
     }
 
     /// The hash of the current commit.
@@ -122,7 +122,7 @@ impl Checkout {
         let url = self.query(&["config", "--get", &format!("remote.{remote}.url")], system)?;
         if url != *repo {
             let verb = if url.is_empty() { "add" } else { "set-url" };
-            self.change(&["remote", verb, remote, repo], system)?;
+            self.run_change(&["remote", verb, remote, repo], system)?;
         }
         Ok(url != *repo)
     }
@@ -153,7 +153,7 @@ impl Checkout {
             command = command.args(path);
         }
         let command = command.args(["--", &self.repo, &self.folder]);
-        system.change(&command.umask(self.umask.as_deref()))?;
+        system.run_change(&command.umask(self.umask.as_deref()))?;
         if self.is_bare {
             // Old versions of git always name the remote of a bare clone `origin`.
             self.set_url(system)?;
@@ -162,7 +162,7 @@ impl Checkout {
             self.fetch(None, system)?;
         }
         if !clone_selects_version && !self.is_bare {
-            self.change(&["checkout", "--force", &self.version], system)?;
+            self.run_change(&["checkout", "--force", &self.version], system)?;
         }
         self.update_submodules(arguments, system)
     }
@@ -190,9 +190,9 @@ impl Checkout {
         match branch {
             Some(branch) => {
                 let newest = format!("refs/remotes/{remote}/{branch}");
-                self.change(&["checkout", "--force", "-B", &branch, &newest], system)?;
+                self.run_change(&["checkout", "--force", "-B", &branch, &newest], system)?;
             }
-            None => self.change(&["checkout", "--force", &self.version], system)?,
+            None => self.run_change(&["checkout", "--force", &self.version], system)?,
         }
         self.update_submodules(arguments, system)
     }
@@ -227,7 +227,7 @@ impl Checkout {
         args.extend(["fetch", "--force"]);
         args.extend(depth.or(Some("--tags")));
         args.push(remote);
-        self.change(&args, system)
+        self.run_change(&args, system)
     }
 
     fn update_submodules(&self, arguments: &Arguments, system: &System) -> Result<()> {
@@ -237,7 +237,7 @@ impl Checkout {
         }
         let mut args = vec!["submodule", "update", "--init", "--recursive"];
         args.extend(arguments.flag("track_submodules").then_some("--remote"));
-        self.change(&args, system)
+        self.run_change(&args, system)
     }
 }
 

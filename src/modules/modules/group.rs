@@ -52,7 +52,7 @@ impl Module for Group {
         };
         if let Some(command) = &command {
             // BusyBox has no `groupmod`.
-            system.change(command).map_err(|error| error.with_package("shadow"))?;
+            system.run_change(command).map_err(|error| error.with_package("shadow"))?;
         }
         let mut outcome = Outcome::new(command.is_some()).with("name", name.clone());
         outcome = outcome.with("state", state.clone());

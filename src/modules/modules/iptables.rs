@@ -128,7 +128,7 @@ impl Filter<'_> {
     fn apply(&self, system: &System) -> Result<bool> {
         let arguments = self.arguments;
         if arguments.flag("flush") {
-            system.change(&self.command("-F"))?;
+            system.run_change(&self.command("-F"))?;
             return Ok(true);
         }
         if let Some(policy) = arguments.text("policy") {
@@ -137,7 +137,7 @@ impl Filter<'_> {
                 line.split_once("(policy ").is_some_and(|(_, rest)| rest.starts_with(&policy))
             });
             if !is_same {
-                system.change(&self.command("-P").args([policy]))?;
+                system.run_change(&self.command("-P").args([policy]))?;
             }
             return Ok(!is_same);
         }
@@ -150,7 +150,7 @@ impl Filter<'_> {
             // `chain_management`.
             let exists = is_found(&self.command("-L").args(["-n"]), system)?;
             if exists != is_wanted && arguments.flag("chain_management") {
-                system.change(&self.command(if is_wanted { "-N" } else { "-X" }))?;
+                system.run_change(&self.command(if is_wanted { "-N" } else { "-X" }))?;
             }
             return Ok(exists != is_wanted);
         }
@@ -163,7 +163,7 @@ impl Filter<'_> {
                 (true, "insert") => self.command("-I").args(arguments.text("rule_num")),
                 (true, _) => self.command("-A"),
             };
-            system.change(&command.args(&rule))?;
+            system.run_change(&command.args(&rule))?;
         }
         Ok(exists != is_wanted)
     }

@@ -121,7 +121,7 @@ impl Entry {
     }
 }
 
-/// Whether a text is the hash of a host name: `|1|salt|hash`, with its HMAC-SHA1.
+/// Whether a string is the hash of a host name: `|1|salt|hash`, with its HMAC-SHA1.
 fn is_hash_of(text: &str, host: &str) -> bool {
     let parts = text.strip_prefix("|1|").and_then(|rest| rest.split_once('|'));
     let decoded = parts.map(|(salt, hash)| (STANDARD.decode(salt), STANDARD.decode(hash)));

@@ -53,7 +53,7 @@ impl Module for LocaleGen {
         let new = names.iter().fold(old, |text, name| edited(&text, &supported, name, is_wanted));
         let written =
             system.write(Path::new(LOCALE_LIST), new.as_bytes(), &Attributes::default())?;
-        system.change(&Command::new("locale-gen"))?;
+        system.run_change(&Command::new("locale-gen"))?;
         Ok(Outcome { changed: true, ..outcome }.with_diff(written.diff))
     }
 }

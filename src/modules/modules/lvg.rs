@@ -41,7 +41,7 @@ impl Module for Lvg {
                     format!("Refuse to remove non-empty volume group {name} without force=true");
                 return Err(ModuleError::new(message));
             }
-            system.change(&Command::new("vgremove").args(["--force", &name]))?;
+            system.run_change(&Command::new("vgremove").args(["--force", &name]))?;
             return Ok(Outcome::new(true));
         }
         let mut devices = Vec::new();
@@ -70,7 +70,7 @@ fn create_physical_volumes(
 ) -> Result<()> {
     let options = split_words(&arguments.value("pv_options"))?;
     for device in devices {
-        system.change(&Command::new("pvcreate").args(&options).args(["-f", device]))?;
+        system.run_change(&Command::new("pvcreate").args(&options).args(["-f", device]))?;
     }
     Ok(())
 }
@@ -80,7 +80,7 @@ fn create(name: &str, devices: &[String], arguments: &Arguments, system: &System
     let options = split_words(&arguments.value("vg_options"))?;
     let size = arguments.value("pesize");
     let command = Command::new("vgcreate").args(options).args(["-s", &size, name]).args(devices);
-    system.change(&command)?;
+    system.run_change(&command)?;
     Ok(true)
 }
 
@@ -112,11 +112,11 @@ fn set_devices(
     let removed = if arguments.flag("remove_extra_pvs") { removed } else { Vec::new() };
     if !added.is_empty() {
         create_physical_volumes(&added, arguments, system)?;
-        system.change(&Command::new("vgextend").args([name]).args(&added))?;
+        system.run_change(&Command::new("vgextend").args([name]).args(&added))?;
     }
     if !removed.is_empty() {
         let command = Command::new("vgreduce").args(["--force", name]).args(&removed);
-        system.change(&command)?;
+        system.run_change(&command)?;
     }
     let mut changed = !added.is_empty() || !removed.is_empty();
     if arguments.flag("pvresize") {
@@ -139,7 +139,7 @@ fn resize(device: &str, system: &System) -> Result<bool> {
     };
     let has_room = device_size.saturating_sub(start).saturating_sub(size) > extent;
     if has_room {
-        system.change(&Command::new("pvresize").args([device]))?;
+        system.run_change(&Command::new("pvresize").args([device]))?;
     }
     Ok(has_room)
 }
@@ -152,7 +152,7 @@ fn set_active(name: &str, is_wanted: bool, system: &System) -> Result<bool> {
     let changed = rows.iter().any(|row| is_active(row) != is_wanted);
     if changed {
         let option = if is_wanted { "y" } else { "n" };
-        system.change(&Command::new("vgchange").args(["--activate", option, name]))?;
+        system.run_change(&Command::new("vgchange").args(["--activate", option, name]))?;
     }
     Ok(changed)
 }

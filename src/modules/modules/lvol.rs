@@ -89,7 +89,7 @@ impl Module for Lvol {
                     format!("Sorry, no removal of logical volume {name} without force=true.");
                 return Err(ModuleError::new(message));
             }
-            system.change(&Command::new("lvremove").args(["--force", &target]))?;
+            system.run_change(&Command::new("lvremove").args(["--force", &target]))?;
             return Ok(Outcome::new(true));
         }
         let size = arguments.text("size").map(|size| Size::parse(&size)).transpose()?;
@@ -117,7 +117,7 @@ impl Module for Lvol {
             existing.get(2).is_some_and(|attributes| attributes.chars().nth(4) == Some('a'));
         if is_active != arguments.flag("active") {
             let option = if is_active { "-an" } else { "-ay" };
-            system.change(&Command::new("lvchange").args([option, &target]))?;
+            system.run_change(&Command::new("lvchange").args([option, &target]))?;
             changed = true;
         }
         // As in Ansible, `size` is the one before the change.
@@ -237,7 +237,7 @@ fn create_volume(
         }
     }
     args.extend(arguments.list("pvs"));
-    system.change(&Command::new("lvcreate").args(args)).map(drop)
+    system.run_change(&Command::new("lvcreate").args(args)).map(drop)
 }
 
 /// Grows or shrinks a volume. As in LVM, a size is rounded up to whole extents, and a percentage down.
@@ -291,7 +291,7 @@ fn resize_volume(
     args.extend(size.options());
     args.push(target.to_owned());
     args.extend(arguments.list("pvs").into_iter().filter(|_| verb == "lvextend"));
-    system.change(&Command::new(verb).args(args))?;
+    system.run_change(&Command::new(verb).args(args))?;
     Ok(true)
 }
 

@@ -40,7 +40,7 @@ impl Module for Modprobe {
                 }
                 _ => Command::new("modprobe").args(["-r", &name]),
             };
-            system.change(&command)?;
+            system.run_change(&command)?;
         }
         let changed = persist(&name, arguments, system)? || changed;
         let outcome = Outcome::new(changed).with("name", name).with("state", state);

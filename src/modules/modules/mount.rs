@@ -113,7 +113,7 @@ impl Mount {
                 };
                 let is_mounted = mounted_source(&mount_point).is_some();
                 if is_mounted {
-                    system.change(&Command::new("umount").args([&mount_point]))?;
+                    system.run_change(&Command::new("umount").args([&mount_point]))?;
                 }
                 // A folder that is not empty is kept.
                 let is_removed = state == "absent"
@@ -219,8 +219,8 @@ impl Fstab {
     fn apply(&self, mount_point: &str, system: &System) -> Result<()> {
         remount(self.mount_command(), mount_point, "defaults", system).or_else(|_| {
             // Some options cannot change while the file system is mounted, such as the version of NFS.
-            system.change(&Command::new("umount").args([mount_point]))?;
-            system.change(&self.mount_command().args([mount_point])).map(drop)
+            system.run_change(&Command::new("umount").args([mount_point]))?;
+            system.run_change(&self.mount_command().args([mount_point])).map(drop)
         })
     }
 
@@ -278,7 +278,7 @@ fn remount(mount: Command, mount_point: &str, options: &str, system: &System) ->
         "defaults" => "remount".to_owned(),
         options => format!("remount,{options}"),
     };
-    system.change(&mount.args(["-o", &options, mount_point])).map(drop)
+    system.run_change(&mount.args(["-o", &options, mount_point])).map(drop)
 }
 
 /// Adds the entry to `/etc/fstab`, and mounts it. Returns whether something has changed, and the backup of the file.
@@ -294,7 +294,7 @@ fn add_and_mount(
         system.make_folders(Path::new(&entry.mount_point), &Attributes::default())?;
     let is_mounted = mounted_source(&entry.mount_point).is_some();
     let done = match is_mounted {
-        false => system.change(&fstab.mount_command().args([&entry.mount_point])).map(drop),
+        false => system.run_change(&fstab.mount_command().args([&entry.mount_point])).map(drop),
         true if is_fstab_changed => fstab.apply(&entry.mount_point, system),
         true => Ok(()),
     };
@@ -322,7 +322,7 @@ fn mount_ephemeral(entry: &Entry, system: &mut System) -> Result<bool> {
             system.make_folders(Path::new(mount_point), &Attributes::default())?;
             let (kind, options) = (&entry.kind, &entry.options);
             let args = ["-t", kind, "-o", options, &entry.source, mount_point];
-            system.change(&Command::new("mount").args(args))?;
+            system.run_change(&Command::new("mount").args(args))?;
         }
     }
     Ok(true)

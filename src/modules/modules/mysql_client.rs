@@ -145,7 +145,7 @@ impl Client {
     }
 
     /// Runs statements one after the other until one fails. Does nothing in check mode.
-    pub fn change(&self, statements: &[String], system: &System) -> Result<()> {
+    pub fn run_change(&self, statements: &[String], system: &System) -> Result<()> {
         if system.check || statements.is_empty() {
             return Ok(());
         }

@@ -98,7 +98,7 @@ impl Module for MysqlDb {
         if system.check {
             return Ok(outcome);
         }
-        client.change(&statements, system)?;
+        client.run_change(&statements, system)?;
         let Some(target) = target else {
             return Ok(outcome.with("executed_commands", statements));
         };

@@ -124,7 +124,7 @@ fn native_hash(password: &str) -> String {
     format!("*{}", hex::encode_upper(twice))
 }
 
-/// Whether a text is the SHA-256 hash of a password. It begins with `$5$`, or with `$A$005$`, in which `005` is the
+/// Whether a string is the SHA-256 hash of a password. It begins with `$5$`, or with `$A$005$`, in which `005` is the
 /// number of rounds in thousands, in hex. The salt and the digest follow.
 fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
     let (rounds, rest) = match (hash.strip_prefix("$A$"), hash.strip_prefix("$5$")) {

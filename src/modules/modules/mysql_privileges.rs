@@ -160,7 +160,7 @@ pub fn collapse_to_all(privileges: &mut Privileges, known: &[Vec<String>]) {
     }
 }
 
-/// Splits a text at the first separator outside of quotes.
+/// Splits a string at the first separator outside of quotes.
 fn split_unquoted<'a>(text: &'a str, separator: &str) -> Option<(&'a str, &'a str)> {
     let mut quote = None;
     let (at, _) = text.char_indices().find(|(at, c)| {

@@ -76,7 +76,7 @@ impl Module for MysqlUser {
         let outcome = Outcome::new(false).with("user", user.clone());
         if arguments.value("state") == "absent" {
             let drop = |host: &String| format!("DROP USER {}@{}", quoted(&user), quoted(host));
-            client.change(&hosts.iter().map(drop).collect::<Vec<_>>(), system)?;
+            client.run_change(&hosts.iter().map(drop).collect::<Vec<_>>(), system)?;
             let message = if hosts.is_empty() { "User doesn't exist" } else { "User deleted" };
             return Ok(Outcome { changed: !hosts.is_empty(), ..outcome }.with("msg", message));
         }
@@ -108,7 +108,7 @@ impl Module for MysqlUser {
             done.extend(messages);
         }
         // These statements run last and in one connection: they may change the account with which the task logs in.
-        client.change(&statements, system)?;
+        client.run_change(&statements, system)?;
         let changed = !done.is_empty();
         let has_new_password = done.contains(&PASSWORD_UPDATED);
         let message = done.pop().unwrap_or("User unchanged");
@@ -284,7 +284,7 @@ impl Account<'_> {
                 self.is_root(),
             ));
         }
-        self.client.change(&statements, system)
+        self.client.run_change(&statements, system)
     }
 
     /// The statements that update everything except the privileges, each with its result message.
@@ -338,7 +338,7 @@ impl Account<'_> {
         let current = self.privileges(privileges, system)?;
         let statements =
             privilege_changes(&current, privileges, wanted.mode, &self.name(), self.is_root());
-        self.client.change(&statements, system)?;
+        self.client.run_change(&statements, system)?;
         // The account may already have had the same privileges by other names.
         let has_changed = !statements.is_empty()
             && (system.check || self.privileges(privileges, system)? != current);

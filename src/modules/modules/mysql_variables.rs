@@ -61,7 +61,7 @@ impl Module for MysqlVariables {
         // A dot separates the name of a component.
         let variable = name.split('.').map(identifier).collect::<Vec<_>>().join(".");
         let statement = format!("SET {} {variable} = {literal}", mode.to_uppercase());
-        client.change(std::slice::from_ref(&statement), system)?;
+        client.run_change(std::slice::from_ref(&statement), system)?;
         Ok(Outcome::new(true)
             .with("msg", format!("Variable change succeeded prev_value={running}"))
             .with("queries", vec![statement]))

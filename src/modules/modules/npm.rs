@@ -52,7 +52,7 @@ impl Module for Npm {
             }
         }
         if arguments.flag("ci") {
-            system.change(&npm_command(&["ci"], arguments))?;
+            system.run_change(&npm_command(&["ci"], arguments))?;
             return Ok(Outcome::new(true));
         }
         let name = arguments.text("name");
@@ -91,7 +91,7 @@ impl Module for Npm {
             _ => None,
         };
         if let Some(verb) = verb {
-            system.change(&npm_command(&[verb], arguments))?;
+            system.run_change(&npm_command(&[verb], arguments))?;
         }
         Ok(Outcome::new(verb.is_some()))
     }
@@ -175,7 +175,7 @@ impl Module for Gem {
                 "absent" => uninstall_command(&name, arguments)?,
                 _ => install_command(&name, version.as_deref(), arguments)?,
             };
-            system.change(&command)?;
+            system.run_change(&command)?;
         }
         let outcome = Outcome::new(changed).with("name", name).with("state", state);
         Ok(match version {

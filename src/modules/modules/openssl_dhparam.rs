@@ -37,7 +37,8 @@ impl Module for OpensslDhParam {
             // Uses `change` for its longer timeout, since large parameters take many minutes. It does nothing in check
             // mode.
             let command = Command::new("openssl").args(["dhparam", &size.to_string()]);
-            let output = system.change(&command).map_err(|error| error.with_package("openssl"))?;
+            let output =
+                system.run_change(&command).map_err(|error| error.with_package("openssl"))?;
             Some(output.stdout)
         };
         let outcome =

@@ -48,7 +48,7 @@ impl PackageManager<'_> {
         given.retain(|name| !name.is_empty());
         let state = arguments.value("state");
         let refreshed = match arguments.flag("update_cache") {
-            true => Some(system.change(&self.command(self.refresh))?),
+            true => Some(system.run_change(&self.command(self.refresh))?),
             false => None,
         };
         // To install or remove `*` would mean all packages.
@@ -58,7 +58,7 @@ impl PackageManager<'_> {
         if !upgrades_all {
             return self.change_packages(&names, &state, refreshed, system);
         }
-        let text = system.change(&self.command(self.upgrade))?.text();
+        let text = system.run_change(&self.command(self.upgrade))?.text();
         let changed = system.check || !self.is_unchanged(&text);
         if names.is_empty() {
             return Ok(Outcome::new(changed).with("stdout", text).with("packages", given));
@@ -111,7 +111,7 @@ impl PackageManager<'_> {
             (_, "latest") => self.update,
             _ => self.install,
         };
-        let output = system.change(&self.command(&[verb, &names_to_change].concat()))?;
+        let output = system.run_change(&self.command(&[verb, &names_to_change].concat()))?;
         let text = output.text();
         let changed = system.check || is_change_certain || !self.is_unchanged(&text);
         let done = if is_removal { "removed" } else { "installed" };

@@ -57,17 +57,17 @@ impl Module for Parted {
         match arguments.value("state").as_str() {
             "absent" if table.partition(number).is_some() => {
                 script = words(&["rm", &number.to_string()]);
-                disk.change(&script, arguments, system)?;
+                disk.run_change(&script, arguments, system)?;
             }
             "present" => {
                 script = partition_commands(&table, number, arguments);
-                disk.change(&script, arguments, system)?;
+                disk.run_change(&script, arguments, system)?;
                 // A new partition has neither a name nor flags.
                 if !script.is_empty() && !system.check {
                     table = disk.read(system)?;
                 }
                 let more = name_and_flag_commands(&table, number, arguments, system.check);
-                disk.change(&more, arguments, system)?;
+                disk.run_change(&more, arguments, system)?;
                 script.extend(more);
             }
             "absent" => {}
@@ -181,7 +181,7 @@ impl Disk {
     }
 
     /// Runs commands of parted, if there are any.
-    fn change(&self, script: &[String], arguments: &Arguments, system: &System) -> Result<()> {
+    fn run_change(&self, script: &[String], arguments: &Arguments, system: &System) -> Result<()> {
         if script.is_empty() || system.check {
             return Ok(());
         }
@@ -191,7 +191,7 @@ impl Disk {
         let align = if align == "undefined" { Vec::new() } else { words(&["-a", &align]) };
         let command = Command::new("parted").args(["-s"]).args(fix_option).args(["-m"]).args(align);
         let command = command.args([&self.device, "--"]).args(script);
-        system.change(&command).map(drop)
+        system.run_change(&command).map(drop)
     }
 }
 

@@ -66,7 +66,7 @@ impl Module for Pip {
                 arguments.flag("virtualenv_site_packages").then_some("--system-site-packages");
             let folder = folder.display().to_string();
             let command = Command::new(program).args(args).args(site).args([&folder]);
-            system.change(&command)?;
+            system.run_change(&command)?;
             changed = true;
         }
         let pip = find_pip(arguments, environment, system)?;
@@ -115,7 +115,7 @@ impl Module for Pip {
             }
             return Ok(Outcome::new(changed).with("cmd", words).with("name", result_names));
         }
-        let output = system.change(&command.umask(arguments.text("umask").as_deref()))?;
+        let output = system.run_change(&command.umask(arguments.text("umask").as_deref()))?;
         let text = output.text();
         changed |=
             ["Successfully installed", "Successfully uninstalled"].iter().any(|w| text.contains(w));

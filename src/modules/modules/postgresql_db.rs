@@ -67,7 +67,7 @@ impl Module for PostgresqlDb {
             (_, None) => creation_statements(&name, arguments)?,
             (_, Some(current)) => change_statements(&name, &current, arguments)?,
         };
-        client.change(&statements, system)?;
+        client.run_change(&statements, system)?;
         let outcome = Outcome { changed: !statements.is_empty(), ..outcome };
         Ok(outcome.with("executed_commands", statements))
     }
@@ -200,7 +200,7 @@ fn dump_or_restore(name: &str, arguments: &Arguments, system: &mut System) -> Re
     let output = match is_dump {
         true if format != Some("directory") => write_dump(&program, &target, system)?,
         false if is_compressed => read_dump(&program, &target, system)?,
-        _ => system.change(&program)?,
+        _ => system.run_change(&program)?,
     };
     let errors = output.error_text();
     let outcome = Outcome::new(true)

@@ -74,7 +74,7 @@ impl Module for PostgresqlExt {
                 statements.push(format!("COMMENT ON EXTENSION {extension} IS {}", quoted(&new)));
             }
         }
-        client.change(&statements, system)?;
+        client.run_change(&statements, system)?;
         let after = if statements.is_empty() { before.clone() } else { column(&installed()?, 0) };
         Ok(Outcome::new(!statements.is_empty())
             .with("db", database)

@@ -71,7 +71,7 @@ impl Module for PostgresqlUser {
                 "PUBLIC" => role.privilege_statements(PrivilegeChange::Grant, system)?,
                 _ => role.changes(system)?,
             };
-            client.change(&statements, system)?;
+            client.run_change(&statements, system)?;
             let outcome = outcome.with("queries", without_password(&statements));
             return Ok(Outcome { changed: !statements.is_empty(), ..outcome });
         }
@@ -80,9 +80,9 @@ impl Module for PostgresqlUser {
             return Ok(outcome.with("queries", Vec::<String>::new()));
         }
         let mut statements = role.privilege_statements(PrivilegeChange::Revoke, system)?;
-        client.change(&statements, system)?;
+        client.run_change(&statements, system)?;
         let drop = format!("DROP USER {}", identifier(&name));
-        let removed = client.change(std::slice::from_ref(&drop), system);
+        let removed = client.run_change(std::slice::from_ref(&drop), system);
         let is_removed = removed.is_ok();
         if let Err(error) = removed
             && arguments.flag("fail_on_user")

@@ -65,7 +65,7 @@ impl Module for RpmKey {
                 let file = folder.path().join("key");
                 fs::write(&file, content).map_err(ModuleError::io("cannot write", &file))?;
                 let file = file.display().to_string();
-                system.change(&Command::new("rpm").args(["--import", &file]))?;
+                system.run_change(&Command::new("rpm").args(["--import", &file]))?;
             }
             (true, None) => {
                 let message = "When importing a key, a valid file must be given";
@@ -73,7 +73,7 @@ impl Module for RpmKey {
             }
             (false, _) => {
                 let name = format!("gpg-pubkey-{id}");
-                system.change(&Command::new("rpm").args(["--erase", "--allmatches", &name]))?;
+                system.run_change(&Command::new("rpm").args(["--erase", "--allmatches", &name]))?;
             }
         }
         Ok(Outcome::new(true))

@@ -59,7 +59,7 @@ impl Module for Selinux {
                 // A running kernel cannot disable SELinux.
                 let mode = if state == "enforcing" { "1" } else { "0" };
                 if state != "disabled" || current == "enforcing" {
-                    system.change(&Command::new("setenforce").args([mode]))?;
+                    system.run_change(&Command::new("setenforce").args([mode]))?;
                     let shown = if state == "enforcing" { "enforcing" } else { "permissive" };
                     messages.push(format!("SELinux state changed from '{current}' to '{shown}'"));
                 }
@@ -117,7 +117,7 @@ fn set_kernel_parameter(is_on: bool, system: &System) -> Result<bool> {
     if changed {
         let other = if is_on { "selinux=0" } else { "selinux=1" };
         let args = [format!("--remove-args={other}"), format!("--args={wanted}")];
-        system.change(&Command::new("grubby").args(["--update-kernel=ALL"]).args(args))?;
+        system.run_change(&Command::new("grubby").args(["--update-kernel=ALL"]).args(args))?;
     }
     Ok(changed)
 }
@@ -148,7 +148,7 @@ impl Module for SelinuxPermissive {
         if changed {
             let verb = if is_wanted { "-a" } else { "-d" };
             let no_reload = arguments.flag("no_reload").then_some("-N");
-            system.change(&semanage(&[verb]).args(no_reload).args([&domain]))?;
+            system.run_change(&semanage(&[verb]).args(no_reload).args([&domain]))?;
         }
         let outcome = Outcome::new(changed).with("domain", domain).with("store", store);
         Ok(outcome.with("permissive", is_wanted))
@@ -195,7 +195,7 @@ impl Module for Seboolean {
         }
         if changed {
             let option = persistent.then_some("-P");
-            system.change(&Command::new("setsebool").args(option).args([&name, word]))?;
+            system.run_change(&Command::new("setsebool").args(option).args([&name, word]))?;
         }
         Ok(Outcome::new(changed)
             .with("name", name)
@@ -273,7 +273,7 @@ impl Module for Sefcontext {
             }
             args.extend((!arguments.flag("reload")).then_some("-N"));
             args.push(&target);
-            system.change(&Command::new("semanage").args(args))?;
+            system.run_change(&Command::new("semanage").args(args))?;
         }
         Ok(Outcome::new(verb.is_some())
             .with("target", target.clone())

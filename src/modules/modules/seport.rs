@@ -59,7 +59,7 @@ impl Module for Seport {
                 args.extend(["-t", &kind]);
             }
             args.push(port);
-            system.change(&Command::new("semanage").args(args))?;
+            system.run_change(&Command::new("semanage").args(args))?;
         }
         let outcome = Outcome::new(changed).with("ports", ports).with("proto", protocol);
         Ok(outcome.with("setype", kind).with("state", state))

@@ -98,10 +98,10 @@ fn run_init_script(
         if let Some(verb) = verb {
             // After this `stop`, the `restart` below starts the service.
             if verb == "restart" && !pause.is_zero() && !system.check {
-                system.change(&command("stop"))?;
+                system.run_change(&command("stop"))?;
                 std::thread::sleep(pause);
             }
-            system.change(&command(verb))?;
+            system.run_change(&command(verb))?;
             outcome.changed = true;
         }
         outcome = outcome.with("state", if state == "stopped" { "stopped" } else { "started" });
@@ -132,7 +132,7 @@ fn set_enabled(
             output.text().lines().any(|line| line.split('|').next().map(str::trim) == Some(name));
         if is_enabled != enabled {
             let verb = if enabled { "add" } else { "del" };
-            system.change(&Command::new("rc-update").args([verb, name, runlevel]))?;
+            system.run_change(&Command::new("rc-update").args([verb, name, runlevel]))?;
         }
         return Ok(is_enabled != enabled);
     }
@@ -143,11 +143,11 @@ fn set_enabled(
     }
     if system.which("update-rc.d").is_none() {
         let verb = if enabled { "on" } else { "off" };
-        system.change(&Command::new("chkconfig").args([name, verb]))?;
+        system.run_change(&Command::new("chkconfig").args([name, verb]))?;
         return Ok(true);
     }
     for verb in update_rc_verbs(enabled, !links.is_empty()) {
-        system.change(&Command::new("update-rc.d").args([name, *verb]))?;
+        system.run_change(&Command::new("update-rc.d").args([name, *verb]))?;
     }
     Ok(true)
 }

@@ -65,8 +65,8 @@ impl Module for Supervisorctl {
             let verb = if state == "present" { "add" } else { "remove" };
             let changed = is_listed != (state == "present");
             if changed {
-                system.change(&client.command(&["reread"]))?;
-                client.change(&[verb, &name], system)?;
+                system.run_change(&client.command(&["reread"]))?;
+                client.run_change(&[verb, &name], system)?;
             }
             return Ok(Outcome { changed, ..outcome });
         }
@@ -79,7 +79,7 @@ impl Module for Supervisorctl {
         let signal_command = ["signal", &signal[..]];
         let (verb, affected): (&[&str], Vec<&str>) = match state.as_str() {
             "restarted" => {
-                system.change(&client.command(&["update"]))?;
+                system.run_change(&client.command(&["update"]))?;
                 (&["restart"], processes.iter().map(|(process, _)| *process).collect())
             }
             "started" => {
@@ -96,7 +96,7 @@ impl Module for Supervisorctl {
             }
         };
         for process in &affected {
-            client.change(&[verb, &[*process]].concat(), system)?;
+            client.run_change(&[verb, &[*process]].concat(), system)?;
         }
         if affected.is_empty() {
             return Ok(outcome);
@@ -121,8 +121,8 @@ impl Client<'_> {
     }
 
     /// Runs a command that changes something. Old versions report errors only in the output, with exit code 0.
-    fn change(&self, args: &[&str], system: &System) -> Result<()> {
-        let output = system.change(&self.command(args))?;
+    fn run_change(&self, args: &[&str], system: &System) -> Result<()> {
+        let output = system.run_change(&self.command(args))?;
         let text = output.text();
         match text.contains("ERROR") {
             true => Err(ModuleError::new(text.trim())),

@@ -59,7 +59,7 @@ impl Module for Sysctl {
             if sets_value {
                 let ignored = arguments.flag("ignoreerrors").then_some("-e");
                 let setting = format!("{name}={value}");
-                system.change(&Command::new("sysctl").args(ignored).args(["-w", &setting]))?;
+                system.run_change(&Command::new("sysctl").args(ignored).args(["-w", &setting]))?;
             }
             // Without `sysctl_set`, the reload below sets the value.
             changed = true;
@@ -67,7 +67,7 @@ impl Module for Sysctl {
         if changed && arguments.flag("reload") {
             let ignored = arguments.flag("ignoreerrors").then_some("-e");
             let path = path.display().to_string();
-            system.change(&Command::new("sysctl").args(ignored).args(["-p", &path]))?;
+            system.run_change(&Command::new("sysctl").args(ignored).args(["-p", &path]))?;
         }
         Ok(Outcome::new(changed))
     }

@@ -43,10 +43,10 @@ impl Module for Systemd {
             if arguments.flag("user") { "user".to_owned() } else { arguments.value("scope") };
         let systemctl = Systemctl { scope };
         if arguments.flag("daemon_reload") {
-            system.change(&systemctl.command(&["daemon-reload"]))?;
+            system.run_change(&systemctl.command(&["daemon-reload"]))?;
         }
         if arguments.flag("daemon_reexec") {
-            system.change(&systemctl.command(&["daemon-reexec"]))?;
+            system.run_change(&systemctl.command(&["daemon-reexec"]))?;
         }
         let Some(name) = arguments.text("name") else { return Ok(Outcome::new(false)) };
         let wanted = WantedState {
@@ -117,7 +117,7 @@ impl Systemctl {
             };
             if masked != is_masked {
                 let verb = if masked { "mask" } else { "unmask" };
-                system.change(&self.command(&[verb, "--", &unit]))?;
+                system.run_change(&self.command(&[verb, "--", &unit]))?;
                 changed = true;
             }
         }
@@ -146,7 +146,7 @@ impl Systemctl {
                 let mut args = vec![verb];
                 args.extend(wanted.force.then_some("--force"));
                 args.extend(["--", &unit]);
-                system.change(&self.command(&args))?;
+                system.run_change(&self.command(&args))?;
                 changed = true;
             }
             outcome = outcome.with("enabled", enabled);
@@ -169,7 +169,7 @@ impl Systemctl {
                 let mut args = vec![verb];
                 args.extend(wanted.no_block.then_some("--no-block"));
                 args.extend(["--", &unit]);
-                let done = system.change(&self.command(&args));
+                let done = system.run_change(&self.command(&args));
                 done.map_err(|error| {
                     ModuleError::new(format!("Unable to {verb} service {name}: {error}"))
                 })?;

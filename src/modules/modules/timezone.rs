@@ -51,7 +51,7 @@ impl Module for Timezone {
             let is_local = shown.text().contains("=yes");
             if is_local != (clock == "local") {
                 let word = if is_local { "0" } else { "1" };
-                system.change(&Command::new("timedatectl").args(["set-local-rtc", word]))?;
+                system.run_change(&Command::new("timedatectl").args(["set-local-rtc", word]))?;
                 changed = true;
             }
         }

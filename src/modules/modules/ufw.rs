@@ -94,7 +94,7 @@ impl Module for Ufw {
         for call in &calls {
             match system.check {
                 true => changed |= would_change(call, &before, system)?,
-                false => drop(system.change(&Command::new("ufw").args(call))?),
+                false => drop(system.run_change(&Command::new("ufw").args(call))?),
             }
         }
         let after = status_and_rules(system)?;

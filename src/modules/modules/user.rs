@@ -82,7 +82,7 @@ impl Module for User {
                 return Ok(outcome);
             }
             let has_userdel = system.which("userdel").is_some();
-            system.change(&delete_command(&name, arguments, has_userdel))?;
+            system.run_change(&delete_command(&name, arguments, has_userdel))?;
             let outcome = outcome.with("force", arguments.flag("force"));
             let outcome = outcome.with("remove", arguments.flag("remove"));
             return Ok(Outcome { changed: true, ..outcome });
@@ -204,7 +204,7 @@ fn add(name: &str, arguments: &Arguments, system: &mut System) -> Result<bool> {
     args.extend(arguments.flag("system").then(|| "-r".to_owned()));
     args.extend(setting("UID_MIN"));
     args.extend(setting("UID_MAX"));
-    system.change(&Command::new("useradd").args(&args).args([name]))?;
+    system.run_change(&Command::new("useradd").args(&args).args([name]))?;
     set_first_password(name, arguments, system)
 }
 
@@ -234,7 +234,7 @@ fn add_with_libuser(
         .args(option("-d", arguments.text("home")))
         .args(option("-s", arguments.text("shell")))
         .args([name]);
-    system.change(&command).map_err(|error| error.with_package("libuser"))?;
+    system.run_change(&command).map_err(|error| error.with_package("libuser"))?;
     // `luseradd` has no options for these.
     let mut args = option("-G", Some(groups.join(",")).filter(|groups| !groups.is_empty()));
     args.extend(option("-e", arguments.text("expires").and_then(|seconds| expiry(&seconds))));
@@ -247,7 +247,7 @@ fn set_first_password(name: &str, arguments: &Arguments, system: &System) -> Res
     if let Some(password) = arguments.text("password") {
         set_password(name, &password, system)?;
         if arguments.flag("password_lock") {
-            system.change(&Command::new("usermod").args(["-L", name]))?;
+            system.run_change(&Command::new("usermod").args(["-L", name]))?;
         }
     }
     Ok(true)
@@ -266,9 +266,9 @@ fn add_with_busybox(name: &str, arguments: &Arguments, system: &mut System) -> R
     }
     args.extend((!arguments.flag("create_home")).then(|| "-H".to_owned()));
     args.extend(arguments.flag("system").then(|| "-S".to_owned()));
-    system.change(&Command::new("adduser").args(&args).args([name]))?;
+    system.run_change(&Command::new("adduser").args(&args).args([name]))?;
     for group in supplementary_groups(arguments) {
-        system.change(&Command::new("addgroup").args([name, &group]))?;
+        system.run_change(&Command::new("addgroup").args([name, &group]))?;
     }
     if let Some(password) = arguments.text("password") {
         let lock_prefix = if arguments.flag("password_lock") { "!" } else { "" };
@@ -299,7 +299,7 @@ fn modify(account: &Account, arguments: &Arguments, system: &mut System) -> Resu
             Some(_) => args.extend(groups.options()),
             None => {
                 for command in groups.busybox_commands(&account.name) {
-                    system.change(&command)?;
+                    system.run_change(&command)?;
                 }
                 has_new_groups = true;
             }
@@ -343,7 +343,7 @@ fn modify(account: &Account, arguments: &Arguments, system: &mut System) -> Resu
             None if !lock && shadow.as_deref() == Some("!") => return Ok(changed),
             None => Command::new("passwd").args([if lock { "-l" } else { "-u" }]),
         };
-        system.change(&command.args([&account.name]))?;
+        system.run_change(&command.args([&account.name]))?;
         changed = true;
     }
     Ok(changed)

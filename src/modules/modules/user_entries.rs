@@ -36,7 +36,7 @@ pub fn change_account(name: &str, options: &[String], system: &mut System) -> Re
         return system.write(path, edited.as_bytes(), &Attributes::default()).map(drop);
     }
     let command = Command::new("usermod").args(options).args([name]);
-    system.change(&command).map(drop).map_err(|error| error.with_package("shadow"))
+    system.run_change(&command).map(drop).map_err(|error| error.with_package("shadow"))
 }
 
 /// The fields of `/etc/passwd` that these options of `usermod` change, as zero-based indexes with new values. `None` if
@@ -88,7 +88,7 @@ pub fn set_password_age(name: &str, arguments: &Arguments, system: &System) -> R
     }
     if !args.is_empty() {
         let command = Command::new("chage").args(&args).args([name]);
-        system.change(&command).map_err(|error| error.with_package("shadow"))?;
+        system.run_change(&command).map_err(|error| error.with_package("shadow"))?;
     }
     Ok(!args.is_empty())
 }
@@ -97,7 +97,7 @@ pub fn set_password_age(name: &str, arguments: &Arguments, system: &System) -> R
 /// a process.
 pub fn set_password(name: &str, hash: &str, system: &System) -> Result<()> {
     let line = format!("{name}:{hash}\n");
-    system.change(&Command::new("chpasswd").args(["-e"]).stdin(line)).map(drop)
+    system.run_change(&Command::new("chpasswd").args(["-e"]).stdin(line)).map(drop)
 }
 
 /// Fields of `/etc/shadow`, counted from 0.

@@ -17,10 +17,10 @@ pub fn make_home(account: &Account, arguments: &Arguments, system: &mut System) 
     system.make_folders(path, &Attributes::default())?;
     let skeleton = arguments.text("skeleton").unwrap_or_else(|| "/etc/skel".to_owned());
     if Path::new(&skeleton).is_dir() {
-        system.change(&Command::new("cp").args(["-RP", &format!("{skeleton}/."), &home]))?;
+        system.run_change(&Command::new("cp").args(["-RP", &format!("{skeleton}/."), &home]))?;
     }
     let owner = format!("{}:{}", account.uid, account.gid);
-    system.change(&Command::new("chown").args(["-Rh", &owner, &home]))?;
+    system.run_change(&Command::new("chown").args(["-Rh", &owner, &home]))?;
     let defaults = system.read(Path::new("/etc/login.defs"))?.unwrap_or_default();
     let mode = home_mode(&String::from_utf8_lossy(&defaults));
     system.set_attributes(
@@ -96,7 +96,7 @@ pub fn make_ssh_key(
             Some(phrase) => with_passphrase(command, &phrase, folder.path(), system)?,
             None => command.args(["-N", ""]),
         };
-        system.change(&command.args(bits).args(["-C", &comment]))?;
+        system.run_change(&command.args(bits).args(["-C", &comment]))?;
         system.set_attributes(&path, &owned)?;
         system.set_attributes(&public, &owned)?;
     }

@@ -8,10 +8,10 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Waits until a port is open, a file exists, or a file or the data of a port contains a text.
+/// Waits until a port is open, a file exists, or a file or the data of a port contains a string.
 pub struct WaitFor;
 
-/// Maximum number of bytes from a port, or from a file at once, that are searched for a text.
+/// Maximum number of bytes from a port, or from a file at once, that are searched for a string.
 const MAX_READ: usize = 16 * 1024 * 1024;
 /// The overlap in bytes between consecutive chunks of a file. Longer matches may not be found.
 const OVERLAP: usize = 64 * 1024;

@@ -197,7 +197,7 @@ pub fn parse_time(text: &str, name: &str, now: Timestamp) -> Result<Timestamp> {
     time.ok_or_else(message)
 }
 
-/// The seconds in a text such as `1w2d3h4m5s`.
+/// The seconds in a string such as `1w2d3h4m5s`.
 fn seconds_in(text: &str) -> Option<i64> {
     let (mut seconds, mut rest) = (0_i64, text);
     loop {

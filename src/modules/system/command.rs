@@ -162,7 +162,7 @@ impl System {
     ///
     /// # Errors
     /// As [`Self::query`], or the exit code is not 0. This error contains the output.
-    pub fn change(&self, command: &Command) -> Result<Output> {
+    pub fn run_change(&self, command: &Command) -> Result<Output> {
         if self.check {
             return Ok(Output::default());
         }

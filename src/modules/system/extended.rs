@@ -61,7 +61,11 @@ impl System {
         };
         let wanted = context.applied(&current, &policy.unwrap_or_default());
         if wanted != current {
-            self.change(&Command::new("chcon").args(["-h", &wanted, &path.display().to_string()]))?;
+            self.run_change(&Command::new("chcon").args([
+                "-h",
+                &wanted,
+                &path.display().to_string(),
+            ]))?;
         }
         Ok(wanted != current)
     }
@@ -105,7 +109,7 @@ impl System {
         let options = flag_options(&current, wanted);
         if !options.is_empty() {
             let shown = path.display().to_string();
-            self.change(&Command::new("chattr").args(&options).args([&shown]))?;
+            self.run_change(&Command::new("chattr").args(&options).args([&shown]))?;
         }
         Ok(!options.is_empty())
     }

@@ -214,7 +214,7 @@ impl<'a> Loader<'a> {
         for entry in entries.flatten() {
             let path = entry.path();
             let Some(name) = module_name(&path) else { continue };
-            // Compiled programs are not text, and need no Python library, so an empty text stands for them.
+            // Compiled programs are not text, and need no Python library, so an empty string stands for them.
             let text = std::fs::read_to_string(&path).unwrap_or_default();
             let (name, reason) = (name.to_owned(), unsupported_reason(name, &text));
             if reason.is_some() && is_supported(&name) {
@@ -225,7 +225,7 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// Renders a text that must be known before the run. Templates can use `vars`, the last of which have priority, and the
+    /// Renders a string that must be known before the run. Templates can use `vars`, the last of which have priority, and the
     /// variables of `-e`.
     fn render_early(&self, text: &str, vars: &[&Vars]) -> Result<String, String> {
         if !is_template(text) {

@@ -10,7 +10,7 @@ use crate::{Action, Dialect, Loop, SourceLocation, Task};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
-/// Keys whose texts are expressions without braces.
+/// Keys whose strings are expressions without braces.
 const CONDITIONS: &[&str] = &["changed_when", "failed_when", "that", "until", "when"];
 
 /// The `with_*` lookups that iterate over values, as opposed to file names, for example.
@@ -43,7 +43,7 @@ const FILE_ARGUMENTS: &[&str] = &[
 ];
 
 impl Loader<'_> {
-    /// Records tests that are used as filters. `is_code`: texts are expressions without braces.
+    /// Records tests that are used as filters. `is_code`: strings are expressions without braces.
     pub(super) fn find_old_filters(&mut self, node: &Node, is_code: bool) {
         match &node.yaml {
             Yaml::Scalar(value) => {

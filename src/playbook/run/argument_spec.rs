@@ -88,8 +88,8 @@ fn validate_options(spec: &Fields, values: &Fields, path: &str) -> Vec<String> {
 /// All errors in the value of one option.
 fn validate_option(name: &str, option: &Value, value: &Value, path: &str) -> Vec<String> {
     let at = if path.is_empty() { String::new() } else { format!(" found in '{path}'") };
-    let word = |key: &str| option.get(key).map(text_of);
-    let kind = word("type").unwrap_or_else(|| "str".to_owned());
+    let spec_field = |key: &str| option.get(key).map(text_of);
+    let kind = spec_field("type").unwrap_or_else(|| "str".to_owned());
     if !is_convertible(value, &kind) {
         let found = type_name(value);
         return vec![format!(
@@ -111,7 +111,7 @@ fn validate_option(name: &str, option: &Value, value: &Value, path: &str) -> Vec
             ));
         }
     }
-    if let Some(elements) = word("elements").filter(|_| kind == "list") {
+    if let Some(elements) = spec_field("elements").filter(|_| kind == "list") {
         for item in items.iter().filter(|item| !is_convertible(item, &elements)) {
             let found = type_name(item);
             errors.push(format!(
@@ -132,7 +132,7 @@ fn is_text(kind: &str) -> bool {
     matches!(kind, "str" | "path")
 }
 
-/// Whether the value can be converted to a type of Ansible's arguments. Any value can become a text.
+/// Whether the value can be converted to a type of Ansible's arguments. Any value can become a string.
 fn is_convertible(value: &Value, kind: &str) -> bool {
     let text = text_of(value);
     let number = || text.trim().parse::<f64>().ok();

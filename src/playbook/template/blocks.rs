@@ -4,7 +4,7 @@ use minijinja::value::ValueKind;
 use minijinja::{Environment, Error, Value};
 use std::ops::Range;
 
-/// The function that returns the items of a text or an iterator as a list.
+/// The function that returns the items of a string or an iterator as a list.
 const ITEMS: &str = "__mesoform_items";
 
 /// The opening and closing delimiters of blocks, variables and comments.
@@ -81,7 +81,7 @@ pub fn with_brackets(block: &str) -> Option<String> {
     is_list.then(|| with_call(block, "", value))
 }
 
-/// Lets a loop run over a list. minijinja does not know the length of texts and of some iterators, so their loops would
+/// Lets a loop run over a list. minijinja does not know the length of strings and of some iterators, so their loops would
 /// have no `loop.last`, `loop.length` and `loop.revindex`.
 pub fn with_known_length(block: &str) -> Option<String> {
     let items = items_of_loop(block).filter(|_| statement(block) == "for")?;

@@ -61,7 +61,7 @@ impl ScopeData {
             && let Some((inner @ Json::String(_), true)) = self.raw(expression.unwrap_or(text))
         {
             return self.part_holds(inner, depth + 1).map_err(|error| match error {
-                // As an expression, a text such as `yes` is the name of a variable.
+                // As an expression, a string such as `yes` is the name of a variable.
                 EvalError::Undefined(cause) if to_bool(inner).is_some() => {
                     EvalError::Undefined(format!("{cause}; write '{text} | bool'"))
                 }
@@ -124,7 +124,7 @@ impl ScopeData {
     }
 }
 
-/// Whether a text is a number, or a variable with its attributes. Evaluating it cannot call functions.
+/// Whether a string is a number, or a variable with its attributes. Evaluating it cannot call functions.
 pub fn is_plain(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '.')
 }
@@ -145,7 +145,7 @@ fn literal(value: &Json) -> String {
     }
 }
 
-/// Escapes a text for use inside a string literal.
+/// Escapes a string for use inside a string literal.
 fn escaped(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {

@@ -45,7 +45,7 @@ fn build(dialect: Dialect) -> Environment<'static> {
     environment
 }
 
-/// Prints null as an empty text, and other values as Python prints them.
+/// Prints null as an empty string, and other values as Python prints them.
 fn format(out: &mut Output<'_>, state: &mut State<'_, '_>, value: &Value) -> Result<(), Error> {
     let value = match value.kind() {
         ValueKind::None => return Ok(()),
@@ -78,8 +78,8 @@ struct Printed {
     last: Option<(Value, String)>,
 }
 
-/// The value of a rendered text. As in Ansible, a text with only one value keeps its type, also if this value is within
-/// blocks: `{% if a %}{{ b }}{% endif %}`. A text without any content is null.
+/// The value of a rendered text. As in Ansible, a string with only one value keeps its type, also if this value is within
+/// blocks: `{% if a %}{{ b }}{% endif %}`. A string without any content is null.
 pub fn value_of(rendered: &Captured<'_>) -> Value {
     let text = rendered.output();
     match rendered.state().get_extension::<Printed>() {

@@ -117,7 +117,7 @@ fn no_separator() -> Error {
     failed("empty separator".to_owned())
 }
 
-/// `split(sep, maxsplit)` and `rsplit(sep, maxsplit)`. Without a separator, a text is split into its words.
+/// `split(sep, maxsplit)` and `rsplit(sep, maxsplit)`. Without a separator, a string is split into its words.
 fn split(text: &str, is_from_right: bool, args: &[Value]) -> Result<Value, Error> {
     let (separator, max_splits, named): (Option<String>, Option<i64>, Kwargs) = from_args(args)?;
     let separator = separator.or(named.get::<Option<String>>("sep")?);
@@ -159,7 +159,7 @@ fn words(text: &str, max_splits: usize, is_from_right: bool) -> Vec<&str> {
     parts
 }
 
-/// Pads a text to a width, with spaces or another fill character.
+/// Pads a string to a width, with spaces or another fill character.
 fn padded(text: &str, name: &str, args: &[Value]) -> Result<String, Error> {
     let (width, fill): (i64, Option<String>) = from_args(args)?;
     let width = usize::try_from(width).unwrap_or(0);
@@ -178,7 +178,7 @@ fn padded(text: &str, name: &str, args: &[Value]) -> Result<String, Error> {
     })
 }
 
-/// Centers a text in `width` characters, padded with `fill`.
+/// Centers a string in `width` characters, padded with `fill`.
 pub fn centered(text: &str, width: usize, fill: &str) -> String {
     let missing = width.min(MAX_WIDTH).saturating_sub(text.chars().count());
     // As in Python, if the padding is odd, the left side gets the extra character only if the width is odd, too.

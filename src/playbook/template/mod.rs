@@ -72,7 +72,7 @@ pub fn lookup(scope: &Arc<Scope>, name: &str, terms: Vec<Value>) -> Result<Vec<V
     lookups::evaluate(scope, name, terms, Map::new())
 }
 
-/// Whether a text contains templates.
+/// Whether a string contains templates.
 pub fn is_template(text: &str) -> bool {
     text.contains("{{") || text.contains("{%") || text.contains("{#")
 }

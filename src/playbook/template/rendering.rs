@@ -160,7 +160,7 @@ mod tests {
         }
         let context = TaskContext { answers: Arc::new(answers), ..TaskContext::default() };
         let scope = Scope::new(vec![Layer::template(&vars)], context);
-        // Runs have an even larger stack.
+        // The threads that run playbooks have an even larger stack.
         let thread = std::thread::Builder::new().stack_size(64 << 20);
         std::thread::scope(|threads| {
             thread.spawn_scoped(threads, || scope.expression(code)).unwrap().join().unwrap()
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn items_can_lead_to_many_others() {
+    fn long_chain_of_references_is_not_a_cycle() {
         let item = |at: i32| match at {
             0 => json!({ "id": 0 }),
             _ => json!({ "id": format!("{{{{ hostvars.x.v{}.id + 1 }}}}", at - 1) }),

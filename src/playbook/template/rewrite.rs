@@ -25,12 +25,12 @@ pub fn expression(source: &str) -> String {
     if needs_changes(source) { code(source) } else { source.to_owned() }
 }
 
-/// Rewrites the code in a text with templates.
+/// Rewrites the code in a string with templates.
 pub fn template(source: &str, delimiters: Delimiters<'_>) -> String {
     if needs_changes(source) { map_code(source, delimiters, code) } else { source.to_owned() }
 }
 
-/// Replaces the code in a text with templates by the result of `change`.
+/// Replaces the code in a string with templates by the result of `change`.
 pub fn map_code(
     source: &str,
     delimiters: Delimiters<'_>,

@@ -1,4 +1,4 @@
-//! The variables that a template sees, and how its texts are rendered.
+//! The variables that a template sees, and how its strings are rendered.
 
 use super::blocks::Delimiters;
 use super::cache::{Cache, Caches};
@@ -32,12 +32,12 @@ pub struct Layer {
 }
 
 impl Layer {
-    /// Variables whose texts are rendered.
+    /// Variables whose strings are rendered.
     pub fn template(vars: &Arc<Map<String, Json>>) -> Self {
         Self { vars: Arc::clone(vars), is_template: true }
     }
 
-    /// Variables whose texts are never rendered.
+    /// Variables whose strings are never rendered.
     pub fn plain(vars: &Arc<Map<String, Json>>) -> Self {
         Self { vars: Arc::clone(vars), is_template: false }
     }
@@ -178,7 +178,7 @@ impl ScopeData {
             .checked(self.variable(name).ok_or_else(undefined).and_then(|value| to_json(&value)))
     }
 
-    /// Renders all texts in a value. Arguments that are `omit` are left out.
+    /// Renders all strings in a value. Arguments that are `omit` are left out.
     ///
     /// # Errors
     /// A template is invalid, or uses an undefined variable.
@@ -257,7 +257,7 @@ impl ScopeData {
         Ok(options.with_newlines(rendered))
     }
 
-    /// A text as a value: one expression keeps its type.
+    /// A string as a value: one expression keeps its type.
     fn evaluate_text(self: &Arc<Self>, text: &str) -> Result<Value, Error> {
         if let Some(expression) = source::single_expression(text) {
             let value = self.evaluate_expression(&source::escaped_code(expression))?;
@@ -350,7 +350,7 @@ impl ScopeData {
         Some(value)
     }
 
-    /// A value whose texts are rendered on access.
+    /// A value whose strings are rendered on access.
     pub(super) fn lazy(self: &Arc<Self>, json: &Json) -> Value {
         let rendering = &self.rendering;
         match json {

@@ -39,7 +39,7 @@ pub fn with_last_newlines(rendered: &str, template: &str) -> String {
     format!("{rendered}{}", "\n".repeat(missing))
 }
 
-/// The expression in a text that has nothing else: `{{ a.b }}`.
+/// The expression in a string that has nothing else: `{{ a.b }}`.
 pub fn single_expression(text: &str) -> Option<&str> {
     let inner = text.strip_prefix("{{")?;
     let end = end_of_expression(inner, "}}")?;

@@ -9,7 +9,7 @@ pub const FUNCTION: &str = "__mesoform_difference";
 /// Templates without any of these words do not subtract times.
 const TIME_MARKERS: &[&str] = &[".days", ".seconds", "now(", "to_datetime", "total_seconds"];
 
-/// Rewrites the subtractions in a text with templates.
+/// Rewrites the subtractions in a string with templates.
 pub fn rewrite_template(source: String, delimiters: Delimiters<'_>) -> String {
     match has_times(&source) {
         // The code can begin with the whitespace control character of `{{-`.

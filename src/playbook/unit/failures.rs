@@ -44,7 +44,7 @@ fn errors_are_cleared_for_the_hosts_that_the_play_has_selected() {
     assert_eq!(site.run("a\nb\n").plain().text(), expected);
 }
 
-/// The handlers of failed hosts may need files of the operator's machine.
+/// The handler uses `lookup('file')`: a failed host must still get files from the operator's machine.
 #[test]
 fn failed_hosts_run_their_handlers_if_forced() {
     let site = Site::with_handlers(

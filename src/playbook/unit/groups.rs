@@ -8,7 +8,7 @@ fn play(hosts: &str, tasks: &str) -> String {
     format!("- hosts: '{hosts}'\n  gather_facts: no\n  tasks:\n{tasks}")
 }
 
-/// A task that shows a text.
+/// A task that shows a string.
 fn see(name: &str, text: &str) -> String {
     format!("  - {{name: {name}, debug: {{msg: \"{text}\"}}}}\n")
 }

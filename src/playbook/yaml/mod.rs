@@ -13,9 +13,9 @@ use mesoform_yaml::{Duplicate, Position};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The key that marks a text which is never rendered.
+/// The key that marks a string which is never rendered.
 pub const UNSAFE: &str = mesoform_inventory::UNSAFE;
-/// The key that marks a text which Ansible Vault has encrypted.
+/// The key that marks a string which Ansible Vault has encrypted.
 pub const VAULT: &str = mesoform_inventory::vault::VAULT;
 
 /// A document that is not empty.

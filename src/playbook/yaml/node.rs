@@ -14,7 +14,7 @@ pub struct Node {
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Yaml {
-    /// A text, number, boolean or null; also a text with a tag such as `!unsafe`.
+    /// A string, number, boolean or null; also a string with a tag such as `!unsafe`.
     Scalar(Value),
     List(Vec<Node>),
     Map(Vec<Entry>),
@@ -46,7 +46,7 @@ impl Node {
         Self { location: SourceLocation::new(file, node.at.line, node.at.column), yaml }
     }
 
-    /// Replaces encrypted texts by what `decrypt` returns. `None`: the text stays encrypted.
+    /// Replaces encrypted strings by what `decrypt` returns. `None`: the text stays encrypted.
     pub fn decrypt(&mut self, decrypt: &dyn Fn(&str) -> Option<String>) {
         match &mut self.yaml {
             Yaml::Scalar(value) => {

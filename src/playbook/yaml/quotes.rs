@@ -41,7 +41,7 @@ pub fn is_printable(c: char) -> bool {
         && !matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}')
 }
 
-/// Whether a text has characters that would end it early without quotes, or make it a list, a comment and so on.
+/// Whether a string has characters that would end it early without quotes, or make it a list, a comment and so on.
 fn has_indicators(chars: &[char], is_in_flow: bool) -> bool {
     let is_blank = |c: Option<&char>| c.is_none_or(|c| matches!(c, ' ' | '\n'));
     let is_indicator = |(at, c): (usize, &char)| {

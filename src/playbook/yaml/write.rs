@@ -154,9 +154,9 @@ impl Writer {
         }
     }
 
-    /// Writes a text, which may be wrapped unless it is a key.
+    /// Writes a string, which may be wrapped unless it is a key.
     fn text(&mut self, text: &str, indent: usize, is_key: bool) {
-        // PyYAML writes the keys true and false without quotes, since they are booleans. In JSON, all keys are texts.
+        // PyYAML writes the keys true and false without quotes, since they are booleans. In JSON, all keys are strings.
         let quotes = match is_key && matches!(text, "true" | "false") {
             true => Quotes::None,
             false => Quotes::of(text, self.flow_depth > 0, is_key),

@@ -67,7 +67,7 @@ impl AccountOrders {
 
     /// Fails if the provider would delete the new machine at once.
     pub fn check_end(order: &Order) -> Result<(), FleetError> {
-        match order.device.ends {
+        match order.device.terminate_at {
             Some(end) if end <= Timestamp::now() => {
                 Err(FleetError::Ended { host: order.host.clone(), end })
             }

@@ -111,7 +111,7 @@ pub(super) mod tests {
             plan: String::new(),
             location: String::new(),
             created: None,
-            ends: None,
+            terminate_at: None,
             labels: Labels { host: host.to_owned(), ..Labels::default() },
             tags: Vec::new(),
         }

@@ -52,7 +52,7 @@ mod tests {
             keys: Vec::new(),
             user_data: String::new(),
             purchase: Purchase::OnDemand,
-            ends: None,
+            terminate_at: None,
         };
         let unconfirmed_order = since.map(|time| time.parse().unwrap());
         let state = FleetState { id: ID.to_owned(), unconfirmed_order, order_ids: None };

@@ -1,11 +1,11 @@
 //! The Hetzner Cloud API, version 1.
 
-mod cures;
 mod keys;
 mod read;
+mod remedies;
 mod write;
 
-pub(crate) use cures::CURES;
+pub(crate) use remedies::REMEDIES;
 
 use crate::http::Call;
 use crate::{
@@ -69,8 +69,8 @@ impl Hetzner {
         let response = self.client.call(Call::post(&path, body)).await?;
         let Some(cause) = self.wait_for_action(&response["action"]).await? else { return Ok(()) };
         let (service, request) = (self.client.service(), format!("POST {path}"));
-        let cure = self.client.cure(&cause);
-        Err(ProviderError::Failed { service, request, cause, cure })
+        let remedy = self.client.remedy(&cause);
+        Err(ProviderError::Failed { service, request, cause, remedy })
     }
 
     /// Waits until an action has ended. Returns the cause if it failed.
@@ -164,8 +164,8 @@ impl Provider for Hetzner {
                 return Ok(());
             }
             let (service, cause) = (self.client.service(), causes.join("; "));
-            let cure = self.client.cure(&cause).or(Some(DELETE_INCOMPLETE));
-            Err(ProviderError::NotCreated { service, cause, cure })
+            let remedy = self.client.remedy(&cause).or(Some(DELETE_INCOMPLETE));
+            Err(ProviderError::NotCreated { service, cause, remedy })
         })
     }
 

@@ -34,7 +34,7 @@ pub(super) fn device(value: &Value) -> Option<Device> {
         plan: name(&value["server_type"]),
         location: name(location),
         created: value["created"].as_str().and_then(|time| time.parse().ok()),
-        ends: None,
+        terminate_at: None,
         labels,
         tags,
     })

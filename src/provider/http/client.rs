@@ -1,5 +1,5 @@
 use super::cause::{cause, is_from_api};
-use super::cure::{self, Cures};
+use super::remedy::{self, Remedies};
 use super::retries::{AttemptFailure, Retries};
 use crate::ProviderError;
 use jiff::Timestamp;
@@ -26,7 +26,7 @@ pub struct Endpoint {
     pub token: Secret,
     /// The environment variable for the token, for messages.
     pub variable: &'static str,
-    pub cures: Cures,
+    pub remedies: Remedies,
 }
 
 /// A client for one provider's API.
@@ -132,19 +132,19 @@ impl Client {
 
     /// Converts an error that came after the provider had accepted other machines of the same order.
     pub(crate) fn incomplete(&self, error: ProviderError) -> ProviderError {
-        let (cause, cure) = match error {
+        let (cause, remedy) = match error {
             ProviderError::Lost { .. } => return error,
-            ProviderError::Refused { status, cause, cure, .. } => {
-                (format!("{cause} (HTTP {status})"), cure)
+            ProviderError::Refused { status, cause, remedy, .. } => {
+                (format!("{cause} (HTTP {status})"), remedy)
             }
             error => (error.to_string(), None),
         };
-        ProviderError::NotCreated { service: self.service(), cause, cure }
+        ProviderError::NotCreated { service: self.service(), cause, remedy }
     }
 
     /// What the operator can do about an error that the provider reports after it has accepted a request.
-    pub(crate) fn cure(&self, cause: &str) -> Option<&'static str> {
-        cure::for_cause(self.endpoint.cures, cause)
+    pub(crate) fn remedy(&self, cause: &str) -> Option<&'static str> {
+        remedy::for_cause(self.endpoint.remedies, cause)
     }
 
     /// Sends the request once. The inner result is final. After a [`FailedAttempt`], another attempt may succeed.
@@ -230,12 +230,12 @@ impl Client {
         let (service, variable) = (self.service(), self.endpoint.variable);
         let status = status.as_u16();
         // The messages of rate limits may contain the same words as those of other limits.
-        let known = cure::for_cause(self.endpoint.cures, &cause).filter(|_| status != 429);
+        let known = remedy::for_cause(self.endpoint.remedies, &cause).filter(|_| status != 429);
         match (status, known) {
             (401, _) | (403, None) => ProviderError::Token { service, status, cause, variable },
             (_, known) => {
-                let cure = known.or_else(|| cure::for_status(status, call.path));
-                ProviderError::Refused { service, request: call.name(), status, cause, cure }
+                let remedy = known.or_else(|| remedy::for_status(status, call.path));
+                ProviderError::Refused { service, request: call.name(), status, cause, remedy }
             }
         }
     }

@@ -2,13 +2,13 @@
 
 mod cause;
 mod client;
-mod cure;
 mod pages;
+mod remedy;
 mod retries;
 
 pub(crate) use cause::message;
 pub(crate) use client::Call;
 pub use client::{Client, Endpoint};
-pub use cure::Cures;
 pub(crate) use pages::PageInfo;
+pub use remedy::Remedies;
 pub use retries::Retries;

@@ -1,10 +1,10 @@
 //! The Packet / Equinix Metal API, version 1. The original service has ended; compatible ones exist.
 
-mod cures;
 mod read;
+mod remedies;
 mod write;
 
-pub(crate) use cures::CURES;
+pub(crate) use remedies::REMEDIES;
 
 use crate::http::Call;
 use crate::{
@@ -100,8 +100,8 @@ impl Metal {
         causes.sort();
         causes.dedup();
         let (service, cause) = (self.client.service(), causes.join("; "));
-        let cure = self.client.cure(&cause);
-        let error = ProviderError::NotCreated { service, cause, cure };
+        let remedy = self.client.remedy(&cause);
+        let error = ProviderError::NotCreated { service, cause, remedy };
         // The provider may still create the machines of the other batches.
         Err(if all_ended { error } else { self.client.unconfirmed(&error) })
     }

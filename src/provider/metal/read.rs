@@ -40,7 +40,7 @@ pub(super) fn device(value: &Value) -> Option<Device> {
         plan: slug("plan", "slug"),
         location,
         created: time(value, "created_at"),
-        ends: time(value, "termination_time"),
+        terminate_at: time(value, "termination_time"),
         labels,
         tags,
     })

@@ -34,7 +34,7 @@ pub(super) fn device(device: &NewDevice) -> Value {
         }
         Purchase::Reserved(id) => body["hardware_reservation_id"] = json!(id),
     }
-    if let Some(end) = device.ends {
+    if let Some(end) = device.terminate_at {
         body["termination_time"] = json!(end.to_string());
     }
     body

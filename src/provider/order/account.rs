@@ -74,9 +74,9 @@ impl Account {
             },
             token: self.token()?,
             variable,
-            cures: match self.kind {
-                ProviderKind::Metal => metal::CURES,
-                ProviderKind::Hetzner => hetzner::CURES,
+            remedies: match self.kind {
+                ProviderKind::Metal => metal::REMEDIES,
+                ProviderKind::Hetzner => hetzner::REMEDIES,
             },
         };
         let client = Client::new(endpoint, retries).map_err(FleetError::Client)?;

@@ -13,16 +13,16 @@ const MAX_COUNT: u64 = 1_000;
 /// # Errors
 /// Contains all invalid numbers.
 pub fn counted_hosts(inventory: &Inventory) -> Result<String, SpecErrors> {
-    let (mut lines, mut mistakes) = (String::new(), Vec::new());
+    let (mut lines, mut errors) = (String::new(), Vec::new());
     let from_command_line =
         inventory.var(NAME).filter(|var| matches!(var.origin.source, OriginSource::CommandLine(_)));
     for group in inventory.groups() {
         let Some(of_group) = group.var(NAME) else { continue };
         let var = from_command_line.unwrap_or(of_group);
         let Some(count) = var.as_u64().filter(|count| *count <= MAX_COUNT) else {
-            let (cause, cure) =
+            let (cause, remedy) =
                 (format!("{NAME} is {}", var.value), format!("set it to 0 to {MAX_COUNT}"));
-            mistakes.push(SpecError { origin: var.origin.clone(), cause, cure });
+            errors.push(SpecError { origin: var.origin.clone(), cause, remedy });
             continue;
         };
         let name = group.name();
@@ -30,6 +30,6 @@ pub fn counted_hosts(inventory: &Inventory) -> Result<String, SpecErrors> {
         let _ = write!(lines, "\n[{name}]\n{}", hosts.collect::<String>());
     }
     // One value on the command line counts for each group.
-    mistakes.dedup();
-    if mistakes.is_empty() { Ok(lines) } else { Err(mistakes.into()) }
+    errors.dedup();
+    if errors.is_empty() { Ok(lines) } else { Err(errors.into()) }
 }

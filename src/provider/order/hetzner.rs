@@ -5,7 +5,7 @@ use super::{Account, ProviderKind};
 use crate::{Labels, NewDevice, Purchase};
 use mesoform_cluster::SpecError;
 
-/// Returns the account, the machine, and no URL: there is no metadata service that machines can report to.
+/// Returns the account, the machine, and `None` as the URL for reports of the boot status, which Hetzner lacks.
 pub(super) fn read(
     variables: &mut Variables<'_>,
     cluster: &str,
@@ -22,10 +22,10 @@ pub(super) fn read(
     let is_refused = |name: &&str| !is_valid(name);
     if let Some(name) = [cluster, host].into_iter().chain(hostname.split('.')).find(is_refused) {
         let cause = format!("Hetzner Cloud does not accept the name {name:?}");
-        let cure = "rename the host, or set mesoform_cluster_name: together they may have 63 letters, digits, - and _, and \
+        let remedy = "rename the host, or set mesoform_cluster_name: together they may have 63 letters, digits, - and _, and \
                     each begins and ends with a letter or digit";
         let origin = variables.host.origin().clone();
-        variables.mistakes.push(SpecError { origin, cause, cure: cure.to_owned() });
+        variables.errors.push(SpecError { origin, cause, remedy: remedy.to_owned() });
     }
     let device = NewDevice {
         hostname,
@@ -37,7 +37,7 @@ pub(super) fn read(
         keys: Vec::new(),
         user_data: String::new(),
         purchase: Purchase::OnDemand,
-        ends: None,
+        terminate_at: None,
     };
     (account, device, None)
 }

@@ -22,34 +22,34 @@ pub(super) fn read(variables: &mut Variables<'_>, connection: &TargetOptions) ->
     if !files.is_empty() {
         let origin = origin(&[NAME]);
         let files = files.into_iter().map(|file| resolve_path(&file, folder));
-        return files.flat_map(|file| keys(&file, &origin, variables.mistakes)).collect();
+        return files.flat_map(|file| keys(&file, &origin, variables.errors)).collect();
     }
     if let Some(key) = connection.key_file() {
         let mut public = key.into_os_string();
         public.push(".pub");
         let origin = origin(&PRIVATE_KEY_VARIABLES);
-        return keys(Path::new(&public), &origin, variables.mistakes);
+        return keys(Path::new(&public), &origin, variables.errors);
     }
     let origin = origin(&["mesoform_provider"]);
     let cause = "there is no public key for the new machines".to_owned();
-    let cure = format!(
+    let remedy = format!(
         "set {NAME} to a file with public keys, or {} to your private key",
         PRIVATE_KEY_VARIABLES[0]
     );
-    variables.mistakes.push(SpecError { origin, cause, cure });
+    variables.errors.push(SpecError { origin, cause, remedy });
     Vec::new()
 }
 
-fn keys(file: &Path, origin: &Origin, mistakes: &mut Vec<SpecError>) -> Vec<String> {
-    let mut wrong = |cause: String| {
+fn keys(file: &Path, origin: &Origin, errors: &mut Vec<SpecError>) -> Vec<String> {
+    let mut add_error = |cause: String| {
         let (origin, cause) = (origin.clone(), format!("{}: {cause}", file.display()));
-        let cure = "name a file with public keys; `ssh-keygen -y -f KEY > KEY.pub` writes that of a private key";
-        mistakes.push(SpecError { origin, cause, cure: cure.to_owned() });
+        let remedy = "name a file with public keys; `ssh-keygen -y -f KEY > KEY.pub` writes that of a private key";
+        errors.push(SpecError { origin, cause, remedy: remedy.to_owned() });
     };
     let text = match std::fs::read_to_string(file) {
         Ok(text) => text,
         Err(error) => {
-            wrong(error.to_string());
+            add_error(error.to_string());
             return Vec::new();
         }
     };
@@ -57,7 +57,7 @@ fn keys(file: &Path, origin: &Origin, mistakes: &mut Vec<SpecError>) -> Vec<Stri
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let keys: Vec<String> = lines.map(str::to_owned).collect();
     if keys.is_empty() || keys.iter().any(|key| PublicKey::from_openssh(key).is_err()) {
-        wrong("it is not a list of public keys".to_owned());
+        add_error("it is not a list of public keys".to_owned());
     }
     keys
 }

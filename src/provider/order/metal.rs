@@ -40,7 +40,7 @@ pub(super) fn read(variables: &mut Variables<'_>) -> (Account, NewDevice, Option
         keys: Vec::new(),
         user_data: String::new(),
         purchase,
-        ends: variables.termination_time("mesoform_metal_termination_time"),
+        terminate_at: variables.termination_time("mesoform_metal_termination_time"),
     };
     let has_metadata = match variables.get(METADATA_VARIABLE) {
         Some(var) => var.as_text().is_none_or(|word| word != "none"),

@@ -42,9 +42,9 @@ const BOOTSTRAP: &str = "mesoform_bootstrap";
 /// Returns an order for each host of the cluster with a provider and without an address.
 ///
 /// # Errors
-/// Contains all mistakes in the variables.
+/// Contains all errors in the variables.
 pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, SpecErrors> {
-    let mut mistakes: Vec<SpecError> = Vec::new();
+    let mut errors: Vec<SpecError> = Vec::new();
     let mut orders = Vec::new();
     let mut reservations = BTreeSet::new();
     let folder = inventory_folder(inventory);
@@ -52,7 +52,7 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
         let has_address =
             ["ansible_host", "ansible_ssh_host"].iter().any(|name| host.var(name).is_some());
         let (Some(found), false) = (spec.host(host.name()), has_address) else { continue };
-        let mut variables = Variables { host, folder: &folder, mistakes: &mut mistakes };
+        let mut variables = Variables { host, folder: &folder, errors: &mut errors };
         let Some(kind) = variables.provider() else { continue };
         // Only checked here: the command line chooses the addresses when the machines exist.
         variables.choice("mesoform_network", &["public", "private"]);
@@ -60,9 +60,9 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
         let sets_itself_up = bootstrap.is_some_and(|word| word == "user-data");
         if sets_itself_up && spec.options.artifact_url.is_none() {
             let cause = format!("{BOOTSTRAP} is user-data, but mesoform_artifact_url is not set");
-            let cure =
+            let remedy =
                 "set mesoform_artifact_url to a URL from which the hosts can download the binary";
-            variables.mistake_at(BOOTSTRAP, cause, cure);
+            variables.add_error_at(BOOTSTRAP, cause, remedy);
         }
         let keys = keys::read(&mut variables, &found.connection);
         let (account, mut device, metadata) = match kind {
@@ -74,8 +74,8 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
             && !reservations.insert(id.clone())
         {
             let cause = format!("several hosts have the reservation {id}");
-            let cure = "set it to next-available, or to another UUID for each host";
-            variables.mistake_at(metal::RESERVATION_VARIABLE, cause, cure);
+            let remedy = "set it to next-available, or to another UUID for each host";
+            variables.add_error_at(metal::RESERVATION_VARIABLE, cause, remedy);
         }
         device.keys = keys;
         device.labels.cluster.clone_from(&spec.name);
@@ -92,7 +92,7 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
             extra_cloud_config,
         });
     }
-    mistakes.sort();
-    mistakes.dedup();
-    if mistakes.is_empty() { Ok(orders) } else { Err(mistakes.into()) }
+    errors.sort();
+    errors.dedup();
+    if errors.is_empty() { Ok(orders) } else { Err(errors.into()) }
 }

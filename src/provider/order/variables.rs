@@ -10,7 +10,7 @@ pub(super) struct Variables<'a> {
     pub host: &'a Host,
     /// The folder of the inventory, from which relative paths start.
     pub folder: &'a Path,
-    pub mistakes: &'a mut Vec<SpecError>,
+    pub errors: &'a mut Vec<SpecError>,
 }
 
 const PROVIDER: &str = "mesoform_provider";
@@ -22,7 +22,7 @@ impl<'a> Variables<'a> {
         let word = var.as_text().unwrap_or_default();
         let known = ProviderKind::ALL.into_iter().find(|(name, _)| *name == word);
         if known.is_none() && word != "none" {
-            self.mistake(PROVIDER, var, "metal, hetzner or none");
+            self.add_error(PROVIDER, var, "metal, hetzner or none");
         }
         known.map(|(_, kind)| kind)
     }
@@ -31,23 +31,23 @@ impl<'a> Variables<'a> {
         self.host.non_null_var(name)
     }
 
-    /// Adds a mistake. It does not contain the host, so that a mistake of a group is reported only once.
-    pub fn mistake(&mut self, name: &str, var: &Var, wanted: &str) {
-        let (cause, cure) = (format!("{name} is {}", var.value), format!("set it to {wanted}"));
-        self.mistakes.push(SpecError { origin: var.origin.clone(), cause, cure });
+    /// Adds an error. It does not contain the host, so that an error of a group is reported only once.
+    pub fn add_error(&mut self, name: &str, var: &Var, wanted: &str) {
+        let (cause, remedy) = (format!("{name} is {}", var.value), format!("set it to {wanted}"));
+        self.errors.push(SpecError { origin: var.origin.clone(), cause, remedy });
     }
 
-    /// Adds a mistake at the variable `name`.
-    pub fn mistake_at(&mut self, name: &str, cause: String, cure: &str) {
+    /// Adds an error at the variable `name`.
+    pub fn add_error_at(&mut self, name: &str, cause: String, remedy: &str) {
         let origin = self.host.var(name).map_or(self.host.origin(), |var| &var.origin).clone();
-        self.mistakes.push(SpecError { origin, cause, cure: cure.to_owned() });
+        self.errors.push(SpecError { origin, cause, remedy: remedy.to_owned() });
     }
 
     pub fn text(&mut self, name: &str, wanted: &str) -> Option<String> {
         let var = self.get(name)?;
         let text = var.as_text().map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
         if text.is_none() {
-            self.mistake(name, var, wanted);
+            self.add_error(name, var, wanted);
         }
         text
     }
@@ -57,7 +57,7 @@ impl<'a> Variables<'a> {
         let text = self.text(name, wanted)?;
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
         if let (false, Some(var)) = (text.chars().all(plain), self.get(name)) {
-            self.mistake(name, var, wanted);
+            self.add_error(name, var, wanted);
         }
         Some(text)
     }
@@ -67,7 +67,7 @@ impl<'a> Variables<'a> {
         let var = self.get(name)?;
         let word = var.as_text().filter(|text| words.contains(&text.as_str()));
         if word.is_none() {
-            self.mistake(name, var, &words.join(" or "));
+            self.add_error(name, var, &words.join(" or "));
         }
         word
     }
@@ -75,8 +75,8 @@ impl<'a> Variables<'a> {
     pub fn required(&mut self, name: &str, wanted: &str) -> String {
         if self.get(name).is_none() {
             let origin = self.host.var(PROVIDER).map_or(self.host.origin(), |var| &var.origin);
-            let (cause, cure) = (format!("{name} is not set"), format!("set it to {wanted}"));
-            self.mistakes.push(SpecError { origin: origin.clone(), cause, cure });
+            let (cause, remedy) = (format!("{name} is not set"), format!("set it to {wanted}"));
+            self.errors.push(SpecError { origin: origin.clone(), cause, remedy });
         }
         self.word(name, wanted).unwrap_or_default()
     }
@@ -93,7 +93,7 @@ impl<'a> Variables<'a> {
                 .map(|text| text.split(',').map(|word| word.trim().to_owned()).collect()),
         };
         if words.is_none() {
-            self.mistake(name, var, "a list, or text with commas");
+            self.add_error(name, var, "a list, or text with commas");
         }
         words.unwrap_or_default().into_iter().filter(|word| !word.is_empty()).collect()
     }
@@ -109,7 +109,7 @@ impl<'a> Variables<'a> {
             _ => false,
         });
         if let (false, Some(var)) = (is_valid, self.get(name)) {
-            self.mistake(name, var, WANTED);
+            self.add_error(name, var, WANTED);
         }
         text.trim_end_matches('/').to_owned()
     }
@@ -124,7 +124,7 @@ impl<'a> Variables<'a> {
         let price = var.as_text().and_then(|text| text.trim().parse::<f64>().ok());
         let price = price.filter(|price| price.is_finite() && *price > 0.0);
         if price.is_none() {
-            self.mistake(name, var, "the highest price per hour, such as 0.5");
+            self.add_error(name, var, "the highest price per hour, such as 0.5");
         }
         price
     }
@@ -137,7 +137,7 @@ impl<'a> Variables<'a> {
             Some(Zoned::now().checked_add(span).ok()?.timestamp())
         });
         if let (None, Some(var)) = (time, self.get(name)) {
-            self.mistake(
+            self.add_error(
                 name,
                 var,
                 "a time, such as 2030-01-31T18:00:00Z, or a duration, such as 8h",

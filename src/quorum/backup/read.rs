@@ -67,9 +67,8 @@ fn read_info(file: &mut File) -> Result<BackupInfo> {
         #[serde(default)]
         version: String,
     }
-    let damaged = |e: serde_json::Error| {
-        unusable(format!("its description is damaged: {e}; {RECOVERY_HINT}"))
-    };
+    let damaged =
+        |e: serde_json::Error| unusable(format!("its header is damaged: {e}; {RECOVERY_HINT}"));
     let Format { format: found, version } = serde_json::from_slice(&line).map_err(damaged)?;
     if found > NEWEST {
         return Err(unusable(format!(

@@ -26,14 +26,14 @@ pub struct Alarms {
 }
 
 /// Returns the joint configuration of the voters if this voter leads.
-pub type VotersIfLeader = Box<dyn Fn() -> Option<Vec<BTreeSet<u64>>> + Send>;
+pub type VoterListSource = Box<dyn Fn() -> Option<Vec<BTreeSet<u64>>> + Send>;
 
 struct AlarmState {
     own_id: u64,
     disk: OwnDisk,
     /// Whether this version supports pausing; tests set it to false to simulate older versions.
     can_pause: bool,
-    voters_if_leader: VotersIfLeader,
+    voters_if_leader: VoterListSource,
     /// What the other members reported to this voter as the leader.
     others: BTreeMap<u64, (Instant, MemberSpace)>,
     /// The last decision of the leader, and when this voter received it.
@@ -70,7 +70,7 @@ impl Alarms {
     }
 
     /// Sets how to find out whether this voter leads. That is possible only once Raft runs.
-    pub fn connect_raft(&self, voters_if_leader: VotersIfLeader, can_pause: bool) {
+    pub fn connect_raft(&self, voters_if_leader: VoterListSource, can_pause: bool) {
         let mut state = self.state();
         state.voters_if_leader = voters_if_leader;
         state.can_pause = can_pause;

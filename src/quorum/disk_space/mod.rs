@@ -10,10 +10,10 @@
 //! The leader decides which case applies ([`FullDisks`]) and tells the other voters with each append. If a
 //! voter's version cannot pause, its full disk always stops writes.
 //!
-//! A database file does not shrink by itself, but its free pages are reused before it grows. So many
-//! free pages count as space too, but only up to the free space on the disk: the log needs space of its
-//! own, and a large value needs contiguous pages. If even that is too little, a voter defragments its
-//! file by itself.
+//! A database file does not shrink by itself, but its free pages are reused before it grows. If there
+//! are many, they count as available space, but only up to the free space on the disk: the log needs
+//! space of its own, and a large value needs contiguous pages. If the available space is still too
+//! small, a voter defragments its file by itself.
 
 mod alarms;
 mod demand;
@@ -24,7 +24,7 @@ mod own_disk;
 mod probe;
 mod problem;
 
-pub use alarms::{Alarms, VotersIfLeader};
+pub use alarms::{Alarms, VoterListSource};
 pub use full_disks::{FullDisks, MemberSpace, majority_has_space};
 pub use gauge::{DiskSpace, SpaceGauge};
 pub use headroom::{Headroom, ReusableBytes, SpaceError};

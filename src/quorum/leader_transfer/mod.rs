@@ -2,7 +2,7 @@
 //! full, and when its process has died. Writes then wait for milliseconds instead of an election timeout.
 //!
 //! A voter that has just heard from its leader votes for no other candidate. So once the successor has the
-//! whole log, the leader asks all voters to support it, and only then asks it to start an election.
+//! whole log, the leader asks all voters to vote for it, and only then asks it to start an election.
 
 mod failover;
 mod full_disk;

@@ -15,7 +15,7 @@ const PROPOSALS_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time for the successor to receive the rest of the log.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time for a voter to promise its vote.
-const SUPPORT_TIMEOUT: Duration = Duration::from_millis(500);
+const VOTE_PROMISE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Time for the successor to be elected.
 const MAX_ELECTION_DURATION: Duration = Duration::from_secs(1);
 
@@ -84,29 +84,31 @@ impl LeaderTransfer {
         let mut promises = JoinSet::new();
         for id in other_voters(&metrics.membership_config, metrics.id) {
             if id != successor && self.last_responses.is_alive(id, ALIVE_WITHIN) {
-                promises.spawn(self.clone().request_support(id, vote));
+                promises.spawn(self.clone().request_vote_promise(id, vote));
             }
         }
         promises.join_all().await;
         // From here on this voter does not lead.
         if let Err(cause) = support_candidate(&self.peers.raft, self.peers.own_id, vote).await {
-            tracing::warn!(cause, "this voter could not support its successor");
+            tracing::warn!(cause, "this voter could not vote for its successor");
         }
-        self.clone().request_support(successor, vote).await;
+        self.clone().request_vote_promise(successor, vote).await;
     }
 
-    /// Asks the voter `id` to support the candidate in `vote`: see [`support_candidate`].
-    async fn request_support(self, id: u64, vote: Vote) {
+    /// Asks the voter `id` to promise its vote to the candidate in `vote`: see [`support_candidate`].
+    async fn request_vote_promise(self, id: u64, vote: Vote) {
         let metrics = self.peers.leadership.metrics();
         let member = metrics.membership_config.membership().get_node(&id);
         let Some(Ok(mut client)) = member.map(|member| self.peers.client(member)) else { return };
         let request = SupportRequest { envelope: self.peers.envelope(id), vote: Some(vote.into()) };
-        if let Ok(Err(status)) = timeout(SUPPORT_TIMEOUT, client.support_candidate(request)).await {
+        if let Ok(Err(status)) =
+            timeout(VOTE_PROMISE_TIMEOUT, client.support_candidate(request)).await
+        {
             let error = status.message();
             tracing::warn!(
                 error,
                 voter = format!("{id:x}"),
-                "a voter does not support the successor"
+                "a voter did not promise its vote to the successor"
             );
         }
     }

@@ -9,7 +9,7 @@ use mesoform_etcd::pb::{
 use prost::Message;
 use redb::ReadableTable;
 
-/// Removes all events that only reads below the revision need: versions of a key that a later event up to the
+/// Removes the events that are needed only to read older revisions: versions of a key that a later event up to the
 /// revision has replaced, and deletions below the revision.
 ///
 /// Reads only the revisions since the last compaction. So the cost depends on their number, not on the size
@@ -39,8 +39,8 @@ pub(super) fn compact(
 impl Writer<'_> {
     /// Adds `by` to the revision, revokes all leases, and compacts everything before. Returns the revision.
     ///
-    /// The leases must end, since a service that became the leader with a lease of the old quorum must not
-    /// lead in the new one.
+    /// The leases must end, since a service that became the leader with a lease from before the restore must
+    /// not remain the leader.
     ///
     /// # Errors
     /// The storage failed.

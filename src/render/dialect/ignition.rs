@@ -23,7 +23,7 @@ pub(crate) enum Spacing {
     Flat,
 }
 
-/// Characters that must be escaped in a data URL (RFC 2397). Most texts remain readable.
+/// Characters that must be escaped in a data URL (RFC 2397). Most strings remain readable.
 const ESCAPED: &AsciiSet = &CONTROLS
     .add(b' ')
     .add(b'"')

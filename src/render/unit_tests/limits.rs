@@ -1,4 +1,4 @@
-//! Documents respect the limit and keep as many files readable as possible.
+//! Rendered documents stay within the size limit, and leave as many files uncompressed as possible.
 
 use super::{boot, context, templates, text, yaml};
 use crate::{BootConfig, Compressor, Dialect, RenderError, document};

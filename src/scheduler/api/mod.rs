@@ -36,7 +36,7 @@ pub use standby::Standby;
 
 /// The limits of the HTTP server for this API. A request may contain a list of thousands of apps.
 pub fn limits() -> Limits {
-    Limits { body: 16 << 20, ..Limits::default() }
+    Limits { max_body_bytes: 16 << 20, ..Limits::default() }
 }
 
 #[cfg(test)]

@@ -160,7 +160,7 @@ impl Proxy {
     }
 }
 
-/// The `problem` texts for [`gateway_error`].
+/// The `problem` strings for [`gateway_error`].
 const UNREACHABLE: &str =
     "cannot be reached, so that nothing was changed; try again in a few seconds";
 const NO_ANSWER: &str = "did not answer; try again in a few seconds";

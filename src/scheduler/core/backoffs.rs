@@ -25,13 +25,13 @@ impl Backoffs {
         let max_delay = Duration::from_secs(app.max_launch_delay_seconds);
         let is_current = |backoff: &&Backoff| backoff.config_version == app.config_version();
         let previous = self.0.get(&app.id).filter(is_current);
-        let delay = match previous.filter(|backoff| now.tick <= backoff.reset_at) {
+        let delay = match previous.filter(|backoff| now.monotonic <= backoff.reset_at) {
             // Both factor and delay have a maximum, so this cannot overflow.
             Some(backoff) => backoff.delay.mul_f64(app.backoff_factor),
             None => Duration::from_secs(app.backoff_seconds),
         };
         let delay = delay.min(max_delay);
-        let until = now.tick.saturating_add(delay);
+        let until = now.monotonic.saturating_add(delay);
         let reset_at = until.saturating_add(max_delay);
         let config_version = app.config_version();
         self.0.insert(app.id.clone(), Backoff { config_version, delay, until, reset_at });
@@ -41,7 +41,7 @@ impl Backoffs {
     pub fn task_started(&mut self, app: &AppDefinition, now: Now) {
         if let Some(backoff) = self.0.get_mut(&app.id) {
             let max_delay = Duration::from_secs(app.max_launch_delay_seconds);
-            backoff.reset_at = now.tick.saturating_add(max_delay);
+            backoff.reset_at = now.monotonic.saturating_add(max_delay);
         }
     }
 
@@ -49,7 +49,7 @@ impl Backoffs {
     pub fn delayed_until(&self, app: &AppDefinition, now: Now) -> Option<Duration> {
         let is_current = |backoff: &&Backoff| backoff.config_version == app.config_version();
         let backoff = self.0.get(&app.id).filter(is_current)?;
-        Some(backoff.until).filter(|until| *until > now.tick)
+        Some(backoff.until).filter(|until| *until > now.monotonic)
     }
 
     /// Ends the delay of `app`, and forgets its failures.

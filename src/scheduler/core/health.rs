@@ -115,7 +115,7 @@ impl Health {
             let spread =
                 SPREAD_PER_CHECK.saturating_mul(self.scheduled.len() as u32).max(INITIAL_INTERVAL);
             let spread = Duration::from_millis(random.below(spread.as_millis() as usize) as u64);
-            let due = now.tick.saturating_add(INITIAL_INTERVAL).saturating_add(spread);
+            let due = now.monotonic.saturating_add(INITIAL_INTERVAL).saturating_add(spread);
             let (host, port) = target(check, app, instance);
             let probe = Probe {
                 instance: instance.id.clone(),
@@ -127,9 +127,9 @@ impl Health {
             let scheduled = ScheduledCheck {
                 app: instance.app.clone(),
                 probe,
-                tracker: Tracker::new(timing, now.tick),
-                grace_ends: now.tick.saturating_add(timing.grace),
-                started: now.tick,
+                tracker: Tracker::new(timing, now.monotonic),
+                grace_ends: now.monotonic.saturating_add(timing.grace),
+                started: now.monotonic,
             };
             let key = (instance.id.clone(), index);
             self.due.set(&key, Some(due));
@@ -181,10 +181,10 @@ impl Health {
     pub fn take_due(&mut self, now: Now) -> Vec<Probe> {
         let mut probes = Vec::new();
         while self.running < MAX_RUNNING
-            && let Some((_, key)) = self.due.take_due(now.tick)
+            && let Some((_, key)) = self.due.take_due(now.monotonic)
         {
             let Some(scheduled) = self.scheduled.get_mut(&key) else { continue };
-            scheduled.started = now.tick;
+            scheduled.started = now.monotonic;
             self.running += 1;
             probes.push(scheduled.probe.clone());
         }
@@ -197,14 +197,16 @@ impl Health {
         let key = (probed.instance.clone(), probed.index);
         let scheduled = self.scheduled.get_mut(&key)?;
         let change = match &probed.result {
-            Some(result) => scheduled.tracker.record(result, now.tick),
+            Some(result) => scheduled.tracker.record(result, now.monotonic),
             None => Change { changed: false, exhausted: false },
         };
         let interval = scheduled.probe.check.interval_seconds;
         let interval = Duration::from_secs(u64::from(interval));
-        let is_initial = scheduled.tracker.healthy().is_none() && now.tick < scheduled.grace_ends;
+        let is_initial =
+            scheduled.tracker.healthy().is_none() && now.monotonic < scheduled.grace_ends;
         let pause = if is_initial { interval.min(INITIAL_INTERVAL) } else { interval };
-        let due = scheduled.started.saturating_add(pause).max(now.tick.saturating_add(MIN_PAUSE));
+        let due =
+            scheduled.started.saturating_add(pause).max(now.monotonic.saturating_add(MIN_PAUSE));
         let (app, healthy) = (scheduled.app.clone(), scheduled.tracker.healthy());
         let failures = scheduled.tracker.consecutive_failures();
         self.due.set(&key, Some(due));

@@ -36,7 +36,7 @@ impl Core {
         }
     }
 
-    /// Handles the result of a health check of the scheduler.
+    /// Handles the result of a health check that the scheduler ran.
     pub(super) fn handle_probe_result(
         &mut self,
         probed: &ProbeResult,

@@ -34,12 +34,12 @@ impl Kills {
     /// their next kills.
     fn take_due(&mut self, now: Now) -> Vec<(InstanceId, bool)> {
         let mut taken = Vec::new();
-        while let Some((due, id)) = self.0.take_due(now.tick) {
+        while let Some((due, id)) = self.0.take_due(now.monotonic) {
             // `add` sets the deadline 0. Any other deadline is a retry.
             taken.push((id, !due.is_zero()));
         }
         for (id, _) in &taken {
-            self.0.set(id, Some(now.tick.saturating_add(RETRY_INTERVAL)));
+            self.0.set(id, Some(now.monotonic.saturating_add(RETRY_INTERVAL)));
         }
         taken
     }

@@ -62,7 +62,7 @@ impl LaunchQueue {
     /// Ends the back-off delays that have expired. Returns whether there were any.
     fn end_delays(&mut self, now: Now) -> bool {
         let mut released = false;
-        while let Some((_, app)) = self.delayed.take_due(now.tick) {
+        while let Some((_, app)) = self.delayed.take_due(now.monotonic) {
             released = true;
             if let Some(pending) = self.all.get_mut(&app) {
                 pending.delayed_until = None;

@@ -7,5 +7,5 @@ pub struct Now {
     /// The wall clock, for records and messages.
     pub wall: Timestamp,
     /// The monotonic clock, for timeouts.
-    pub tick: Duration,
+    pub monotonic: Duration,
 }

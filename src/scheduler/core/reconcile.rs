@@ -44,8 +44,8 @@ impl Reconciliation {
             request_at: None,
             backoff: INITIAL_BACKOFF,
             answer_timeout_at: None,
-            explicit_at: now.tick,
-            implicit_at: now.tick,
+            explicit_at: now.monotonic,
+            implicit_at: now.monotonic,
             implicit_interval: FIRST_IMPLICIT_INTERVAL,
         }
     }
@@ -58,14 +58,14 @@ impl Reconciliation {
     /// Asks about `id` with the next request.
     pub fn add(&mut self, id: InstanceId, now: Now) {
         self.unanswered.insert(id);
-        self.request_at.get_or_insert(now.tick);
+        self.request_at.get_or_insert(now.monotonic);
     }
 
     /// Schedules an immediate request about `ids`.
     fn request(&mut self, ids: impl IntoIterator<Item = InstanceId>, now: Now) {
         self.unanswered.extend(ids);
         if !self.unanswered.is_empty() {
-            self.request_at = Some(now.tick);
+            self.request_at = Some(now.monotonic);
             self.backoff = INITIAL_BACKOFF;
         }
     }
@@ -86,7 +86,7 @@ impl Reconciliation {
 
     /// Whether a request about the tasks in `unanswered` is due.
     fn is_due(&self, now: Now) -> bool {
-        self.request_at.is_some_and(|at| at <= now.tick)
+        self.request_at.is_some_and(|at| at <= now.monotonic)
     }
 }
 
@@ -114,10 +114,10 @@ impl Core {
     /// subscription.
     fn request_all_tasks(&mut self, now: Now, output: &mut Output) {
         let reconciliation = &mut self.reconciliation;
-        if reconciliation.implicit_at > now.tick {
+        if reconciliation.implicit_at > now.monotonic {
             return;
         }
-        reconciliation.implicit_at = now.tick.saturating_add(reconciliation.implicit_interval);
+        reconciliation.implicit_at = now.monotonic.saturating_add(reconciliation.implicit_interval);
         reconciliation.implicit_interval =
             reconciliation.implicit_interval.saturating_mul(2).min(INTERVAL);
         output.add_effect(Effect::ReconcileAll);
@@ -130,18 +130,18 @@ impl Core {
         self.request_all_tasks(now, output);
         let reconciliation = &mut self.reconciliation;
         // The master does not answer for tasks whose agent may still reconnect to it.
-        if reconciliation.answer_timeout_at.take_if(|at| *at <= now.tick).is_some() {
+        if reconciliation.answer_timeout_at.take_if(|at| *at <= now.monotonic).is_some() {
             for id in &reconciliation.unanswered {
                 self.on_disconnected_agents.insert(id.clone(), ());
             }
         }
-        let asks_about_all = reconciliation.explicit_at <= now.tick;
+        let asks_about_all = reconciliation.explicit_at <= now.monotonic;
         if !asks_about_all && !reconciliation.is_due(now) {
             return;
         }
         let all_instances = self.state.all_instances();
         if asks_about_all {
-            reconciliation.explicit_at = now.tick.saturating_add(INTERVAL);
+            reconciliation.explicit_at = now.monotonic.saturating_add(INTERVAL);
             reconciliation.unanswered = all_instances.iter().map(|i| i.id.clone()).collect();
             reconciliation.backoff = INITIAL_BACKOFF;
         }
@@ -151,9 +151,9 @@ impl Core {
         }
         let is_retry = !asks_about_all && reconciliation.backoff > INITIAL_BACKOFF;
         if is_retry {
-            reconciliation.answer_timeout_at = Some(now.tick.saturating_add(ANSWER_TIMEOUT));
+            reconciliation.answer_timeout_at = Some(now.monotonic.saturating_add(ANSWER_TIMEOUT));
         }
-        reconciliation.request_at = Some(now.tick.saturating_add(reconciliation.backoff));
+        reconciliation.request_at = Some(now.monotonic.saturating_add(reconciliation.backoff));
         reconciliation.backoff = reconciliation.backoff.saturating_mul(2).min(MAX_BACKOFF);
         let unanswered = all_instances.iter().filter(|i| reconciliation.unanswered.contains(&i.id));
         let tasks: Vec<TaskRef> = unanswered.map(|i| TaskRef::of(i)).collect();

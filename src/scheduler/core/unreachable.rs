@@ -117,7 +117,7 @@ impl Core {
         let deadline_for = |timeout_seconds: Option<u64>| {
             let remaining = (timeout_seconds? as f64 - elapsed_seconds).max(0.0);
             let remaining = Duration::try_from_secs_f64(remaining).unwrap_or(Duration::MAX);
-            Some(now.tick.saturating_add(remaining))
+            Some(now.monotonic.saturating_add(remaining))
         };
         let unreachable = UnreachableInstance {
             app: instance.app.clone(),
@@ -157,12 +157,12 @@ impl Core {
         if !self.subscription.is_connected() {
             return;
         }
-        while let Some((_, id)) = self.unreachable_instances.due.take_due(now.tick) {
+        while let Some((_, id)) = self.unreachable_instances.due.take_due(now.monotonic) {
             let Some(mut unreachable) = self.unreachable_instances.all.remove(&id) else {
                 continue;
             };
             let app = unreachable.app.clone();
-            if unreachable.expunge_at.is_none_or(|at| at > now.tick) {
+            if unreachable.expunge_at.is_none_or(|at| at > now.monotonic) {
                 unreachable.inactive_at = None;
                 unreachable.is_inactive = true;
                 self.unreachable_instances.insert(&id, unreachable);

@@ -64,7 +64,7 @@ impl View {
     /// The entry of an app in the launch queue.
     pub fn queue_item(&self, id: &AppId) -> Option<QueueItem> {
         let pending = self.launch_queue.get(id)?;
-        let wait = pending.delayed_until.map(|until| until.saturating_sub(self.now.tick));
+        let wait = pending.delayed_until.map(|until| until.saturating_sub(self.now.monotonic));
         Some(QueueItem {
             app: self.state.wanted(id)?,
             count: pending.missing,

@@ -93,7 +93,7 @@ impl<S: Store> Engine<S> {
 
     /// Waits for the next command, input or timer. `None`: the engine must stop.
     async fn next(&mut self, stop: &CancellationToken) -> Option<Received> {
-        let wake = self.core.next_wake().map(|tick| self.started_at + tick);
+        let wake = self.core.next_wake().map(|elapsed| self.started_at + elapsed);
         let wake = async {
             match wake {
                 Some(at) => tokio::time::sleep_until(at).await,
@@ -235,6 +235,6 @@ enum Received {
 }
 
 fn now(started_at: Instant) -> Now {
-    let tick: Duration = started_at.elapsed();
-    Now { wall: Timestamp::now(), tick }
+    let monotonic: Duration = started_at.elapsed();
+    Now { wall: Timestamp::now(), monotonic }
 }

@@ -20,7 +20,7 @@ pub struct AppPort<'a> {
     pub protocol: Protocol,
     pub labels: &'a BTreeMap<String, String>,
     pub host: HostPort,
-    /// The port in the definition: in the container, or with the host's network the service port.
+    /// The `containerPort` of a port mapping or, with the host's network, the `port` of a port definition.
     /// 0: not set.
     pub requested: u16,
     pub service_port: u16,

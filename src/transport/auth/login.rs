@@ -267,12 +267,12 @@ impl Login<'_> {
                 host,
                 address,
                 cause,
-                cure: "wait until it has booted",
+                remedy: "wait until it has booted",
             };
         }
         if let Some(obstacle) = Obstacle::find(&refusal) {
-            let cure = obstacle.cure("ssh", &user);
-            return TransportError::UserRefused { host, user, message: one_line(&refusal), cure };
+            let remedy = obstacle.remedy("ssh", &user);
+            return TransportError::UserRefused { host, user, message: one_line(&refusal), remedy };
         }
         let non_empty =
             |text: String, default: &str| if text.is_empty() { default.to_owned() } else { text };
@@ -282,7 +282,7 @@ impl Login<'_> {
             host,
             answer: format!(
                 "the host accepts {accepted}; add the public key to ~{user}/.ssh/authorized_keys, {}",
-                self.other_cure()
+                self.other_remedy()
             ),
             user,
             tried: non_empty(self.tried.join(", "), "nothing (there is no key, agent or password)"),
@@ -290,7 +290,7 @@ impl Login<'_> {
     }
 
     /// A suggested fix that needs no new key on the host.
-    fn other_cure(&self) -> &'static str {
+    fn other_remedy(&self) -> &'static str {
         let is_password = |method: &MethodKind| {
             matches!(method, MethodKind::Password | MethodKind::KeyboardInteractive)
         };

@@ -147,7 +147,7 @@ impl Login<'_> {
             && (question.prompt.contains("assword") || !self.accepts(MethodKind::Password))
     }
 
-    /// Asks the operator. The texts come from the host, so control characters are stripped.
+    /// Asks the operator. The strings come from the host, so control characters are stripped.
     /// Takes `&mut self`, since the agent's connection is not `Sync`, and tasks move between threads.
     async fn answer(&mut self, instructions: &str, question: &Question) -> Option<Secret> {
         let text = format!("{} {}", one_line(instructions), one_line(&question.prompt));

@@ -139,7 +139,7 @@ impl StartingShell<'_> {
                 host: self.host.to_owned(),
                 user: self.user.to_owned(),
                 message: one_line(message),
-                cure: obstacle.map(|found| found.cure("ssh", self.user)).unwrap_or_default(),
+                remedy: obstacle.map(|found| found.remedy("ssh", self.user)).unwrap_or_default(),
             },
         }
     }

@@ -213,7 +213,7 @@ async fn questions_that_need_a_terminal_end_the_attempt() {
     use BecomeMethod::{Doas, Su, Sudo};
     let ask = "printf %s \"$3\" >&2; IFS= read -r password";
     let expired = "You are required to change your password immediately (administrator enforced).";
-    for (method, program, cure) in [
+    for (method, program, remedy) in [
         // While the password is changed, sudo prints its default prompt without replacing `%p`.
         (
             Sudo,
@@ -267,7 +267,7 @@ async fn questions_that_need_a_terminal_end_the_attempt() {
         let began = std::time::Instant::now();
         let error = connection.exec_as_root("true", b"").await.unwrap_err();
         assert!(matches!(error, TransportError::BecomeRefused { .. }), "{error}");
-        assert!(error.to_string().contains(cure), "{error}");
+        assert!(error.to_string().contains(remedy), "{error}");
         assert!(began.elapsed() < Duration::from_secs(30), "{:?}: {error}", began.elapsed());
     }
 }

@@ -186,7 +186,7 @@ fn is_rsa(kind: &Algorithm) -> bool {
 }
 
 fn ssh_failed(target: &Target, cause: &str, messages: &HostMessages) -> TransportError {
-    let cure = if messages.contain_refusal() {
+    let remedy = if messages.contain_refusal() {
         "correct the login to the jump host (with ProxyJump instead of ProxyCommand, mesoform asks for its password)"
     } else {
         "run `ssh -v` to find the reason (the log of sshd on the host has more details)"
@@ -195,6 +195,6 @@ fn ssh_failed(target: &Target, cause: &str, messages: &HostMessages) -> Transpor
         host: target.name.clone(),
         address: host_and_port(target),
         cause: format!("the SSH connection failed: {cause}{}", messages.quoted()),
-        cure,
+        remedy,
     }
 }

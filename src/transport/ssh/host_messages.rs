@@ -6,7 +6,7 @@ use tokio::time::timeout;
 
 use crate::one_line::one_line;
 
-/// Only the last texts are kept, since a ProxyCommand may print debug messages as long as it runs.
+/// Only the last strings are kept, since a ProxyCommand may print debug messages as long as it runs.
 const MAX_TEXTS: usize = 5;
 
 /// Messages of a ProxyCommand's `ssh` after which another attempt would fail, too. Hosts block clients that try too often.

@@ -56,7 +56,7 @@ async fn connect_directly(target: &Target) -> Result<Box<dyn HostStream>> {
             host: target.name.clone(),
             address: host_and_port(target),
             cause: "its machine does not exist".to_owned(),
-            cure: "`mesoform up` creates the machines of a cloud provider; for any other host, set ansible_host \
+            remedy: "`mesoform up` creates the machines of a cloud provider; for any other host, set ansible_host \
                 to its address",
         });
     }
@@ -99,7 +99,7 @@ async fn connect_through(
             host: target.name.clone(),
             address: host_and_port(target),
             cause: format!("the jump host cannot connect to it: {error}"),
-            cure: "check the host, and whether sshd on the jump host allows TCP forwarding",
+            remedy: "check the host, and whether sshd on the jump host allows TCP forwarding",
         }),
         Err(_) => Err(no_answer(target)),
     }
@@ -122,7 +122,7 @@ fn start_proxy_command(
         host: target.name.clone(),
         address: host_and_port(target),
         cause: format!("its ProxyCommand cannot be started: {cause}"),
-        cure: "correct ProxyCommand in ~/.ssh/config or in the inventory's ssh options",
+        remedy: "correct ProxyCommand in ~/.ssh/config or in the inventory's ssh options",
     };
     let mut child = spawned.map_err(|error| failed(error.to_string()))?;
     if let Some(stderr) = child.stderr.take() {
@@ -149,7 +149,7 @@ async fn collect(stderr: ChildStderr, messages: HostMessages) {
 }
 
 fn unreachable(target: &Target, error: &io::Error) -> TransportError {
-    let (cause, cure) = match error.kind() {
+    let (cause, remedy) = match error.kind() {
         io::ErrorKind::ConnectionRefused => {
             ("connection refused".to_owned(), "check that sshd is running there, and ansible_port")
         }
@@ -160,8 +160,8 @@ fn unreachable(target: &Target, error: &io::Error) -> TransportError {
         io::ErrorKind::AddrNotAvailable
             if target.address_family.is_some() || target.bind_address.is_some() =>
         {
-            let cure = "correct AddressFamily or BindAddress in ~/.ssh/config or in the inventory's ssh options";
-            (error.to_string(), cure)
+            let remedy = "correct AddressFamily or BindAddress in ~/.ssh/config or in the inventory's ssh options";
+            (error.to_string(), remedy)
         }
         _ if error.to_string().contains("lookup") => {
             (error.to_string(), "set ansible_host to its address, or correct the name")
@@ -172,7 +172,7 @@ fn unreachable(target: &Target, error: &io::Error) -> TransportError {
         host: target.name.clone(),
         address: host_and_port(target),
         cause,
-        cure,
+        remedy,
     }
 }
 
@@ -181,7 +181,7 @@ fn no_answer(target: &Target) -> TransportError {
         host: target.name.clone(),
         address: host_and_port(target),
         cause: format!("no answer within {} s", target.timeout.as_secs_f32()),
-        cure: "check that the host is running and that no firewall blocks the connection, or \
+        remedy: "check that the host is running and that no firewall blocks the connection, or \
             increase ansible_timeout",
     }
 }

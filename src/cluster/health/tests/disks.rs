@@ -25,7 +25,7 @@ fn full_voter_is_paused_if_the_others_continue() {
 }
 
 #[test]
-fn full_disk_is_reported_with_host_and_cure() {
+fn full_disk_is_reported_with_host_and_remedy() {
     let messages = |view: &str| {
         let health =
             Health::of(&spec(), &reports_with("leader_id: 11", &format!("leader_id: 11, {view}")));
@@ -39,21 +39,23 @@ fn full_disk_is_reported_with_host_and_cure() {
     };
     let refused = "is nearly full, so all voters refuse writes (etcd's NOSPACE): masters, \
         schedulers and clients cannot change anything in the quorum";
-    let cure = "or delete keys and compact (`etcdctl del`, `etcdctl compact`; if deletions are \
+    let remedy = "or delete keys and compact (`etcdctl del`, `etcdctl compact`; if deletions are \
         refused, too, compact first); writes then work again automatically";
     assert_eq!(
         messages("full: [11], data_dir: /var/lib/mesoform/quorum"),
         [format!(
-            "m1: the disk with its voter's data {refused}; free some space in /var/lib/mesoform/quorum, {cure}"
+            "m1: the disk with its voter's data {refused}; free some space in /var/lib/mesoform/quorum, {remedy}"
         )]
     );
     // A voter that was not asked, or that is not in the inventory.
     assert_eq!(
         messages("full: [12, 171], roster: [{id: 11, name: m1}, {id: 12, name: m2}]"),
         [
-            format!("m2: the disk with its voter's data {refused}; free some space there, {cure}"),
             format!(
-                "the disk with the data of the voter ab {refused}; free some space there, {cure}"
+                "m2: the disk with its voter's data {refused}; free some space there, {remedy}"
+            ),
+            format!(
+                "the disk with the data of the voter ab {refused}; free some space there, {remedy}"
             ),
         ]
     );

@@ -54,7 +54,7 @@ fn healthy_cluster_has_no_problems() {
 }
 
 #[test]
-fn each_problem_has_a_cure() {
+fn each_problem_has_a_remedy() {
     for (from, to, problem) in [
         (
             "leader_id: 11",

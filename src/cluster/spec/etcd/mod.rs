@@ -64,15 +64,15 @@ impl EtcdSpec {
 }
 
 impl ClusterSpec {
-    /// Fails if the cluster uses an external etcd. `cure` tells the operator how to do the same with
+    /// Fails if the cluster uses an external etcd. `remedy` tells the operator how to do the same with
     /// that etcd.
     ///
     /// # Errors
     /// The quorum is an external etcd.
-    pub(crate) fn require_own_quorum(&self, cure: &str) -> Result<(), RunError> {
+    pub(crate) fn require_own_quorum(&self, remedy: &str) -> Result<(), RunError> {
         let Some(etcd) = &self.etcd else { return Ok(()) };
         Err(RunError::Refused(format!(
-            "the quorum of the cluster {:?} is an external etcd ({}): {cure}",
+            "the quorum of the cluster {:?} is an external etcd ({}): {remedy}",
             self.name,
             etcd.urls().join(", ")
         )))

@@ -43,9 +43,9 @@ pub(in crate::spec) fn read(reader: &mut Reader, inventory: &InventoryContext) -
     };
     check_contradictions(reader, inventory, &var.origin);
     let endpoints = endpoints::read(var).unwrap_or_else(|problems| {
-        let cure = "write, for example, https://10.0.0.1:2379,https://10.0.0.2:2379";
+        let remedy = "write, for example, https://10.0.0.1:2379,https://10.0.0.2:2379";
         let problems = problems.into_iter().map(|message| format!("{ENDPOINTS} {message}"));
-        problems.for_each(|cause| reader.spec_errors.add(&var.origin, cause, cure));
+        problems.for_each(|cause| reader.spec_errors.add(&var.origin, cause, remedy));
         Endpoints { addresses: Vec::new(), tls: true }
     });
     let prefix = prefix(reader, inventory.cluster);
@@ -100,11 +100,11 @@ fn tls(reader: &mut Reader, folder: &Path, is_tls: bool, origin: &Origin) -> Opt
         if !accepts_insecure {
             let cause = "without TLS, everybody with access to the network or to the etcd \
                 machines can read and change the cluster's data";
-            let cure = format!(
+            let remedy = format!(
                 "use https:// with {CA}, {CERT} and {KEY}, or accept this with \
                     {INSECURE}=yes"
             );
-            reader.spec_errors.add(origin, cause, cure);
+            reader.spec_errors.add(origin, cause, remedy);
         }
         return None;
     }
@@ -118,8 +118,8 @@ fn tls(reader: &mut Reader, folder: &Path, is_tls: bool, origin: &Origin) -> Opt
             if !accepts_insecure {
                 let cause = "without a client certificate, etcd cannot distinguish this cluster \
                     from other clients";
-                let cure = format!("set {CERT} and {KEY}, or accept this with {INSECURE}=yes");
-                reader.spec_errors.add(origin, cause, cure);
+                let remedy = format!("set {CERT} and {KEY}, or accept this with {INSECURE}=yes");
+                reader.spec_errors.add(origin, cause, remedy);
             }
             None
         }
@@ -165,9 +165,9 @@ fn file(reader: &mut Reader, name: &str, folder: &Path) -> Option<NamedFile> {
 
 impl Reader<'_, '_> {
     /// Adds an error at the position of `var`, if it is set.
-    fn add_error_at(&mut self, var: Option<&Var>, cause: String, cure: &str) {
+    fn add_error_at(&mut self, var: Option<&Var>, cause: String, remedy: &str) {
         if let Some(var) = var {
-            self.spec_errors.add(&var.origin, cause, cure);
+            self.spec_errors.add(&var.origin, cause, remedy);
         }
     }
 }

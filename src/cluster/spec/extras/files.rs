@@ -9,8 +9,8 @@ use std::path::PathBuf;
 impl ExtrasReader<'_> {
     pub(super) fn files(&mut self, var: &Var) -> Vec<Step> {
         let Some(items) = var.value.as_array() else {
-            let cure = "write a list of files: - {path: /etc/motd, content: hello, mode: '0644'}";
-            self.report_invalid(var, format!("{FILES} is not a list"), cure);
+            let remedy = "write a list of files: - {path: /etc/motd, content: hello, mode: '0644'}";
+            self.report_invalid(var, format!("{FILES} is not a list"), remedy);
             return Vec::new();
         };
         let steps: Vec<Step> = items.iter().filter_map(|item| self.file(var, item)).collect();

@@ -98,8 +98,8 @@ struct ExtrasReader<'a> {
 }
 
 impl ExtrasReader<'_> {
-    fn report_invalid(&mut self, var: &Var, cause: String, cure: &str) {
-        self.spec_errors.add(&var.origin, cause, cure);
+    fn report_invalid(&mut self, var: &Var, cause: String, remedy: &str) {
+        self.spec_errors.add(&var.origin, cause, remedy);
     }
 
     /// Refuses steps that are unsafe, or that conflict with mesoform's own files.
@@ -122,9 +122,9 @@ impl ExtrasReader<'_> {
             return false;
         }
         if step_path(step).is_some_and(|path| is_reserved(path)) {
-            let cure = "use another path; to change a unit, add a drop-in \
+            let remedy = "use another path; to change a unit, add a drop-in \
                 (mesoform-agent.service.d/…)";
-            self.report_invalid(var, format!("{name} belongs to mesoform"), cure);
+            self.report_invalid(var, format!("{name} belongs to mesoform"), remedy);
             return false;
         }
         true
@@ -144,8 +144,8 @@ impl ExtrasReader<'_> {
                 .ok()
             }
             _ => {
-                let cure = "set either content or src (a file beside the inventory)";
-                self.report_invalid(var, format!("{name} has no content, or two"), cure);
+                let remedy = "set either content or src (a file beside the inventory)";
+                self.report_invalid(var, format!("{name} has no content, or two"), remedy);
                 None
             }
         }

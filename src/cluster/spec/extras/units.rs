@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 impl ExtrasReader<'_> {
     pub(super) fn units(&mut self, var: &Var) -> Vec<ExtraUnit> {
         let Some(map) = var.value.as_object() else {
-            let cure = "write each unit below its name: my.service: \"[Service]…\"";
-            self.report_invalid(var, format!("{UNITS} is not a dictionary"), cure);
+            let remedy = "write each unit below its name: my.service: \"[Service]…\"";
+            self.report_invalid(var, format!("{UNITS} is not a dictionary"), remedy);
             return Vec::new();
         };
         map.iter().filter_map(|(name, item)| self.unit(var, name, item)).collect()
@@ -18,8 +18,8 @@ impl ExtrasReader<'_> {
 
     fn unit(&mut self, var: &Var, name: &str, item: &Value) -> Option<ExtraUnit> {
         if name.starts_with(RESERVED_UNIT_PREFIX) {
-            let cure = "use another name; mesoform-… is reserved";
-            self.report_invalid(var, format!("{UNITS} contains {name}"), cure);
+            let remedy = "use another name; mesoform-… is reserved";
+            self.report_invalid(var, format!("{UNITS} contains {name}"), remedy);
             return None;
         }
         let step = Step::Unit { name: name.to_owned(), enabled: true, inputs: Vec::new() };
@@ -54,9 +54,9 @@ impl ExtrasReader<'_> {
         var: &Var,
         units: &[ExtraUnit],
     ) -> BTreeMap<String, Vec<String>> {
-        let cure = "write the dependencies of each unit below its name: my.service: [quorum]";
+        let remedy = "write the dependencies of each unit below its name: my.service: [quorum]";
         let Some(map) = var.value.as_object() else {
-            self.report_invalid(var, format!("{NEEDS} is not a dictionary"), cure);
+            self.report_invalid(var, format!("{NEEDS} is not a dictionary"), remedy);
             return BTreeMap::new();
         };
         let mut all = BTreeMap::new();
@@ -65,7 +65,7 @@ impl ExtrasReader<'_> {
                 self.report_invalid(
                     var,
                     format!("the dependencies of {unit} in {NEEDS} are not a list"),
-                    cure,
+                    remedy,
                 );
                 continue;
             };

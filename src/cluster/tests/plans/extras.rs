@@ -99,7 +99,7 @@ fn extras_are_removed_with_the_cluster() {
 }
 
 #[test]
-fn every_error_has_a_cure() {
+fn every_error_has_a_remedy() {
     for (vars, cause) in [
         ("mesoform_extra_files=x", "mesoform_extra_files is not a list"),
         ("mesoform_extra_files=[{'content': 'x'}]", "has no path"),
@@ -190,7 +190,7 @@ fn every_error_has_a_cure() {
         let spec_errors = load(&format!("{vars}\n")).unwrap_err();
         let text = spec_errors.to_string();
         assert!(text.contains(cause) && text.contains("demo.ini:7"), "{vars}: {text}");
-        assert!(spec_errors.errors.iter().all(|error| !error.cure.is_empty()), "{text}");
+        assert!(spec_errors.errors.iter().all(|error| !error.remedy.is_empty()), "{text}");
     }
 }
 

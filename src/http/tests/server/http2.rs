@@ -112,7 +112,7 @@ async fn rapid_resets_end_the_connection() {
 
 #[tokio::test]
 async fn endless_headers_end_the_connection() {
-    let api = api(Limits { head: SHORT_TIMEOUT, ..Limits::default() }).await;
+    let api = api(Limits { header_timeout: SHORT_TIMEOUT, ..Limits::default() }).await;
     let mut stream = connect(&api, &[]).await;
     // The header block has no end, and no further frames follow.
     stream.write_all(&frame(HEADERS, END_STREAM, 1, &get("/ping"))).await.unwrap();
@@ -131,9 +131,12 @@ async fn endless_headers_end_the_connection() {
 
 #[tokio::test]
 async fn pings_do_not_keep_an_idle_connection_open() {
-    let api =
-        api(Limits { idle_anonymous: SHORT_TIMEOUT, drain: SHORT_TIMEOUT, ..Limits::default() })
-            .await;
+    let api = api(Limits {
+        anonymous_idle_timeout: SHORT_TIMEOUT,
+        drain_timeout: SHORT_TIMEOUT,
+        ..Limits::default()
+    })
+    .await;
     let mut stream = connect(&api, &[]).await;
     stream.write_all(&frame(HEADERS, END_HEADERS | END_STREAM, 1, &get("/ping"))).await.unwrap();
     let (mut reader, mut writer) = stream.into_split();
@@ -151,9 +154,9 @@ async fn pings_do_not_keep_an_idle_connection_open() {
 #[tokio::test]
 async fn a_client_that_opens_no_window_is_disconnected() {
     let api = api(Limits {
-        stall: SHORT_TIMEOUT,
-        idle_anonymous: SHORT_TIMEOUT,
-        drain: SHORT_TIMEOUT,
+        stall_timeout: SHORT_TIMEOUT,
+        anonymous_idle_timeout: SHORT_TIMEOUT,
+        drain_timeout: SHORT_TIMEOUT,
         ..Limits::default()
     })
     .await;

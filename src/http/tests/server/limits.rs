@@ -15,7 +15,12 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 fn short_limits() -> Limits {
     // Still long enough for a busy machine to send its requests.
     let short = Duration::from_secs(2);
-    Limits { handshake: short, head: short, drain: short, ..Limits::default() }
+    Limits {
+        handshake_timeout: short,
+        header_timeout: short,
+        drain_timeout: short,
+        ..Limits::default()
+    }
 }
 
 /// Whether the server closes the connection after it has received `bytes`.
@@ -50,7 +55,7 @@ async fn a_silent_client_is_disconnected() {
 
 #[tokio::test]
 async fn bodies_above_the_size_limit_are_refused() {
-    let limits = Limits { body: 1000, ..Limits::default() };
+    let limits = Limits { max_body_bytes: 1000, ..Limits::default() };
     let api = TestServer::start_plain_http(limits).await;
     let send = |body: reqwest::Body| plain().post(api.http("/size")).body(body).send();
     assert_eq!(send("x".repeat(1000).into()).await.unwrap().text().await.unwrap(), "1000");
@@ -68,7 +73,7 @@ async fn streams_are_closed_at_the_end_of_the_shutdown() {
     let mut slow_response = plain().get(api.http("/endless")).send().await.unwrap();
     // Before the shutdown, a stream has no time limit.
     let opened = Instant::now();
-    while opened.elapsed() < short_limits().head * 2 {
+    while opened.elapsed() < short_limits().header_timeout * 2 {
         assert!(slow_response.chunk().await.unwrap().is_some());
     }
     api.request_shutdown();
@@ -80,7 +85,7 @@ async fn streams_are_closed_at_the_end_of_the_shutdown() {
 
 #[tokio::test]
 async fn a_server_without_open_requests_stops_at_once() {
-    let limits = Limits { drain: TEST_TIMEOUT * 2, ..Limits::default() };
+    let limits = Limits { drain_timeout: TEST_TIMEOUT * 2, ..Limits::default() };
     let api = TestServer::start_plain_http(limits).await;
     let client = plain();
     client.get(api.http("/ping")).send().await.unwrap();
@@ -107,7 +112,8 @@ async fn a_server_can_have_its_own_threads() {
 /// Even with a limit of 0, the server keeps the four newest large responses.
 #[tokio::test]
 async fn above_the_limit_the_oldest_responses_are_aborted() {
-    let limits = Limits { responses: 0, stall: TEST_TIMEOUT, ..Limits::default() };
+    let limits =
+        Limits { max_total_response_bytes: 0, stall_timeout: TEST_TIMEOUT, ..Limits::default() };
     let api = TestServer::start_plain_http(limits).await;
     let mut readers = Vec::new();
     for _ in 0..6 {

@@ -14,10 +14,10 @@ async fn api() -> TestServer {
     // Longer than a busy machine needs to send all requests of a test.
     let short = Duration::from_secs(5);
     let limits = Limits {
-        head: short,
-        idle_anonymous: short,
-        stall: short,
-        body: 1000,
+        header_timeout: short,
+        anonymous_idle_timeout: short,
+        stall_timeout: short,
+        max_body_bytes: 1000,
         ..Limits::default()
     };
     TestServer::start_plain_http(limits).await
@@ -200,7 +200,7 @@ async fn a_client_that_sends_a_large_body_sees_the_refusal() {
 /// The bodies of all requests together are limited; a finished request releases its share.
 #[tokio::test]
 async fn bodies_share_a_memory_budget() {
-    let limits = Limits { bodies: 2500, body: 1000, ..Limits::default() };
+    let limits = Limits { max_total_body_bytes: 2500, max_body_bytes: 1000, ..Limits::default() };
     let server = TestServer::start_plain_http(limits).await;
     let head = "POST /size HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1000\r\nconnection: close\r\n\r\n";
     let incomplete = format!("{head}{}", "x".repeat(999));

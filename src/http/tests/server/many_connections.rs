@@ -33,7 +33,7 @@ async fn get_status(stream: &mut TcpStream) -> u16 {
 /// A server with a plain port in a cluster: 12 slots for handshakes, 63 for clients without a
 /// certificate, of which one IPv4 address gets 32.
 async fn start_small_server(cluster: &Cluster) -> TestServer {
-    let limits = Limits { connections: 100, ..Limits::default() };
+    let limits = Limits { max_connections: 100, ..Limits::default() };
     let identity = cluster.identity(Role::Master);
     TestServer::start(&settings(Scheme::Http, None), Some(&identity), limits).await
 }
@@ -94,7 +94,8 @@ async fn silent_connections_are_evicted() {
     let server = HttpServer::mutual_tls(([127, 0, 0, 1], 0).into(), &identity, &[Role::Agent])
         .await
         .unwrap();
-    let limits = Limits { connections: 40, handshake: TEST_TIMEOUT * 10, ..Limits::default() };
+    let limits =
+        Limits { max_connections: 40, handshake_timeout: TEST_TIMEOUT * 10, ..Limits::default() };
     let api = TestServer::run(server.with_limits(limits));
     let mut silent = Vec::new();
     for _ in 0..20 {
@@ -115,7 +116,11 @@ async fn many_idle_connections_are_accepted_and_then_closed() {
         nix::sys::resource::getrlimit(nix::sys::resource::Resource::RLIMIT_NOFILE).unwrap();
     let files = usize::try_from(soft.min(24_000)).unwrap();
     let idle_anonymous = Duration::from_secs(3);
-    let limits = Limits { connections: files, idle_anonymous, ..Limits::default() };
+    let limits = Limits {
+        max_connections: files,
+        anonymous_idle_timeout: idle_anonymous,
+        ..Limits::default()
+    };
     let cluster = Cluster::new();
     let identity = cluster.identity(Role::Master);
     let api = TestServer::start(&settings(Scheme::Http, None), Some(&identity), limits).await;

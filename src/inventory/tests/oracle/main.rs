@@ -21,7 +21,7 @@ fn load(source: &str, extra: &[&str]) -> Inventory {
     Inventory::load(source, &extra).unwrap_or_else(|errors| panic!("{source}:\n{errors}"))
 }
 
-/// Compares two texts, and shows the first difference.
+/// Compares two strings, and shows the first difference.
 #[track_caller]
 fn assert_same_lines(ours: &str, theirs: &str, what: &str) {
     for (index, (ours, theirs)) in ours.lines().zip(theirs.lines()).enumerate() {

@@ -6,12 +6,12 @@ use std::sync::Mutex;
 
 /// Simulates that two masters read the record before either of them writes.
 #[derive(Default)]
-struct Memory {
+struct InMemoryStore {
     entry: Mutex<Option<Entry>>,
     lookups: Mutex<usize>,
 }
 
-impl ClaimStore for Memory {
+impl ClaimStore for InMemoryStore {
     async fn get(&self, _: &str) -> Result<Option<Entry>> {
         *self.lookups.lock().unwrap() += 1;
         Ok(None)
@@ -65,7 +65,8 @@ fn verified_join(root: &Authority, host: &str, made: i64) -> VerifiedJoin {
 /// Two machines have valid tokens for the same host name, and join at different masters.
 #[tokio::test]
 async fn only_one_of_two_simultaneous_joins_under_the_same_name_succeeds() {
-    let (root, store, now) = (Authority::create("c").unwrap(), Memory::default(), Timestamp::now());
+    let (root, store, now) =
+        (Authority::create("c").unwrap(), InMemoryStore::default(), Timestamp::now());
     let [first, second] = ["h1", "h1"].map(|host| verified_join(&root, host, 0));
     mark_used(&store, &first, now, &[]).await.unwrap();
     let refused = mark_used(&store, &second, now, &[]).await.unwrap_err();

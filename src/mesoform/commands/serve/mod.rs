@@ -57,8 +57,11 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<Exit> {
         let inventory = InventoryFile::new(&args)?.with_lines(lines);
         router = router.merge(enrolment_api(operator_dir, &spec, inventory)?.routes());
     }
-    let limits =
-        Limits { connections: MAX_CONNECTIONS, body: MAX_JOIN_REQUEST, ..Limits::default() };
+    let limits = Limits {
+        max_connections: MAX_CONNECTIONS,
+        max_body_bytes: MAX_JOIN_REQUEST,
+        ..Limits::default()
+    };
     let identity = certificate.as_ref().map(Certificate::identity);
     let http_server =
         HttpServer::bind(&http_settings(args.listen), identity).await?.with_limits(limits);

@@ -57,7 +57,7 @@ fn unusable_binary_is_refused_before_connecting() {
 
 #[test]
 fn documents_without_binary_are_possible() {
-    let folder = Folder::with(HOSTS);
+    let folder = Folder::with_inventory(HOSTS);
     for format in ["cloud-config", "ignition", "units"] {
         let result = folder.call(&format!("render --{format} -i hosts.ini")).expect_code(0);
         assert!(result.stderr.contains("not included: the binary"), "{result:?}");
@@ -75,7 +75,7 @@ fn documents_without_binary_are_possible() {
 /// As after `cargo install`: a program without other files.
 #[test]
 fn installed_static_program_is_used_for_hosts() {
-    let folder = Folder::with(HOSTS);
+    let folder = Folder::with_inventory(HOSTS);
     let program = folder.install_program();
     let mut command = Command::new(&program);
     let arch = format!("mesoform_arch={}", std::env::consts::ARCH);
@@ -96,7 +96,7 @@ fn installed_static_program_is_used_for_hosts() {
 /// A statically linked program is itself the binary for hosts of its own architecture, so the test uses another one.
 #[test]
 fn missing_binary_has_instructions() {
-    let folder = Folder::with(HOSTS);
+    let folder = Folder::with_inventory(HOSTS);
     let mut command = Command::new(folder.install_program());
     let other = if std::env::consts::ARCH == "x86_64" { "aarch64" } else { "x86_64" };
     command.args(["render", "--plan", "-i", "hosts.ini", "-e", &format!("mesoform_arch={other}")]);

@@ -55,7 +55,7 @@ fn missing_binary_is_downloaded() {
         "[masters]\nm1 ansible_host=10.0.0.1 mesoform_arch=aarch64\n\
          [all:vars]\nmesoform_artifact_url=https://localhost:{port}/\n"
     );
-    let folder = Folder::with(&hosts);
+    let folder = Folder::with_inventory(&hosts);
     folder.write("ca.pem", ca.as_bytes());
     let installed = folder.install_program();
     let render = |trusted: &str| {

@@ -16,7 +16,7 @@ rack=a
 
 #[test]
 fn inventory_output_matches_ansible() {
-    let folder = Folder::with(INVENTORY);
+    let folder = Folder::with_inventory(INVENTORY);
     let output =
         |line: &str| folder.call(&format!("inventory -i hosts.ini {line}")).expect_code(0).stdout;
     insta::assert_snapshot!("inventory graph", output("--graph"));
@@ -31,7 +31,7 @@ fn inventory_output_matches_ansible() {
 fn inventory_with_closed_port() -> Folder {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
-    Folder::with(&format!("[masters]\nm1 ansible_host=127.0.0.1 ansible_port={port}\n"))
+    Folder::with_inventory(&format!("[masters]\nm1 ansible_host=127.0.0.1 ansible_port={port}\n"))
 }
 
 #[test]
@@ -86,7 +86,8 @@ fn all_commands_for_hosts_ask_for_passwords() {
 fn user_and_key_of_the_command_line_are_used() {
     let proxy = "ProxyCommand=echo Permission denied for %r >&2; exit 1";
     let arguments = format!("ansible_ssh_common_args=\"-F none -o '{proxy}'\"");
-    let folder = Folder::with(&format!("[masters]\nm1 ansible_host=127.0.0.1 {arguments}\n"));
+    let folder =
+        Folder::with_inventory(&format!("[masters]\nm1 ansible_host=127.0.0.1 {arguments}\n"));
     let user = folder.call("status -i hosts.ini -u ann").expect_code(UNREACHABLE);
     assert!(format!("{user:?}").contains("Permission denied for ann"), "{user:?}");
     let key = folder.call("status -i hosts.ini --private-key no-key");
@@ -95,7 +96,7 @@ fn user_and_key_of_the_command_line_are_used() {
 
 #[test]
 fn ssh_configuration_is_read_without_openssh() {
-    let folder = Folder::with("[masters]\nm1 ansible_ssh_common_args='-F config'\n");
+    let folder = Folder::with_inventory("[masters]\nm1 ansible_ssh_common_args='-F config'\n");
     let proxy = "ProxyCommand echo Permission denied for %r at %h >&2; exit 1";
     let config = format!("Match originalhost m1\n  User ann\n  HostName 127.0.0.1\n  {proxy}\n");
     std::fs::write(folder.path().join("config"), config).unwrap();

@@ -48,8 +48,9 @@ fn invalid_options_are_reported_as_json() {
 fn unusable_key_is_reported_once_with_position() {
     let text = "[masters]\na\n[agents]\nb\nc\n[all:vars]\nansible_private_key_file=/none/such\n";
     for command in ["up", "up --check", "status"] {
-        let result =
-            Folder::with(text).call(&format!("{command} -i hosts.ini")).expect_code(REFUSED);
+        let result = Folder::with_inventory(text)
+            .call(&format!("{command} -i hosts.ini"))
+            .expect_code(REFUSED);
         let expected = "mesoform: hosts.ini:7:1: the private key /none/such cannot be used: there is no \
                     such file\n";
         assert!(result.stderr.starts_with(expected), "{result:?}");
@@ -65,8 +66,9 @@ const WITH_ETCD: &str = "[masters]\na zoo_id=1\n[all:vars]\nansible_host=127.0.0
 #[test]
 fn missing_etcd_files_are_reported_if_needed() {
     for command in ["up", "up --check"] {
-        let result =
-            Folder::with(WITH_ETCD).call(&format!("{command} -i hosts.ini")).expect_code(REFUSED);
+        let result = Folder::with_inventory(WITH_ETCD)
+            .call(&format!("{command} -i hosts.ini"))
+            .expect_code(REFUSED);
         for expected in
             ["hosts.ini:7:1: ", "hosts.ini:8:1: ", "hosts.ini:9:1: ", "none/e.key: cannot be"]
         {
@@ -77,12 +79,12 @@ fn missing_etcd_files_are_reported_if_needed() {
         assert!(result.stderr.contains(note), "{result:?}");
     }
     // `status` does not read the files. It ends because no server listens on the SSH port.
-    Folder::with(WITH_ETCD).call("status -i hosts.ini").expect_code(UNREACHABLE);
+    Folder::with_inventory(WITH_ETCD).call("status -i hosts.ini").expect_code(UNREACHABLE);
 }
 
 #[test]
 fn quorum_commands_are_refused_with_external_etcd() {
-    let folder = Folder::with(WITH_ETCD);
+    let folder = Folder::with_inventory(WITH_ETCD);
     let result = folder.call("backup -o quorum.backup -i hosts.ini").expect_code(REFUSED);
     for expected in [
         "the quorum of the cluster \"hosts\" is an external etcd (https://e1:2379, https://e2:2379)",
@@ -99,14 +101,15 @@ fn quorum_commands_are_refused_with_external_etcd() {
 fn typo_in_connection_variable_causes_notice() {
     let text =
         "[masters]\na ansible_hots=10.0.0.1\n[all:vars]\nansible_port=1\nansible_host=127.0.0.1\n";
-    let result = Folder::with(text).call("up --check -i hosts.ini").expect_code(UNREACHABLE);
+    let result =
+        Folder::with_inventory(text).call("up --check -i hosts.ini").expect_code(UNREACHABLE);
     let expected = "note: hosts.ini:2:3: mesoform ignores ansible_hots; did you mean ansible_host?";
     assert_eq!(result.stderr.lines().next(), Some(expected), "{result:?}");
 }
 
 #[test]
 fn host_range_as_pattern_is_an_error() {
-    let folder = Folder::with("[masters]\nnode1\n[agents]\nnode[2:4]\n");
+    let folder = Folder::with_inventory("[masters]\nnode1\n[agents]\nnode[2:4]\n");
     let result = folder.call("status -i hosts.ini -l node[1:2]").expect_code(REFUSED);
     assert!(result.stderr.contains("write node1,node2"), "{result:?}");
 }
@@ -124,7 +127,7 @@ mesoform_master_port=8080
 
 #[test]
 fn all_inventory_errors_are_reported_together() {
-    let folder = Folder::with(INVALID);
+    let folder = Folder::with_inventory(INVALID);
     for command in ["up", "up --check", "status", "restart quorum", "down --yes"] {
         let result = folder.call(&format!("{command} -i hosts.ini")).expect_code(REFUSED);
         assert_eq!(result.stdout, "");
@@ -137,7 +140,7 @@ fn all_inventory_errors_are_reported_together() {
 #[test]
 fn probable_mistakes_are_reported_with_errors() {
     let text = "[masters]\na ansible_hots=h\n[agnets]\nb\n[web:vars]\nx=1\n";
-    let result = Folder::with(text).call("up -i hosts.ini").expect_code(REFUSED);
+    let result = Folder::with_inventory(text).call("up -i hosts.ini").expect_code(REFUSED);
     for expected in
         ["hosts.ini:2:3: mesoform ignores ansible_hots", "hosts.ini:5", "[agnets] gives"]
     {
@@ -147,7 +150,8 @@ fn probable_mistakes_are_reported_with_errors() {
 
 #[test]
 fn inventory_errors_are_reported_as_json() {
-    let result = Folder::with(INVALID).call("up -i hosts.ini --output json").expect_code(REFUSED);
+    let result =
+        Folder::with_inventory(INVALID).call("up -i hosts.ini --output json").expect_code(REFUSED);
     let [error] = &result.events()[..] else { unreachable!("{result:?}") };
     assert_eq!((&error["event"], &error["exit"]), (&"error".into(), &1.into()));
     let message = error["message"].as_str().unwrap();
@@ -157,7 +161,7 @@ fn inventory_errors_are_reported_as_json() {
 /// An inventory in the style of Mesos playbooks, with errors in its groups and in the cluster.
 #[test]
 fn inventory_and_cluster_errors_are_reported_together() {
-    let folder = Folder::with(
+    let folder = Folder::with_inventory(
         "[mesos_masters]\nm1 zoo_id=1 ansible_host=10.0.0.1\nm2 zoo_id=1\n\
          [mesos_slaves]\nm1 ansible_host=10.0.0.9\n\
          [mesos:children]\nmesos_masters\nmesos_slavs\n",
@@ -185,7 +189,8 @@ fn ignored_lines_are_errors_with_position() {
         ("a\n", "there is no master"),
         ("[masters]\na b=\"c\n", "hosts.ini:2"),
     ] {
-        let result = Folder::with(inventory).call("up --check -i hosts.ini").expect_code(REFUSED);
+        let result =
+            Folder::with_inventory(inventory).call("up --check -i hosts.ini").expect_code(REFUSED);
         assert!(result.stderr.starts_with("mesoform: "), "{result:?}");
         assert!(result.stderr.contains(expected), "{expected}: {result:?}");
     }
@@ -193,7 +198,7 @@ fn ignored_lines_are_errors_with_position() {
 
 #[test]
 fn empty_pattern_is_reported_with_other_errors() {
-    let folder = Folder::with("[masters]\na\n[web]\nw\n");
+    let folder = Folder::with_inventory("[masters]\na\n[web]\nw\n");
     for (limit, expected) in [
         ("masteres", "did you mean 'masters'?"),
         ("w", "--limit selects no host of the cluster"),
@@ -202,8 +207,9 @@ fn empty_pattern_is_reported_with_other_errors() {
         let result = folder.call(&format!("up -i hosts.ini -l {limit}")).expect_code(REFUSED);
         assert!(result.stderr.contains(expected), "{result:?}");
     }
-    let both =
-        Folder::with("[masters]\na\nb\n").call("up -i hosts.ini -l masteres").expect_code(REFUSED);
+    let both = Folder::with_inventory("[masters]\na\nb\n")
+        .call("up -i hosts.ini -l masteres")
+        .expect_code(REFUSED);
     assert!(both.stderr.contains("2 voters") && both.stderr.contains("masteres"), "{both:?}");
 }
 
@@ -221,7 +227,7 @@ fn missing_inventory_is_an_error() {
 
 #[test]
 fn unknown_cluster_is_not_changed() {
-    let folder = Folder::with("[masters]\na\n");
+    let folder = Folder::with_inventory("[masters]\na\n");
     for command in ["restart quorum", "down --yes"] {
         let result = folder.call(&format!("{command} -i hosts.ini")).expect_code(REFUSED);
         assert!(result.stderr.contains("`mesoform adopt` gets new ones"), "{result:?}");
@@ -240,7 +246,7 @@ fn unknown_cluster_is_not_changed() {
 
 #[test]
 fn renamed_inventory_suggests_old_name() {
-    let folder = Folder::with("[masters]\na\n");
+    let folder = Folder::with_inventory("[masters]\na\n");
     OperatorDir::open_or_create(&folder.path().join(".mesoform/hosts"), "hosts").unwrap();
     std::fs::rename(folder.path().join("hosts.ini"), folder.path().join("new.ini")).unwrap();
     let result = folder.call("down --yes -i new.ini").expect_code(REFUSED);
@@ -251,7 +257,7 @@ fn renamed_inventory_suggests_old_name() {
 
 #[test]
 fn binary_inventory_is_refused() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("disk.img", &[0; 4096]);
     let result = folder.call("status -i disk.img").expect_code(REFUSED);
     assert_eq!(result.stderr.lines().count(), 1, "{result:?}");

@@ -24,7 +24,7 @@ pub struct CommandOutput {
 pub struct Folder(tempfile::TempDir);
 
 impl Folder {
-    pub fn with(inventory: &str) -> Self {
+    pub fn with_inventory(inventory: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("hosts.ini"), inventory).unwrap();
         Self(folder)
@@ -37,7 +37,7 @@ impl Folder {
 
     /// A folder with an inventory and files that look like static binaries.
     pub fn with_binaries(inventory: &str) -> Self {
-        let folder = Self::with(inventory);
+        let folder = Self::with_inventory(inventory);
         for (arch, machine) in [("x86_64", 62_u8), ("aarch64", 183)] {
             let mut elf = vec![0_u8; 64];
             elf[..7].copy_from_slice(b"\x7fELF\x02\x01\x01");
@@ -128,7 +128,7 @@ impl CommandOutput {
 
 /// Runs `mesoform` in a folder without an inventory.
 pub fn mesoform(line: &str) -> CommandOutput {
-    Folder::with("").call(line)
+    Folder::with_inventory("").call(line)
 }
 
 fn command(folder: &Path, line: &str) -> Command {

@@ -45,7 +45,7 @@ struct Cluster {
 
 impl Cluster {
     fn start() -> Self {
-        let folder = Folder::with("");
+        let folder = Folder::with_inventory("");
         let names =
             ["quorum_client", "quorum_peer", "master", "master_agents", "agent", "scheduler"];
         let ports = BTreeMap::from(names.map(|name| (name, Port::reserve())));

@@ -25,7 +25,7 @@ const COMMANDS: [&str; 14] = [
 #[test]
 fn frequent_messages() {
     let table = COMMANDS.map(|line| {
-        let folder = Folder::with(INVENTORY);
+        let folder = Folder::with_inventory(INVENTORY);
         let result = folder.call(line);
         let stderr = result.stderr.replace(&folder.path().display().to_string(), "FOLDER");
         let messages = stderr.lines().filter(|line| !is_duration(line));

@@ -8,8 +8,8 @@ use std::net::TcpStream;
 use std::process::Stdio;
 
 #[test]
-fn pass_on_serves_until_connection_ends() {
-    let folder = Folder::with("");
+fn binary_is_served_until_the_connection_ends() {
+    let folder = Folder::with_inventory("");
     let mut command = folder.command("pass-on --listen 127.0.0.1 --path word");
     let mut host = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     let mut line = String::new();

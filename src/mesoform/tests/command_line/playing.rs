@@ -28,7 +28,7 @@ fn lines(text: &str) -> Vec<&str> {
 
 #[test]
 fn second_play_changes_nothing() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("site.yml", PLAY.as_bytes());
     let refused = folder.call("play site.yml").expect_code(HOST_FAILED);
     assert!(refused.stdout.contains("'port' is undefined"), "{refused:?}");
@@ -63,7 +63,7 @@ fn second_play_changes_nothing() {
 
 #[test]
 fn includes_are_listed_once_and_secrets_are_censored() {
-    let folder = Folder::with("a\nb\n");
+    let folder = Folder::with_inventory("a\nb\n");
     let play = "- hosts: all\n  gather_facts: false\n  tasks:\n  - include_tasks: more.yml\n\
         \x20 - {debug: {msg: x}, no_log: true, loop: [{password: s3cret}]}\n";
     folder.write("site.yml", play.as_bytes());
@@ -76,7 +76,7 @@ fn includes_are_listed_once_and_secrets_are_censored() {
 
 #[test]
 fn included_tasks_of_handlers_and_loops_are_shown() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     let play = "\
 - hosts: localhost
   gather_facts: false
@@ -102,7 +102,7 @@ fn included_tasks_of_handlers_and_loops_are_shown() {
 /// Facts are gathered, too, but not shown, since they are long.
 #[test]
 fn results_have_the_colours_of_ansible() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     let play = "- hosts: localhost\n  tasks:\n  - command: 'true'\n  - {command: 'false', ignore_errors: true}\n\
         \x20 - {ping: , when: false}\n";
     folder.write("site.yml", play.as_bytes());
@@ -121,7 +121,7 @@ fn results_have_the_colours_of_ansible() {
 
 #[test]
 fn async_tasks_run_in_the_background_and_time_out() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     let play = "\
 - hosts: localhost
   gather_facts: false
@@ -141,7 +141,7 @@ fn async_tasks_run_in_the_background_and_time_out() {
 
 #[test]
 fn errors_are_reported_with_positions() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write(
         "bad.yml",
         b"- hosts: localhost\n  tasks:\n    - coppy: {}\n    - copy: {dst: /x}\n    - debug: {}\n      wen: x\n",
@@ -155,7 +155,7 @@ fn errors_are_reported_with_positions() {
 #[test]
 fn example_playbooks_are_valid() {
     let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../playbooks");
-    let folder = Folder::with("[web]\nh1\n");
+    let folder = Folder::with_inventory("[web]\nh1\n");
     for entry in std::fs::read_dir(examples).unwrap() {
         let path = entry.unwrap().path();
         if path.extension().is_some_and(|extension| extension == "yml") {
@@ -169,7 +169,7 @@ fn example_playbooks_are_valid() {
 /// What ansible-core 2.19 prints, apart from the order of the hosts.
 #[test]
 fn lists_look_as_in_ansible() {
-    let folder = Folder::with("a\nb\n");
+    let folder = Folder::with_inventory("a\nb\n");
     let play = "- hosts: [all]\n  tags: [x]\n  roles: [r]\n  tasks:\n  - {name: one, debug: {}}\n  - block: [ping: ]\n    tags: z\n\
         \x20 - {name: rare, ping: , tags: never}\n  - include_role: name=r\n";
     folder.write("site.yml", play.as_bytes());
@@ -192,7 +192,7 @@ fn lists_look_as_in_ansible() {
 #[test]
 fn public_playbooks_list_their_tasks() {
     let public = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/playbooks/mesos-2014");
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     let list = |playbook: &str| {
         let line = format!("play {public}/{playbook} -i {public}/hosts.sample --list-tasks");
         folder.call(&line).expect_code(0).stdout
@@ -215,7 +215,7 @@ fn public_playbooks_list_their_tasks() {
 /// As in Ansible, templates in play titles are rendered. `playbook_dir` also works with a relative playbook path.
 #[test]
 fn lists_show_rendered_play_names_and_hosts() {
-    let folder = Folder::with("[web]\na\nb\n");
+    let folder = Folder::with_inventory("[web]\na\nb\n");
     std::fs::create_dir(folder.path().join("books")).unwrap();
     folder.write("books/site.yml", b"- import_playbook: '{{ playbook_dir }}/web.yml'\n");
     let play =
@@ -228,7 +228,7 @@ fn lists_show_rendered_play_names_and_hosts() {
 
 #[test]
 fn lists_need_no_password() {
-    let folder = Folder::with("a\n");
+    let folder = Folder::with_inventory("a\n");
     let config = b"[defaults]\nbecome_password_file = missing\n[privilege_escalation]\nbecome_ask_pass = yes\n";
     folder.write("ansible.cfg", config);
     folder.write("site.yml", b"- hosts: a\n  become: yes\n  tasks: [ping: ]\n");
@@ -240,7 +240,7 @@ fn lists_need_no_password() {
 /// Other commands print the same warnings.
 #[test]
 fn warnings_of_the_inventory_are_printed() {
-    let folder = Folder::with("a ansible_hots=10.0.0.1\n");
+    let folder = Folder::with_inventory("a ansible_hots=10.0.0.1\n");
     folder.write("site.yml", b"- hosts: a\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n");
     let warning = "hosts.ini:1:3: mesoform ignores ansible_hots; did you mean ansible_host?";
     let played = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
@@ -253,7 +253,7 @@ fn warnings_of_the_inventory_are_printed() {
 
 #[test]
 fn configured_inventory_can_be_missing() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("ansible.cfg", b"[defaults]\ninventory = later.ini\n");
     let play = b"- hosts: localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n";
     folder.write("site.yml", play);
@@ -264,7 +264,7 @@ fn configured_inventory_can_be_missing() {
 
 #[test]
 fn legacy_syntax_is_reported() {
-    let folder = Folder::with("a\n[all:vars]\nwords=['one', 'two']\n");
+    let folder = Folder::with_inventory("a\n[all:vars]\nwords=['one', 'two']\n");
     let play =
         b"- hosts: all\n  gather_facts: false\n  tasks: [{debug: {msg: x}, with_items: words}]\n";
     folder.write("site.yml", play);
@@ -278,7 +278,7 @@ fn legacy_syntax_is_reported() {
 /// Only old versions accept a number as a condition.
 #[test]
 fn configuration_names_the_dialect() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     let play =
         b"- hosts: localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}, when: 1}]\n";
     folder.write("site.yml", play);
@@ -294,7 +294,7 @@ fn configuration_names_the_dialect() {
 
 #[test]
 fn limit_can_be_this_machine() {
-    let folder = Folder::with("a\n");
+    let folder = Folder::with_inventory("a\n");
     let play = b"- hosts: a, localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n";
     folder.write("site.yml", play);
     let played =
@@ -305,7 +305,7 @@ fn limit_can_be_this_machine() {
 
 #[test]
 fn missing_vault_password_matters_only_for_encrypted_values() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("ansible.cfg", b"[defaults]\nvault_identity_list = dev@prompt, ops@missing\n");
     let play = b"- hosts: localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n";
     folder.write("site.yml", play);
@@ -319,7 +319,7 @@ fn missing_vault_password_matters_only_for_encrypted_values() {
 /// `ssh` does the same when there is no terminal.
 #[test]
 fn passwords_come_from_the_program_in_ssh_askpass() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
     folder.write("ask", b"#!/bin/sh\necho \"$1\" >>asked\necho sesame\n");
     let program = folder.path().join("ask");
@@ -333,7 +333,7 @@ fn passwords_come_from_the_program_in_ssh_askpass() {
 
 #[test]
 fn passwords_come_from_the_files_that_options_name() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
     for name in ["login", "root"] {
         let program = format!("#!/bin/sh\necho {name} >>read\necho sesame\n");
@@ -354,7 +354,7 @@ fn passwords_come_from_the_files_that_options_name() {
 /// `ansible-playbook` has these options.
 #[test]
 fn options_without_effect_are_accepted() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
     let options = "--flush-cache --scp-extra-args -l --sftp-extra-args -l";
     let played = folder.call(&format!("play site.yml {options}")).expect_code(0);
@@ -366,7 +366,7 @@ fn options_without_effect_are_accepted() {
 
 #[test]
 fn options_of_ssh_apply_to_connections() {
-    let folder = Folder::with("a ansible_host=127.0.0.1\n");
+    let folder = Folder::with_inventory("a ansible_host=127.0.0.1\n");
     folder.write("site.yml", b"- hosts: a\n  gather_facts: false\n  tasks: [ping: ]\n");
     let mut command = folder.command("play site.yml -i hosts.ini --timeout 20");
     let proxy = "ProxyCommand=echo Permission denied by jump >&2; exit 1";
@@ -377,7 +377,7 @@ fn options_of_ssh_apply_to_connections() {
 
 #[test]
 fn options_select_hosts_and_tasks() {
-    let folder = Folder::with("a\nb\n");
+    let folder = Folder::with_inventory("a\nb\n");
     let play = "\
 - hosts: all
   gather_facts: false
@@ -412,7 +412,7 @@ fn options_select_hosts_and_tasks() {
 
 #[test]
 fn vault_password_comes_from_a_file() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     // `secret`, with the password `pw`.
     let encrypted = "\
 $ANSIBLE_VAULT;1.1;AES256
@@ -435,7 +435,7 @@ $ANSIBLE_VAULT;1.1;AES256
 /// The user does not exist, so the task fails if it is to run as this user.
 #[test]
 fn become_user_applies_with_become() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
     folder.call("play site.yml --become-user no-such-user").expect_code(0);
     let played = folder.call("play site.yml -b --become-user no-such-user");
@@ -445,7 +445,7 @@ fn become_user_applies_with_become() {
 
 #[test]
 fn user_and_key_apply_to_connections() {
-    let folder = Folder::with("a ansible_host=127.0.0.1\n");
+    let folder = Folder::with_inventory("a ansible_host=127.0.0.1\n");
     folder.write("site.yml", b"- hosts: a\n  gather_facts: false\n  tasks: [ping: ]\n");
     let play = |options: &str| {
         let mut command = folder.command(&format!("play site.yml -i hosts.ini {options}"));
@@ -460,7 +460,7 @@ fn user_and_key_apply_to_connections() {
 
 #[test]
 fn own_modules_run_as_programs() {
-    let folder = Folder::with("");
+    let folder = Folder::with_inventory("");
     std::fs::create_dir(folder.path().join("library")).unwrap();
     let module =
         "#!/bin/sh\n# WANT_JSON\necho \"{\\\"changed\\\": true, \\\"given\\\": $(cat \"$1\")}\"\n";

@@ -20,7 +20,7 @@ fn backup_of_prod() -> Vec<u8> {
 }
 
 fn restore(content: &[u8], options: &str) -> CommandOutput {
-    let folder = Folder::with(HOSTS);
+    let folder = Folder::with_inventory(HOSTS);
     folder.write("quorum.backup", content);
     folder.call(&format!("restore quorum.backup -i hosts.ini {options}"))
 }
@@ -45,7 +45,7 @@ fn incomplete_backup_is_refused() {
             "{result:?}"
         );
     }
-    let folder = Folder::with(HOSTS);
+    let folder = Folder::with_inventory(HOSTS);
     for (line, message) in [
         ("restore none -i hosts.ini", "cannot read none: No such file"),
         ("restore . -i hosts.ini", ". is a directory; name a file"),
@@ -86,7 +86,7 @@ fn restore_refuses_limit_without_all_voters() {
         format!("h{n} ansible_host=127.0.0.1 ansible_port=1 mesoform_address=192.0.2.{n}\n")
     };
     let masters: String = (1..=3).map(host).collect();
-    let folder = Folder::with(&format!("[masters]\n{masters}[agents]\n{}", host(4)));
+    let folder = Folder::with_inventory(&format!("[masters]\n{masters}[agents]\n{}", host(4)));
     folder.write("quorum.backup", &backup_of_prod());
     let restore = "restore quorum.backup -i hosts.ini --yes --overwrite --from-cluster prod";
     let result = folder.call(&format!("{restore} --limit h1,h4")).expect_code(REFUSED);
@@ -97,7 +97,7 @@ fn restore_refuses_limit_without_all_voters() {
 
 #[test]
 fn failed_backup_keeps_existing_file() {
-    let folder = Folder::with(HOSTS);
+    let folder = Folder::with_inventory(HOSTS);
     folder.write("quorum.backup", b"the last one");
     let result = folder.call("backup -o quorum.backup -i hosts.ini").expect_code(UNREACHABLE);
     let expected = "quorum.backup: no running voter with data can be reached";

@@ -57,7 +57,7 @@ fn completions_and_manual_are_printed() {
 
 #[test]
 fn closed_output_is_not_an_error() {
-    let folder = Folder::with("[masters]\na\n");
+    let folder = Folder::with_inventory("[masters]\na\n");
     for line in ["completions bash", "man", "inventory -i hosts.ini", "--help"] {
         assert_eq!(folder.call_with_closed_stdout(line), 0, "{line}");
     }

@@ -20,7 +20,7 @@ struct VagrantFolder {
 
 impl VagrantFolder {
     fn new() -> Self {
-        let folder = Self { folder: Folder::with(""), port: Port::reserve() };
+        let folder = Self { folder: Folder::with_inventory(""), port: Port::reserve() };
         std::fs::create_dir(folder.folder.path().join("bin")).unwrap();
         std::fs::create_dir(folder.project()).unwrap();
         folder.write_program("vagrant", include_str!("vagrant.sh"));
@@ -203,7 +203,7 @@ fn missing_programs_are_named_with_their_packages() {
         ("vagrant", "apt-get install vagrant", "--backend nspawn"),
         ("vagrant --backend nspawn", "apt-get install systemd-container", "--backend vagrant"),
     ] {
-        let folder = Folder::with("");
+        let folder = Folder::with_inventory("");
         let mut command = folder.command(line);
         let output = CommandOutput::of(command.env("PATH", "/nowhere")).expect_code(REFUSED).stderr;
         for words in [packages, alternative, "`mesoform up`"] {

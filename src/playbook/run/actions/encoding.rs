@@ -3,7 +3,7 @@
 /// The characters of Windows-1252 from 0x80 to 0x9f. The others are those of Latin-1.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
-/// Encodes a text. `encoding` is one of Python's names.
+/// Encodes a string. `encoding` is one of Python's names.
 ///
 /// # Errors
 /// The encoding is unknown, or lacks a character of the text.

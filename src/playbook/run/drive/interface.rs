@@ -86,7 +86,7 @@ pub struct RunOptions {
     pub inventory_sources: Vec<String>,
     /// The `ansible.cfg` whose settings apply.
     pub config_file: Option<PathBuf>,
-    /// The setting `ansible_managed`, a text for the first lines of files that templates create.
+    /// The setting `ansible_managed`, a string for the first lines of files that templates create.
     pub managed_text: Option<String>,
     /// Conditions can have values of any type, and not only booleans (`allow_broken_conditionals`).
     pub allows_any_condition: bool,

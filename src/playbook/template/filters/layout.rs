@@ -1,4 +1,4 @@
-//! Filters of Jinja2 that arrange the words and lines of a text.
+//! Filters of Jinja2 that arrange the words and lines of a string.
 
 use super::Filter;
 use crate::template::environment::Arguments;
@@ -40,8 +40,8 @@ fn indent(value: Json, call_args: &Arguments) -> Result<Json, String> {
     Ok(text.into())
 }
 
-/// `truncate(length, killwords, end, leeway)` of Jinja2: cuts a text between words or, with `killwords`, within them.
-/// A text that exceeds `length` by at most `leeway` characters is not truncated.
+/// `truncate(length, killwords, end, leeway)` of Jinja2: cuts a string between words or, with `killwords`, within them.
+/// A string that exceeds `length` by at most `leeway` characters is not truncated.
 fn truncate(value: Json, call_args: &Arguments) -> Result<Json, String> {
     let text = text_of(&value);
     let size = |at, name: &str, default: usize| {

@@ -223,7 +223,7 @@ fn flatten(value: &Json, levels: i64, skip: bool, flat: &mut Vec<Json>) {
             items.iter().for_each(|item| flatten(item, levels - 1, skip, flat));
         }
         Json::Null if skip => {}
-        // As in Ansible, these texts count as null.
+        // As in Ansible, these strings count as null.
         Json::String(text) if skip && matches!(text.as_str(), "None" | "null") => {}
         one => flat.push(one.clone()),
     }

@@ -46,7 +46,7 @@ pub fn add(environment: &mut Environment<'static>) {
     }
 }
 
-/// Finds the first test that is used as a filter. `is_code`: the text is an expression, and not a text with templates.
+/// Finds the first test that is used as a filter. `is_code`: the text is an expression, and not a string with templates.
 pub fn old_filter(text: &str, is_code: bool) -> Option<&'static str> {
     if !text.contains('|') {
         return None;

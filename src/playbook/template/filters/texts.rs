@@ -1,4 +1,4 @@
-//! Filters for texts: regular expressions, encodings, hashes, and formats such as JSON.
+//! Filters for strings: regular expressions, encodings, hashes, and formats such as JSON.
 
 use super::{Filter, pattern_with_flags, type_name};
 use crate::template::environment::Arguments;

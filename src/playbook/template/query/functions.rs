@@ -102,7 +102,7 @@ fn rounded(number: &Number, round: fn(f64) -> f64) -> Value {
     }
 }
 
-/// Items in the order of their keys. `None`: the keys have no order, since they are neither all numbers nor all texts.
+/// Items in the order of their keys. `None`: the keys have no order, since they are neither all numbers nor all strings.
 fn sorted(items: &[Value], keys: &[Value]) -> Option<Vec<Value>> {
     if !keys.iter().all(|key| order(key, &keys[0]).is_some()) {
         return None;

@@ -163,7 +163,7 @@ fn is_equal(left: &Value, right: &Value) -> bool {
     left == right || order(left, right) == Some(Ordering::Equal)
 }
 
-/// The order of two numbers or two texts.
+/// The order of two numbers or two strings.
 fn order(left: &Value, right: &Value) -> Option<Ordering> {
     match (left, right) {
         (Value::String(left), Value::String(right)) => Some(left.cmp(right)),
@@ -175,7 +175,7 @@ fn compare(operator: &str, left: &Value, right: &Value) -> Value {
     match (operator, order(left, right)) {
         ("==", _) => is_equal(left, right).into(),
         ("!=", _) => (!is_equal(left, right)).into(),
-        // Only numbers and texts have an order.
+        // Only numbers and strings have an order.
         (_, None) => Value::Null,
         ("<", Some(order)) => order.is_lt().into(),
         ("<=", Some(order)) => order.is_le().into(),

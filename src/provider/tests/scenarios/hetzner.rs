@@ -102,10 +102,10 @@ async fn servers_in_the_queue_of_the_provider_are_not_ordered_again() {
 }
 
 #[tokio::test]
-async fn refused_orders_name_a_cure() {
+async fn refused_orders_name_a_remedy() {
     let hetzner = Hetzner::on_loopback();
     let operator = operator(&hetzner);
-    for (status, body, cure) in [
+    for (status, body, remedy) in [
         (
             403,
             r#"{"error":{"code":"resource_limit_exceeded","message":"server limit exceeded"}}"#,
@@ -129,7 +129,7 @@ async fn refused_orders_name_a_cure() {
     ] {
         hetzner.inject("POST", ApiFault::Error(status, body));
         let error = operator.create().await.unwrap_err().to_string();
-        assert!(error.contains(cure), "{error}");
+        assert!(error.contains(remedy), "{error}");
     }
     assert!(hetzner.names().is_empty());
 }

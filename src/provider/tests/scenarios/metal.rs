@@ -156,10 +156,10 @@ async fn requests_without_a_response_time_out() {
 
 /// Except for the quota, the messages are those that users of the original service have published.
 #[tokio::test]
-async fn refused_orders_name_a_cure() {
+async fn refused_orders_name_a_remedy() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
-    for (status, body, cure) in [
+    for (status, body, remedy) in [
         (
             422,
             r#"{"errors":["The metro sv has no provisionable c3.small.x86 servers matching your criteria"]}"#,
@@ -177,7 +177,7 @@ async fn refused_orders_name_a_cure() {
     ] {
         metal.inject("POST", ApiFault::Error(status, body));
         let error = operator.create().await.unwrap_err().to_string();
-        assert!(error.contains(cure), "{error}");
+        assert!(error.contains(remedy), "{error}");
     }
     // Other messages are shown as they are.
     metal.inject("POST", ApiFault::Error(422, r#"{"errors":["Something else is wrong"]}"#));

@@ -106,7 +106,7 @@ impl Store {
     }
 }
 
-/// Converts a text to bytes.
+/// Converts a string to bytes.
 pub fn b(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
 }

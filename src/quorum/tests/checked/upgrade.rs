@@ -153,7 +153,7 @@ async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: 
     await_newest_level(cluster).await;
 }
 
-/// Waits until a member has exited, and checks that its log contains these texts.
+/// Waits until a member has exited, and checks that its log contains these strings.
 async fn expect_exit(cluster: &mut Cluster, index: usize, texts: &[&str]) {
     let ended = async {
         while !cluster.has_ended(index) {

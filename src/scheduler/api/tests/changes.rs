@@ -90,11 +90,11 @@ async fn a_saved_list_can_be_sent_back() {
     assert_eq!(scheduler.send("PUT", "/v2/apps", json!(apps)).await.status, StatusCode::OK);
     scheduler.await_deployments().await;
     let saved = scheduler.get("/v2/apps").await;
-    let writes = scheduler.memory.writes();
+    let writes = scheduler.store.writes();
     for query in ["", "?partialUpdate=false"] {
         let same = scheduler.send("PUT", &format!("/v2/apps{query}"), &saved.body).await;
         assert_eq!(
-            (same.status, scheduler.memory.writes()),
+            (same.status, scheduler.store.writes()),
             (StatusCode::OK, writes),
             "{}",
             same.body
@@ -139,7 +139,7 @@ async fn errors_in_a_list_are_reported_with_the_index_of_the_app() {
         "{paths:?}"
     );
     // Nothing is stored, except perhaps the framework id.
-    assert!(scheduler.memory.records().len() <= 1);
+    assert!(scheduler.store.records().len() <= 1);
 }
 
 #[tokio::test]
@@ -156,7 +156,7 @@ async fn invalid_definitions_are_refused_with_all_their_mistakes() {
     let no_id = scheduler.send("POST", "/v2/apps", json!({ "cmd": "x" })).await;
     assert_eq!(no_id.status, StatusCode::UNPROCESSABLE_ENTITY);
     // Nothing is stored, except perhaps the framework id.
-    assert!(scheduler.memory.records().len() <= 1);
+    assert!(scheduler.store.records().len() <= 1);
 }
 
 #[tokio::test]
@@ -218,16 +218,16 @@ async fn tasks_are_killed_and_replaced_or_scaled_away() {
 #[tokio::test]
 async fn without_a_majority_changes_are_refused_and_have_no_effect() {
     let scheduler = scheduler();
-    scheduler.memory.set_quorum_state(QuorumState::NoMajority);
+    scheduler.store.set_quorum_state(QuorumState::NoMajority);
     let refused = scheduler.send("POST", "/v2/apps", json!({ "id": "/web", "cmd": "x" })).await;
     assert_snapshot!("no_majority", refused.with_placeholders());
-    assert!(!scheduler.memory.records().keys().any(|key| key.contains("web")));
+    assert!(!scheduler.store.records().keys().any(|key| key.contains("web")));
 }
 
 #[tokio::test]
 async fn an_unknown_outcome_is_reported() {
     let scheduler = scheduler();
-    scheduler.memory.set_quorum_state(QuorumState::AnswerLost);
+    scheduler.store.set_quorum_state(QuorumState::AnswerLost);
     let unknown = scheduler.send("POST", "/v2/apps", json!({ "id": "/web", "cmd": "x" })).await;
     assert_snapshot!("unknown", unknown.with_placeholders());
     // The engine has stopped, since it does not know the state in the quorum.

@@ -5,7 +5,7 @@ use crate::core::{
     Core, Effect, Input, Launch, MAX_PROBES, Now, Offer, Probe, ProbeResult, State, StatusUpdate,
     TaskRef, View,
 };
-use crate::engine::tests::memory::{Memory, QuorumState};
+use crate::engine::tests::memory::{InMemoryStore, QuorumState};
 use crate::engine::{Engine, Inbox};
 use axum::Router;
 use axum::body::Body;
@@ -22,7 +22,7 @@ use tower::ServiceExt;
 
 pub struct TestScheduler {
     pub router: Router,
-    pub memory: Memory,
+    pub store: InMemoryStore,
     pub view: watch::Receiver<Arc<View>>,
     pub role: watch::Sender<Role>,
     pub abdicated: CancellationToken,
@@ -116,7 +116,7 @@ pub fn scheduler_without_offers() -> TestScheduler {
 
 /// Each offer contains `cpus` thousandths of a core.
 fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
-    let memory = Memory::default();
+    let store = InMemoryStore::default();
     let (commands, command_queue) = mpsc::channel(64);
     let (inputs, input_queue) = mpsc::channel(64);
     let (calls, call_queue) = mpsc::channel(64);
@@ -125,7 +125,7 @@ fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
     let inbox = Inbox { commands: command_queue, inputs: input_queue };
     let seed = 7;
     let core = |now: Now| Core::new(State::default(), seed, now);
-    let engine = Engine::new(core, memory.clone(), inbox, calls, probes, view_sender);
+    let engine = Engine::new(core, store.clone(), inbox, calls, probes, view_sender);
     let stop = CancellationToken::new();
     let abdicate = stop.child_token();
     tokio::spawn(engine.run(stop.child_token()));
@@ -141,7 +141,7 @@ fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
     };
     let (role, roles) = watch::channel(Role::Leading(handle));
     let router = api_server(roles, candidate("h1:8080"), QuorumState::Available).router();
-    TestScheduler { router, memory, view, role, abdicated: abdicate, _stop: stop.drop_guard() }
+    TestScheduler { router, store, view, role, abdicated: abdicate, _stop: stop.drop_guard() }
 }
 
 /// All health checks pass, except those with the path `/fails`.

@@ -45,7 +45,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
 #[global_allocator]
 static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-const NOW: Now = Now { wall: Timestamp::from_millis(1_700_000_000_000), tick: Duration::ZERO };
+const NOW: Now = Now { wall: Timestamp::from_millis(1_700_000_000_000), monotonic: Duration::ZERO };
 
 fn app(group: &str, number: usize) -> Change {
     let app = id(&format!("/{group}/app-{number:05}"));

@@ -1,4 +1,4 @@
-use super::memory::Memory;
+use super::memory::InMemoryStore;
 use super::put;
 use crate::core::{Op, State};
 use crate::engine::journal;
@@ -13,17 +13,17 @@ fn large_change() -> Vec<Op> {
 }
 
 /// The records before [`large_change`].
-fn records_before_change() -> Memory {
-    let memory = Memory::default();
-    memory.insert("old/1", "v");
-    memory.insert("other", "v");
-    memory
+fn records_before_change() -> InMemoryStore {
+    let store = InMemoryStore::default();
+    store.insert("old/1", "v");
+    store.insert("other", "v");
+    store
 }
 
-async fn recover(memory: &Memory) -> bool {
-    let records = memory.records();
+async fn recover(store: &InMemoryStore) -> bool {
+    let records = store.records();
     let records: Vec<_> = records.iter().map(|(k, v)| (k.as_str(), v.as_bytes())).collect();
-    journal::recover(memory, &records).await.unwrap()
+    journal::recover(store, &records).await.unwrap()
 }
 
 /// If the leader fails after any of its writes, the next one sees either the whole change or
@@ -32,17 +32,17 @@ async fn recover(memory: &Memory) -> bool {
 async fn a_large_change_is_committed_whole_or_not_at_all() {
     let mut outcomes = Vec::new();
     for writes in 0.. {
-        let memory = records_before_change();
-        memory.fail_after(writes);
-        let written = journal::write(&memory, large_change()).await;
-        memory.fail_after(usize::MAX);
-        let recovered = recover(&memory).await;
-        let records = memory.records();
+        let store = records_before_change();
+        store.fail_after(writes);
+        let written = journal::write(&store, large_change()).await;
+        store.fail_after(usize::MAX);
+        let recovered = recover(&store).await;
+        let records = store.records();
         let new = records.keys().filter(|key| key.starts_with("new/")).count();
         let old = records.keys().filter(|key| key.starts_with("old/")).count();
         assert!((new, old) == (0, 1) || (new, old) == (300, 0), "after {writes}: {new}, {old}");
         assert_eq!(records.len(), new + old + 1, "the journal is deleted");
-        assert!(!recover(&memory).await);
+        assert!(!recover(&store).await);
         match written {
             Ok(()) => break,
             Err(WriteError::Unavailable { .. }) => assert_eq!(new, 0),
@@ -56,18 +56,18 @@ async fn a_large_change_is_committed_whole_or_not_at_all() {
 
 #[tokio::test]
 async fn entries_of_an_earlier_failed_change_are_not_carried_out() {
-    let memory = records_before_change();
+    let store = records_before_change();
     let large = |n: usize| Op::Put { key: format!("failed/{n}"), value: "v".repeat(200 * 1024) };
-    memory.fail_after(2);
-    let failed = journal::write(&memory, (0..3).map(large).collect()).await;
+    store.fail_after(2);
+    let failed = journal::write(&store, (0..3).map(large).collect()).await;
     assert!(matches!(failed, Err(WriteError::Unavailable { .. })));
     // These two writes are the only entry, and the commit marker. The change is not applied yet.
-    memory.fail_after(2);
-    let unfinished = journal::write(&memory, large_change()).await;
+    store.fail_after(2);
+    let unfinished = journal::write(&store, large_change()).await;
     assert!(matches!(unfinished, Err(WriteError::Unknown { .. })));
-    memory.fail_after(usize::MAX);
-    assert!(recover(&memory).await);
-    let records = memory.records();
+    store.fail_after(usize::MAX);
+    assert!(recover(&store).await);
+    let records = store.records();
     assert!(!records.keys().any(|key| key.starts_with("failed/")));
     assert_eq!(records.len(), 301, "300 new records and the unchanged one");
 }
@@ -76,11 +76,11 @@ async fn entries_of_an_earlier_failed_change_are_not_carried_out() {
 /// `State::load` reads the journal's marker as a deployment, which fails.
 #[tokio::test]
 async fn state_with_a_partial_change_is_refused() {
-    let memory = records_before_change();
+    let store = records_before_change();
     // The only entry, the marker, and the first part of the change.
-    memory.fail_after(3);
-    let _ = journal::write(&memory, large_change()).await;
-    let records = memory.records();
+    store.fail_after(3);
+    let _ = journal::write(&store, large_change()).await;
+    let records = store.records();
     assert!(records.keys().any(|key| key.starts_with(JOURNAL)));
     let records = records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
     assert!(State::load(records).is_err());

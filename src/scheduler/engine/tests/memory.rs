@@ -16,7 +16,7 @@ pub enum QuorumState {
 
 /// An in-memory store that checks the limits of the quorum.
 #[derive(Debug, Clone, Default)]
-pub struct Memory(Arc<Mutex<Inner>>);
+pub struct InMemoryStore(Arc<Mutex<Inner>>);
 
 #[derive(Debug, Default)]
 struct Inner {
@@ -27,7 +27,7 @@ struct Inner {
     remaining_writes: Option<usize>,
 }
 
-impl Memory {
+impl InMemoryStore {
     /// After this number of further writes, all others fail.
     pub fn fail_after(&self, writes: usize) {
         self.0.lock().unwrap().remaining_writes = Some(writes);
@@ -51,7 +51,7 @@ impl Memory {
     }
 }
 
-impl Store for Memory {
+impl Store for InMemoryStore {
     async fn write(&self, ops: Vec<Op>) -> Result<(), WriteError> {
         let mut inner = self.0.lock().unwrap();
         match inner.quorum_state {

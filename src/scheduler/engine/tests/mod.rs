@@ -8,7 +8,7 @@ use crate::core::{
     RequestSource, State, View,
 };
 use crate::model::{AppId, AppUpdate};
-use memory::{Memory, QuorumState};
+use memory::{InMemoryStore, QuorumState};
 use mesoform_coordination::WriteError;
 use serde_json::json;
 use std::sync::Arc;
@@ -17,17 +17,17 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 struct Harness {
-    memory: Memory,
+    store: InMemoryStore,
     commands: mpsc::Sender<CommandRequest>,
     inputs: mpsc::Sender<Input>,
     calls: mpsc::Receiver<Effect>,
     view: watch::Receiver<Arc<View>>,
     stop: CancellationToken,
-    engine: JoinHandle<(Memory, StopCause)>,
+    engine: JoinHandle<(InMemoryStore, StopCause)>,
 }
 
 fn harness() -> Harness {
-    let memory = Memory::default();
+    let store = InMemoryStore::default();
     let (commands, command_queue) = mpsc::channel(64);
     let (inputs, input_queue) = mpsc::channel(64);
     let (call_sender, calls) = mpsc::channel(1024);
@@ -35,10 +35,10 @@ fn harness() -> Harness {
     let (view_sender, view) = watch::channel(Arc::default());
     let inbox = Inbox { commands: command_queue, inputs: input_queue };
     let core = |now| Core::new(State::default(), 7, now);
-    let engine = Engine::new(core, memory.clone(), inbox, call_sender, probes, view_sender);
+    let engine = Engine::new(core, store.clone(), inbox, call_sender, probes, view_sender);
     let stop = CancellationToken::new();
     let engine = tokio::spawn(engine.run(stop.clone()));
-    Harness { memory, commands, inputs, calls, view, stop, engine }
+    Harness { store, commands, inputs, calls, view, stop, engine }
 }
 
 impl Harness {
@@ -92,13 +92,13 @@ async fn a_command_is_answered_once_the_view_shows_its_effect() {
     let answer = harness.create("/web", 1).await.unwrap().unwrap();
     assert!(matches!(answer, CommandResult::Created { .. }));
     assert_eq!(harness.view.borrow().state.apps.len(), 1);
-    assert_eq!(harness.memory.records().len(), 3, "app, version, deployment");
+    assert_eq!(harness.store.records().len(), 3, "app, version, deployment");
 }
 
 #[tokio::test]
 async fn without_a_majority_nothing_changes_and_the_engine_stops() {
     let harness = harness();
-    harness.memory.set_quorum_state(QuorumState::NoMajority);
+    harness.store.set_quorum_state(QuorumState::NoMajority);
     let failure = harness.create("/web", 1).await.unwrap().unwrap_err();
     assert!(failure.to_string().starts_with("nothing was changed"), "{failure}");
     let (_, stop_cause) = harness.engine.await.unwrap();
@@ -109,7 +109,7 @@ async fn without_a_majority_nothing_changes_and_the_engine_stops() {
 #[tokio::test]
 async fn confirmed_changes_are_visible_if_a_later_write_fails() {
     let harness = harness();
-    harness.memory.fail_after(1);
+    harness.store.fail_after(1);
     // All commands are handled together, but do not fit in one transaction.
     let answers: Vec<_> = (0..60).map(|n| harness.create(&format!("/a{n}"), 1)).collect();
     let mut confirmed = 0;
@@ -123,7 +123,7 @@ async fn confirmed_changes_are_visible_if_a_later_write_fails() {
 #[tokio::test]
 async fn an_unknown_outcome_is_reported_and_stops_the_engine() {
     let harness = harness();
-    harness.memory.set_quorum_state(QuorumState::AnswerLost);
+    harness.store.set_quorum_state(QuorumState::AnswerLost);
     let failure = harness.create("/web", 1).await.unwrap().unwrap_err();
     assert!(matches!(failure, CommandError::Unknown(_)));
     assert!(failure.to_string().starts_with("it is unknown"), "{failure}");
@@ -138,7 +138,7 @@ async fn the_outcome_of_a_partly_written_command_is_unknown() {
     harness.create("/web", 500).await.unwrap().unwrap();
     harness.inputs.send(Input::Offers(vec![big_offer()])).await.unwrap();
     while !matches!(harness.call().await, Effect::Accept { .. }) {}
-    harness.memory.fail_after(1);
+    harness.store.fail_after(1);
     let scope = KillScope::App { app: AppId::parse("/web").unwrap(), host: None };
     let killed = harness.send(Command::Kill { scope, scale: false, force: false });
     let created = harness.create("/other", 0);
@@ -152,7 +152,7 @@ async fn a_deposed_leader_sends_no_calls() {
     harness.connect().await;
     assert_eq!(harness.call().await, Effect::ReconcileAll);
     assert_eq!(harness.call().await, Effect::Suppress);
-    harness.memory.set_quorum_state(QuorumState::Deposed);
+    harness.store.set_quorum_state(QuorumState::Deposed);
     harness.inputs.send(Input::Offers(vec![big_offer()])).await.unwrap();
     assert!(matches!(harness.engine.await.unwrap().1, StopCause::Deposed));
     assert!(harness.calls.recv().await.is_none());
@@ -171,8 +171,8 @@ async fn hundreds_of_launches_are_recorded_before_the_offer_is_accepted() {
         }
     }
     let others = ["framework", "app", "version", "deployment"];
-    assert_eq!(harness.memory.records().len(), 500 + others.len());
-    assert!(harness.memory.writes() < 12, "{} writes", harness.memory.writes());
+    assert_eq!(harness.store.records().len(), 500 + others.len());
+    assert!(harness.store.writes() < 12, "{} writes", harness.store.writes());
     harness.stop.cancel();
     assert!(matches!(harness.engine.await.unwrap().1, StopCause::Requested));
 }
@@ -184,7 +184,7 @@ async fn waiting_commands_are_committed_together() {
     for answer in answers {
         answer.await.unwrap().unwrap();
     }
-    assert!(harness.memory.writes() <= 2, "{} writes", harness.memory.writes());
+    assert!(harness.store.writes() <= 2, "{} writes", harness.store.writes());
 }
 
 fn put(key: &str) -> Op {

@@ -7,9 +7,9 @@ use std::time::Duration;
 impl Simulation {
     /// Advances the clock, and wakes the core at each time that it asks for.
     pub fn wait(&mut self, seconds: f64) -> &mut Self {
-        let end = self.now.tick + Duration::from_secs_f64(seconds);
+        let end = self.now.monotonic + Duration::from_secs_f64(seconds);
         while let Some(wake) = self.core.next_wake().filter(|wake| *wake <= end) {
-            self.advance_to(wake.max(self.now.tick));
+            self.advance_to(wake.max(self.now.monotonic));
             self.input(Input::Wake);
             let next = self.core.next_wake();
             assert!(next.is_none_or(|next| next > wake), "the core requests timers without an end");
@@ -20,22 +20,22 @@ impl Simulation {
 
     /// Advances the clock without waking the core.
     pub fn advance(&mut self, seconds: f64) -> Now {
-        self.advance_to(self.now.tick + Duration::from_secs_f64(seconds));
+        self.advance_to(self.now.monotonic + Duration::from_secs_f64(seconds));
         self.now
     }
 
     /// Advances both clocks until the monotonic one shows `time`.
     pub(super) fn advance_to(&mut self, time: Duration) {
-        let time = time.max(self.now.tick);
-        let step = time - self.now.tick;
+        let time = time.max(self.now.monotonic);
+        let step = time - self.now.monotonic;
         let wall = self.now.wall.plus_millis(step.as_millis() as i64);
-        self.now = Now { wall, tick: time };
+        self.now = Now { wall, monotonic: time };
     }
 
     /// Passes `input` to the core, commits the records, and performs the effects. Also processes the inputs that these
     /// effects cause.
     pub fn input(&mut self, input: Input) -> &mut Self {
-        self.advance_to(self.now.tick + Duration::from_millis(1));
+        self.advance_to(self.now.monotonic + Duration::from_millis(1));
         let output = self.core.handle(input, self.now);
         self.carry_out(output);
         self.flush()

@@ -78,7 +78,8 @@ pub fn update(value: &Value) -> AppUpdate {
 impl Simulation {
     /// A connected scheduler, and agents with 4 cores each on the hosts `h1`, `h2`….
     pub fn with_agents(count: usize) -> Self {
-        let now = Now { wall: Timestamp::from_millis(1_700_000_000_000), tick: Duration::ZERO };
+        let now =
+            Now { wall: Timestamp::from_millis(1_700_000_000_000), monotonic: Duration::ZERO };
         let agent = |n: usize| Agent {
             host: format!("h{}", n + 1),
             cpus: 4000,

@@ -2,12 +2,12 @@
 //! words of messages that users of the original service have published, and the usual word for limits of an account. All
 //! others are shown without advice.
 
-use crate::http::Cures;
+use crate::http::Remedies;
 
 const CAPACITY: &str =
     "set another mesoform_metal_plan or mesoform_metal_metro, or run the command again later";
 
-pub(crate) const CURES: Cures = &[
+pub(crate) const REMEDIES: Remedies = &[
     ("no provisionable", CAPACITY),
     ("aren't available servers", CAPACITY),
     (

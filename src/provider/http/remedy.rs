@@ -1,15 +1,15 @@
 //! Finds what the operator can do about an error of an API.
 
 /// Words in the error messages of a provider, in lower case, and what the operator can do. The first match counts.
-pub type Cures = &'static [(&'static str, &'static str)];
+pub type Remedies = &'static [(&'static str, &'static str)];
 
-/// The cure for a message that the provider's list contains.
-pub(super) fn for_cause(cures: Cures, cause: &str) -> Option<&'static str> {
+/// The remedy for a message that the provider's list contains.
+pub(super) fn for_cause(remedies: Remedies, cause: &str) -> Option<&'static str> {
     let cause = cause.to_lowercase();
-    cures.iter().find(|(words, _)| cause.contains(*words)).map(|(_, cure)| *cure)
+    remedies.iter().find(|(words, _)| cause.contains(*words)).map(|(_, remedy)| *remedy)
 }
 
-/// The cure for all other messages, if the HTTP status alone determines one. `path` is that of the request.
+/// The remedy for all other messages, if the HTTP status alone determines one. `path` is that of the request.
 pub(super) fn for_status(status: u16, path: &str) -> Option<&'static str> {
     let is_for_machine = ["/devices/", "/servers/"].iter().any(|start| path.starts_with(start));
     Some(match status {
@@ -28,18 +28,18 @@ mod tests {
 
     #[test]
     fn first_match_counts() {
-        let cures: Cures = &[("no free plan", "wait"), ("plan", "choose another plan")];
-        assert_eq!(for_cause(cures, "No free plan in sv"), Some("wait"));
-        assert_eq!(for_cause(cures, "unknown Plan"), Some("choose another plan"));
-        assert_eq!(for_cause(cures, "forbidden"), None);
+        let remedies: Remedies = &[("no free plan", "wait"), ("plan", "choose another plan")];
+        assert_eq!(for_cause(remedies, "No free plan in sv"), Some("wait"));
+        assert_eq!(for_cause(remedies, "unknown Plan"), Some("choose another plan"));
+        assert_eq!(for_cause(remedies, "forbidden"), None);
     }
 
     #[test]
     fn status_alone_explains_only_some_errors() {
         for path in ["/devices/d1/actions", "/servers/7"] {
-            assert!(for_status(404, path).is_some_and(|cure| cure.contains("was deleted")));
+            assert!(for_status(404, path).is_some_and(|remedy| remedy.contains("was deleted")));
         }
-        assert!(for_status(404, "/projects/p1").is_some_and(|cure| cure.contains("inventory")));
+        assert!(for_status(404, "/projects/p1").is_some_and(|remedy| remedy.contains("inventory")));
         assert_eq!(for_status(422, "/projects/p1/devices"), None);
     }
 }

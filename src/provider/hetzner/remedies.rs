@@ -1,11 +1,11 @@
 //! What the operator can do about refused requests. Words in parentheses are error codes of the API, the others name
 //! the field of mesoform's request that the API rejects.
 
-use crate::http::Cures;
+use crate::http::Remedies;
 
 const BUSY: &str = "wait until other changes of the server have ended, then run the command again";
 
-pub(crate) const CURES: Cures = &[
+pub(crate) const REMEDIES: Remedies = &[
     (
         "(resource_limit_exceeded)",
         "delete servers that you do not need, or ask Hetzner for a higher limit",

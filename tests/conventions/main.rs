@@ -100,7 +100,7 @@ fn rejection_reason(name: &str, import: &str) -> Option<&'static str> {
     match (position(SERVICES, name), position(SERVICES, import)) {
         (Some(_), Some(_)) => Some("services never import each other"),
         (None, Some(_)) => Some("only the command line may import both groups"),
-        _ => Some("this crate is missing in the lists of tests/house/main.rs"),
+        _ => Some("this crate is missing in the lists of tests/conventions/main.rs"),
     }
 }
 
