@@ -249,6 +249,18 @@ impl Owner {
         Self::Names { user: Some("root".into()), group: Some("root".into()) }
     }
 
+    /// The kind (user or group) and name of each account that does not exist.
+    pub(crate) fn missing_accounts(&self, accounts: &Accounts) -> Vec<(&'static str, String)> {
+        let (user, group) = match self {
+            Self::User(name) => (Some(name), None),
+            Self::Names { user, group } => (user.as_ref(), group.as_ref()),
+        };
+        let user = user.filter(|name| accounts.user(name).is_none());
+        let group = group.filter(|name| accounts.group(name).is_none());
+        let missing = [("user", user), ("group", group)].into_iter();
+        missing.filter_map(|(kind, name)| Some((kind, name?.clone()))).collect()
+    }
+
     /// # Errors
     /// The kind of the unknown name (user or group), and the name.
     #[allow(clippy::type_complexity, reason = "a type for one caller would not be clearer")]

@@ -1,7 +1,7 @@
 use mesoform_apply::ApplyError;
 use mesoform_plan::Failure;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 pub type Result<T, E = CloudInitError> = std::result::Result<T, E>;
@@ -35,6 +35,15 @@ impl CloudInitError {
         remedy: impl Into<String>,
     ) -> Self {
         Self::Host { what: what.into(), cause: cause.into(), remedy: remedy.into() }
+    }
+
+    /// The owner of a file does not exist. `kind` is `user` or `group`.
+    pub(crate) fn missing_owner(path: &Path, kind: &str, name: &str) -> Self {
+        Self::host(
+            path.display().to_string(),
+            format!("the {kind} {name:?} does not exist"),
+            "files are written before users are created; add `defer: true` to write the file later",
+        )
     }
 
     /// The failure with its place, cause and remedy (if there is one), as sent to the operator.

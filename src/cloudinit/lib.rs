@@ -22,6 +22,7 @@ mod executor;
 mod fields;
 pub mod host;
 pub mod modules;
+mod predicted_accounts;
 mod record;
 mod run;
 mod yaml;

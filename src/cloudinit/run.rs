@@ -1,5 +1,6 @@
 use crate::host::{HostReader, HostWriter};
 use crate::modules::Module;
+use crate::predicted_accounts::PredictedAccounts;
 use crate::{Action, CloudInitError, Document, FileAction, Record, Result};
 use mesoform_plan::{Event, Failure, Outcome};
 use std::collections::BTreeSet;
@@ -32,7 +33,12 @@ pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
     // Later boots run the `bootcmd` of the last document until the record is replaced. So the record is saved even
     // if this document changes nothing or fails.
     let is_record_unsaved = record.is_new() && !context.options.check;
-    let mut progress = Progress { changed: 0, failures: Vec::new(), is_record_unsaved };
+    let mut progress = Progress {
+        changed: 0,
+        failures: Vec::new(),
+        is_record_unsaved,
+        predicted_accounts: PredictedAccounts::default(),
+    };
     for (module_index, module) in document.modules().iter().enumerate() {
         if record.is_done(module.name()) {
             continue;
@@ -62,6 +68,8 @@ struct Progress {
     /// Whether the record has unsaved changes. It is saved right after actions that must not be repeated. Other actions
     /// are idempotent, so for them the record is saved once at the end.
     is_record_unsaved: bool,
+    /// Only used in a dry run.
+    predicted_accounts: PredictedAccounts,
 }
 
 impl Progress {
@@ -174,7 +182,12 @@ impl Progress {
         if action.is_reported() && !context.options.check {
             (context.report)(Event::ChangeStarted { change: change.without_diff() });
         }
-        if !context.options.check {
+        if context.options.check {
+            if let Some(warning) = self.predicted_accounts.check_owner(context.reader, action)? {
+                note(context, warning);
+            }
+            self.predicted_accounts.record(action);
+        } else {
             match (context.writer.perform(context.reader, action), action) {
                 (Ok(()), _) => {}
                 (Err(error), Action::Run(command)) if command.may_fail => {

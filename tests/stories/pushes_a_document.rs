@@ -95,10 +95,14 @@ fn pushes_a_document() {
     h1.run("rm /root/broken").expect_success();
     push(&[]).expect_success().expect_output("1 change on 2 hosts");
 
-    // `bootcmd` runs at once, and again at the next boot.
-    write("#cloud-config\nbootcmd:\n  - echo boot >>/root/boots\n");
+    // `bootcmd` runs at once, and again at the next boot. Commands find `cloud-init-per`.
+    write(
+        "#cloud-config\nbootcmd:\n\
+         - cloud-init-per always count sh -c 'echo boot >>/root/boots'\n\
+         runcmd: [[cloud-init-per, once, greet, touch, /root/greeted]]\n",
+    );
     push(&[]).expect_success();
-    assert_eq!(h1.run("cat /root/boots").text(), "boot");
+    assert_eq!(h1.run("cat /root/greeted /root/boots").expect_success().text(), "boot");
     h1.kill();
     h1.boot();
     eventually("bootcmd has run again", TIMEOUT, || {

@@ -1,3 +1,4 @@
+use super::SEARCH_PATH;
 use super::guard::CommandGuard;
 use crate::{CloudInitError, Command, Result};
 use mesoform_apply::ChildProcess;
@@ -91,7 +92,7 @@ fn spawn(command: &Command, log: &File) -> io::Result<ChildProcess> {
         .args(&command.args)
         .current_dir("/")
         .env_clear()
-        .env("PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin")
+        .env("PATH", SEARCH_PATH)
         .envs(command.env.iter().map(|(name, value)| (name, value)))
         .stdin(input)
         .stdout(log.try_clone()?)

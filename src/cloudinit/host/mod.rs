@@ -16,8 +16,11 @@ use std::path::{Path, PathBuf};
 /// Folder for the state of this crate.
 pub const STATE_DIR: &str = "/var/lib/mesoform/cloud-config";
 
+/// The value of `PATH` for commands.
+pub(crate) const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+
 /// Whether the kernel provides this file, so that it can be written but not replaced. `/dev/shm` has ordinary files.
-fn is_kernel_file(path: &Path) -> bool {
+pub(crate) fn is_kernel_file(path: &Path) -> bool {
     ["/proc", "/sys", "/dev"].iter().any(|folder| path.starts_with(folder))
         && !path.starts_with("/dev/shm")
 }

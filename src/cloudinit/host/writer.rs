@@ -108,15 +108,9 @@ impl HostWriter for LocalWriter {
 fn owner_ids(reader: &dyn HostReader, path: &Path, owner: &Owner) -> Result<OwnerIds> {
     let accounts = Accounts::of(reader)?;
     let existing = reader.status(path)?;
-    let (uid, gid) = owner.owner_ids(&accounts).map_err(|(kind, name)| {
-        let remedy = "files are written before users are created; add `defer: true` to write the \
-            file later";
-        CloudInitError::host(
-            path.display().to_string(),
-            format!("the {kind} {name:?} does not exist"),
-            remedy,
-        )
-    })?;
+    let (uid, gid) = owner
+        .owner_ids(&accounts)
+        .map_err(|(kind, name)| CloudInitError::missing_owner(path, kind, &name))?;
     let id = |requested: Option<u32>, present: Option<u32>| requested.or(present).or(Some(0));
     Ok(OwnerIds {
         uid: id(uid, existing.as_ref().map(|status| status.uid)),

@@ -1,4 +1,4 @@
-use super::{Distro, Module, script};
+use super::{Distro, Module, cloud_init_per, script};
 use crate::fields::Fields;
 use crate::host::{HostReader, STATE_DIR};
 use crate::{Action, Command, FileAction, Result};
@@ -30,7 +30,7 @@ impl Bootcmd {
     /// Runs the commands at later boots, as cloud-init does. The condition checks that the last
     /// applied document has a `bootcmd`.
     fn unit(&self, path: &str) -> String {
-        let id = self.id();
+        let (id, search_path) = (self.id(), cloud_init_per::search_path(&self.script));
         format!(
             "[Unit]\n\
              Description=bootcmd of the #cloud-config that mesoform has applied\n\
@@ -39,7 +39,7 @@ impl Bootcmd {
              \n\
              [Service]\n\
              Type=oneshot\n\
-             Environment=INSTANCE_ID={id}\n\
+             Environment=INSTANCE_ID={id} PATH={search_path}\n\
              ExecCondition=/bin/grep -qF '\"bootcmd\"' {STATE_DIR}/record.json\n\
              ExecStart=/bin/sh {path}\n\
              TimeoutStartSec=1800\n\
@@ -60,6 +60,7 @@ impl Module for Bootcmd {
         let location = path.display().to_string();
         let file = FileAction { mode: 0o600, ..FileAction::new(path, self.script.as_str()) };
         let mut actions = vec![Action::StateFile(file)];
+        actions.extend(cloud_init_per::install(&self.script));
         if Distro::of(reader)?.has_systemd {
             let unit = FileAction::new(UNIT, self.unit(&location));
             actions.push(Action::File(unit));
@@ -74,6 +75,7 @@ impl Module for Bootcmd {
             .with_reason(script::length(&self.script))
             .program("/bin/sh", &[&location])
             .with_env("INSTANCE_ID", &self.id())
+            .with_env("PATH", &cloud_init_per::search_path(&self.script))
             .with_timeout(TIMEOUT);
         actions.push(Action::Run(command));
         Ok(actions)

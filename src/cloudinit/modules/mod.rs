@@ -5,6 +5,7 @@
 
 mod account_plan;
 mod bootcmd;
+mod cloud_init_per;
 mod devices;
 mod disk;
 mod disk_setup;

@@ -1,4 +1,4 @@
-use super::{Module, script};
+use super::{Module, cloud_init_per, script};
 use crate::fields::Fields;
 use crate::host::{HostReader, STATE_DIR};
 use crate::{Action, Command, FileAction, Result};
@@ -39,7 +39,10 @@ impl Module for Runcmd {
 
     fn actions(&self, _: &dyn HostReader) -> Result<Vec<Action>> {
         let file = FileAction { mode: 0o700, ..FileAction::new(path(), self.script.as_str()) };
-        Ok(vec![Action::StateFile(file)])
+        Ok([Action::StateFile(file)]
+            .into_iter()
+            .chain(cloud_init_per::install(&self.script))
+            .collect())
     }
 }
 
@@ -52,6 +55,7 @@ impl Module for ScriptsUser {
         let command = Command::new(ChangeKind::Run, ResourceKind::Command, "runcmd")
             .with_reason(script::length(&self.script))
             .program::<&str>(&path().display().to_string(), &[])
+            .with_env("PATH", &cloud_init_per::search_path(&self.script))
             .with_timeout(TIMEOUT);
         Ok(vec![Action::Run(command)])
     }

@@ -30,6 +30,31 @@ fn users_can_check_documents_with_files() {
 }
 
 #[test]
+fn dry_run_predicts_missing_owners() {
+    let check = |keys: &str, file: &str| {
+        let text = format!("#cloud-config\n{keys}\nwrite_files: [{{path: /srv/a, {file}}}]\n");
+        FakeHost::new().apply_as(&text, ApplyOptions { check: true, diff: false })
+    };
+    let users = "users: [{name: shop}]";
+    for (file, cause) in [
+        ("owner: 'shop:shop'", r#"the user "shop" does not exist"#),
+        ("owner: 'admin:shop'", r#"the group "shop" does not exist"#),
+        ("owner: 'shop:staff', defer: true", r#"the group "staff" does not exist"#),
+    ] {
+        let failure = failure_text(&check(users, file).1);
+        assert!(failure.contains(cause), "{file}: {failure}");
+    }
+    let (changes, outcome) = check(users, "owner: 'shop:shop', defer: true");
+    assert!(matches!(outcome, Outcome::Done { .. }), "{outcome:?}");
+    assert!(!changes.concat().contains("unless"), "{changes:?}");
+    for keys in ["bootcmd: [useradd shop]", "packages: [shop]"] {
+        let (changes, outcome) = check(keys, "owner: shop, defer: true");
+        assert!(matches!(outcome, Outcome::Done { .. }), "{keys}: {outcome:?}");
+        assert!(changes.concat().contains("/srv/a cannot be written unless"), "{changes:?}");
+    }
+}
+
+#[test]
 fn links_of_users_are_not_read() {
     let text = "#cloud-config\nusers: [{name: admin, ssh_authorized_keys: [ssh-rsa AAAA]}]\n";
     for (link, target) in

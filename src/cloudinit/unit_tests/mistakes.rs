@@ -161,7 +161,7 @@ fn command_with_a_colon_needs_quotes() {
 }
 
 #[test]
-fn header_is_found_as_editors_save_it() {
+fn header_is_found_despite_bom_crlf_blank_line_or_case() {
     for header in ["\u{feff}#cloud-config\n", "\n#cloud-config\n", "\u{feff}\r\n#Cloud-Config \r\n"]
     {
         let document = Document::parse("d.yaml", &format!("{header}runcmd: [date]\n")).unwrap();
