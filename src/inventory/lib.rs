@@ -75,7 +75,7 @@ pub use load::{LoadOptions, LoadResult};
 pub use notice::{Notice, NoticeKind};
 pub use origin::{Origin, OriginSource};
 pub use pattern::{Selection, inline_pattern_files, matches_glob};
-pub use source::Source;
+pub use source::{Source, decode_text};
 pub use templates::TemplateEngine;
 pub use user_path::expand_env_vars;
 pub use var::{UNSAFE, Var, Vars};

@@ -73,6 +73,12 @@ pub(crate) fn read_text(path: &Path) -> Result<Vec<u8>, InventoryErrorKind> {
     text_of(file, usize::try_from(size).unwrap_or_default().min(MAX_RESERVED))
 }
 
+/// Decodes the content of a text file as inventories are decoded: UTF-8, or UTF-16 with a byte order mark, with any
+/// line endings. Returns `None` for other encodings and for binary data.
+pub fn decode_text(bytes: &[u8]) -> Option<String> {
+    String::from_utf8(text_of(bytes, bytes.len()).ok()?).ok()
+}
+
 /// Maximum number of bytes that are reserved before a file is read. The buffer grows for larger files.
 const MAX_RESERVED: usize = 16 << 20;
 

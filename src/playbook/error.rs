@@ -49,7 +49,7 @@ pub enum PlaybookError {
     },
     #[error("{location}: there is no module '{name}'{}", module_hint(name, closest_name.as_deref()))]
     Module { location: SourceLocation, name: String, closest_name: Option<String> },
-    /// The module is in `library/`, but cannot run.
+    /// A module in `library/` or a plugin cannot run.
     #[error("{location}: {cause}")]
     CustomModule { location: SourceLocation, name: String, cause: String },
     #[error("{location}: a task has one module, but '{first}' and '{second}' are here")]

@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail};
 use mesoform_apply::DocumentExecutor;
 use mesoform_cloudinit::{CloudConfigExecutor, Document, MAX_DOCUMENT_SIZE};
 use mesoform_cluster::{RunError, RunEvent, RunObserver};
+use mesoform_inventory::decode_text;
 use mesoform_plan::{DocumentRequest, Event, Language, Outcome, Secret};
 use nix::unistd::geteuid;
 use serde_json::json;
@@ -55,12 +56,25 @@ pub fn read_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Do
     if bytes.starts_with(&[0x1f, 0x8b]) {
         bail!("{name}: the document is compressed; unpack it with `gzip -d`");
     }
-    let Ok(text) = String::from_utf8(bytes) else {
-        bail!("{name}: the document is not UTF-8 text")
+    let Some(text) = decode(bytes) else {
+        bail!(
+            "{name}: the document is not UTF-8 or UTF-16 text, or has more than 4 MiB; save it as UTF-8"
+        )
     };
     Document::parse(&name, &text)?;
     let (language, text) = (Language::CloudConfig, Secret::new(text));
     Ok(DocumentRequest { language, name, text, check: options.check, diff: options.diff })
+}
+
+/// Converts UTF-16, and lines that all end with CR. Other documents stay unchanged, since hosts identify them by their
+/// hash.
+fn decode(bytes: Vec<u8>) -> Option<String> {
+    let is_complete = bytes.len() <= MAX_DOCUMENT_SIZE;
+    match String::from_utf8(bytes) {
+        Ok(text) if text.contains('\n') || !is_complete => Some(text),
+        Ok(text) => decode_text(text.as_bytes()),
+        Err(error) => decode_text(error.as_bytes()).filter(|_| is_complete),
+    }
 }
 
 /// Reads at most one byte more than allowed, so that [`Document::parse`] refuses a longer document.
@@ -120,4 +134,19 @@ fn report(observer: &dyn RunObserver, host: &str, event: Event) {
             return;
         }
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn documents_are_decoded() {
+        let text = "#cloud-config\ntimezone: UTC\n";
+        let utf16 = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in [text.into(), text.replace('\n', "\r").into_bytes(), utf16] {
+            assert_eq!(decode(bytes).as_deref(), Some(text));
+        }
+        assert_eq!(decode(b"#cloud-config\n# \xe4\n".to_vec()), None);
+    }
 }

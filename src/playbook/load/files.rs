@@ -3,6 +3,7 @@
 use super::Loader;
 use crate::yaml::{Document, Node, Yaml, document};
 use crate::{PlaybookError, SourceLocation};
+use mesoform_inventory::decode_text;
 use mesoform_inventory::vault::is_encrypted;
 use serde_json::{Map, Value};
 use std::path::{Path, PathBuf};
@@ -35,10 +36,12 @@ impl Loader<'_> {
     /// Reads a file as YAML. `None` if it is empty or has errors.
     pub(super) fn read_file(&mut self, path: &Path) -> Option<Node> {
         let read_error = |cause: String| PlaybookError::Read { file: path.to_owned(), cause };
-        let text = match std::fs::metadata(path) {
+        let bytes = match std::fs::metadata(path) {
             Ok(found) if found.len() > MAX_FILE_SIZE => Err("it is larger than 64 MiB".to_owned()),
-            _ => std::fs::read_to_string(path).map_err(|error| error.to_string()),
+            _ => std::fs::read(path).map_err(|error| error.to_string()),
         };
+        let not_text = || "it is not UTF-8 or UTF-16 text; save it as UTF-8".to_owned();
+        let text = bytes.and_then(|bytes| decode_text(&bytes).ok_or_else(not_text));
         let text = text.and_then(|text| match is_encrypted(&text) {
             true => self.decrypt(&text),
             false => Ok(text),
@@ -52,6 +55,7 @@ impl Loader<'_> {
                 node.decrypt(&decrypt);
                 let is_code = false;
                 self.find_old_filters(&node, is_code);
+                self.refuse_python_plugins(&node, is_code);
                 self.find_decimal_modes(&node);
                 warnings.into_iter().for_each(|warning| self.warn_once(warning));
                 Some(node)

@@ -11,6 +11,7 @@ mod keywords;
 mod mistakes;
 mod old_syntax;
 mod play;
+mod plugins;
 mod role;
 mod role_entry;
 mod role_paths;
@@ -37,6 +38,9 @@ use std::sync::Arc;
 
 /// Maximum depth of files that include each other, and of roles that depend on each other.
 const MAX_DEPTH: usize = 50;
+
+/// Keys whose strings are expressions without braces.
+const CONDITIONS: &[&str] = &["changed_when", "failed_when", "that", "until", "when"];
 
 /// How playbooks are read.
 #[derive(Debug, Clone, Default)]
@@ -96,7 +100,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     let mut plays = Vec::new();
     for file in files {
         loader.playbook_dir = files::folder_of(file);
-        loader.find_custom_modules(&loader.playbook_dir.join("library"));
+        loader.find_extensions(&loader.playbook_dir.clone());
         let location = SourceLocation::new(&Path::new("command line").into(), 1, 1);
         let mut file_plays = loader.read_playbook(file, &location, 0);
         if let Some(first) = file_plays.first_mut() {
@@ -140,6 +144,7 @@ pub(crate) struct Loader<'a> {
     /// Files in `library/` folders that cannot run, and that have the name of a module of mesoform, by this name. Many
     /// public playbooks have copies of Ansible's modules.
     replaced_modules: BTreeMap<String, PathBuf>,
+    python_plugins: plugins::PythonPlugins,
     /// Names of unsupported modules for which a warning was already issued.
     missing_modules: BTreeSet<String>,
     /// The file, line and column of each task whose included files were checked. `None` during the run, which checks none.
@@ -165,6 +170,7 @@ impl<'a> Loader<'a> {
             import_vars: Vars::default(),
             custom_modules: BTreeMap::new(),
             replaced_modules: BTreeMap::new(),
+            python_plugins: plugins::PythonPlugins::default(),
             missing_modules: BTreeSet::new(),
             checked_includes: None,
         };
@@ -207,6 +213,12 @@ impl<'a> Loader<'a> {
             expected,
             found,
         });
+    }
+
+    /// Finds the modules and plugins in the folder of a playbook or role.
+    fn find_extensions(&mut self, folder: &Path) {
+        self.find_custom_modules(&folder.join("library"));
+        self.python_plugins.add_folder(folder);
     }
 
     fn find_custom_modules(&mut self, folder: &Path) {

@@ -2,16 +2,13 @@
 //! Also removes arguments that only old versions accept, and adds those that were defaults.
 
 use super::call::WrittenCall;
-use super::{Builder, Loader};
+use super::{Builder, CONDITIONS, Loader};
 use crate::model::{Context, LoopControl, inner_list_count};
 use crate::template::{is_template, old_filter};
 use crate::yaml::{Node, Yaml};
 use crate::{Action, Dialect, Loop, SourceLocation, Task};
 use serde_json::{Map, Value};
 use std::sync::Arc;
-
-/// Keys whose strings are expressions without braces.
-const CONDITIONS: &[&str] = &["changed_when", "failed_when", "that", "until", "when"];
 
 /// The `with_*` lookups that iterate over values, as opposed to file names, for example.
 const VALUE_LOOKUPS: &[&str] = &[

@@ -87,7 +87,7 @@ impl Loader<'_> {
         let when = items_of(node.get("when").map(Node::value));
         let outer_dir = std::mem::replace(&mut self.playbook_dir, super::files::folder_of(&file));
         let outer_vars = std::mem::replace(&mut self.import_vars, Arc::new(import_vars));
-        self.find_custom_modules(&self.playbook_dir.join("library"));
+        self.find_extensions(&self.playbook_dir.clone());
         let mut plays = self.read_playbook(&file, &import.location, depth + 1);
         self.playbook_dir = outer_dir;
         self.import_vars = outer_vars;

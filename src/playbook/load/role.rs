@@ -99,7 +99,7 @@ impl Builder<'_, '_> {
         let is_public = is_public
             && (is_included || parent.is_none_or(|parent| parent.is_public))
             && !equal.iter().any(|role| roles[*role].is_public);
-        self.loader.find_custom_modules(&path.join("library"));
+        self.loader.find_extensions(&path);
         let mut vars = |folder: &str, name: &str| match original {
             // The variables are stored only in the first equal role.
             Some(_) => Arc::default(),

@@ -42,7 +42,7 @@ impl Barrier {
     /// The barrier after a task, or `None` if other hosts do not depend on the task.
     pub fn after(task: &Task, at: &TaskPosition, scope: &Scope, segment: &Segment) -> Option<Self> {
         // With a permit for a single task, the host waits after it in any case.
-        if !segment.common.has_barriers || segment.permit != Permit::Ahead {
+        if !segment.common.has_barriers || segment.permit != Permit::UntilBarrier {
             return None;
         }
         let selects = |condition: &&Value| {

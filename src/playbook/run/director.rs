@@ -5,7 +5,7 @@
 
 use super::{EndReason, FatalError, Permit, Position, Wait};
 
-/// The hosts of one batch.
+/// Decides which hosts of one batch run next.
 #[derive(Debug)]
 pub struct Director {
     hosts: Vec<HostProgress>,
@@ -14,7 +14,7 @@ pub struct Director {
     run_once: Option<RunOnce>,
     /// A task with `run_once` has failed.
     has_failed_run_once_task: bool,
-    /// A task with `any_errors_fatal` has failed, and the other hosts continue when all have finished that task.
+    /// A task with `any_errors_fatal` has failed. When all hosts have finished that task, it fails on all of them.
     fatal_error: Option<FatalError>,
     /// A task with `any_errors_fatal` has failed outside of all blocks with `rescue`.
     is_fatal: bool,
@@ -75,7 +75,7 @@ pub enum HostAction {
 
 impl Director {
     pub fn new(count: usize, limits: Limits) -> Self {
-        let hosts = vec![HostProgress::Ready(Permit::Ahead); count];
+        let hosts = vec![HostProgress::Ready(Permit::UntilBarrier); count];
         Self {
             hosts,
             limits,
@@ -97,7 +97,7 @@ impl Director {
     pub fn segment_ended(&mut self, host: usize, reason: &EndReason) {
         let permit = match &self.hosts[host] {
             HostProgress::Working(permit) => permit.clone(),
-            _ => Permit::Ahead,
+            _ => Permit::UntilBarrier,
         };
         self.hosts[host] = match reason {
             EndReason::Done => HostProgress::Ended,
@@ -133,7 +133,7 @@ impl Director {
 
     /// Marks the host as ready after its cursor was moved to another task.
     pub fn moved(&mut self, host: usize) {
-        self.hosts[host] = HostProgress::Ready(Permit::Ahead);
+        self.hosts[host] = HostProgress::Ready(Permit::UntilBarrier);
     }
 
     /// Returns the next actions, and counts their hosts as running. Empty while hosts are running, and at the end.
@@ -195,7 +195,7 @@ impl Director {
         });
         for host in group.into_iter().take(throttle.unwrap_or(usize::MAX)) {
             let is_single = self.limits.is_stepwise || throttle.is_some();
-            let permit = if is_single { Permit::Only(first.clone()) } else { Permit::Ahead };
+            let permit = if is_single { Permit::Only(first.clone()) } else { Permit::UntilBarrier };
             self.hosts[host] = HostProgress::Ready(permit);
         }
         self.start_ready()
@@ -235,7 +235,7 @@ impl Director {
                 once.others
                     .iter()
                     .chain(runner)
-                    .for_each(|host| self.hosts[*host] = HostProgress::Ready(Permit::Ahead));
+                    .for_each(|host| self.hosts[*host] = HostProgress::Ready(Permit::UntilBarrier));
                 Some(vec![HostAction::Share { from: once.runner, to: once.others }])
             }
         }

@@ -163,7 +163,7 @@ impl Interpreter<'_> {
         let has_used_permit = match &self.segment.permit {
             Permit::Only(position) if *position == at.position => return Ok(()),
             Permit::Only(_) => true,
-            Permit::Ahead => false,
+            Permit::UntilBarrier => false,
         };
         // As in Ansible, one host runs these for all.
         let is_once = matches!(name, "add_host" | "meta" | "pause")

@@ -70,7 +70,7 @@ pub struct BecomeOptions {
 pub enum Permit {
     /// All tasks up to one that depends on other hosts.
     #[default]
-    Ahead,
+    UntilBarrier,
     /// Only the task at this position.
     Only(Position),
 }

@@ -21,6 +21,13 @@ pub fn environment(dialect: Dialect) -> &'static Environment<'static> {
     }
 }
 
+/// Whether a dialect has a filter with this name.
+pub fn is_filter(name: &str) -> bool {
+    // minijinja does not list its filters. Without a value, a known filter fails with another error.
+    let result = environment(Dialect::Legacy).empty_state().apply_filter(name, &[]);
+    !result.is_err_and(|error| error.kind() == ErrorKind::UnknownFilter)
+}
+
 fn build(dialect: Dialect) -> Environment<'static> {
     let mut environment = Environment::new();
     let mut syntax = SyntaxConfig::builder();

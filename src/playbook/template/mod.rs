@@ -9,6 +9,7 @@
 //! - `rendering`: recursion limits and error tracking for variables that refer to other variables.
 //! - `conditions`: `when` and other conditions.
 //! - `source`, `rewrite`, `blocks`, `mutable`, `subtraction`: prepare templates that minijinja reads differently from Jinja2.
+//! - `used_names`: the filters and lookups that a template uses, for checks before the run.
 //! - `filters`, `tests`, `lookups`: functions over JSON values. To add a filter or test, add it to the table at the top of
 //!   its file, and a lookup to `lookups::evaluate`.
 
@@ -33,15 +34,18 @@ mod source;
 mod subtraction;
 mod tests;
 mod time;
+mod used_names;
 mod values;
 mod versions;
 
 pub use conditions::is_plain;
+pub use environment::is_filter;
 pub use filters::{old_filter, type_name};
 pub use magic::{CONNECTION, MANAGED, PLAY_HOSTS, file_vars};
 pub use options::TemplateOptions;
 pub use random::{Random, random_salt};
 pub use scope::{Layer, Scope, TaskContext, unsafe_value};
+pub use used_names::{filter_names, lookup_names};
 pub use values::{OMIT, is_truthy, python_text};
 
 use crate::run::ControllerRequest;

@@ -79,7 +79,7 @@ pub fn host_vars(scope: &Arc<ScopeData>) -> Value {
     Value::from_object(HostVars(Arc::clone(scope)))
 }
 
-/// The variables of all hosts. The operator's machine has the variables of other hosts.
+/// The variables of all hosts. The variables of other hosts are requested from the operator's machine.
 #[derive(Debug)]
 struct HostVars(Arc<ScopeData>);
 

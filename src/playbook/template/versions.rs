@@ -36,7 +36,7 @@ fn compare_loose(one: &str, other: &str) -> Result<Ordering, String> {
     }
 }
 
-/// Same as [`compare`], but a word is newer than a number. Python 2, which old playbooks ran with, compares both.
+/// Same as [`compare`], but a word is newer than a number. Python 2, which old playbooks ran with, can compare them.
 pub fn compare_as_python_2(one: &str, other: &str) -> Ordering {
     let (parts, other_parts) = (parts(one.trim()), parts(other.trim()));
     match parts.iter().zip(&other_parts).find(|(part, other)| part != other) {

@@ -28,6 +28,54 @@ fn all_errors_are_reported_together() {
     insta::assert_snapshot!(site.errors());
 }
 
+#[test]
+fn python_plugins_are_refused_where_they_are_used() {
+    let filters = "\
+class FilterModule:
+    def filters(self):
+        return {'shout': shout, \"whisper\": whisper, 'combine': combine, 'unused': unused}
+";
+    let site = Site::new(&[
+        ("filter_plugins/own.py", filters),
+        ("roles/web/lookup_plugins/vault_db.py", ""),
+        ("roles/web/defaults/main.yml", "password: \"{{ lookup('vault_db', 'web') }}\"\n"),
+        ("roles/web/tasks/main.yml", "- {debug: {var: item}, with_vault_db: web}\n"),
+        (
+            "site.yml",
+            "\
+- hosts: all
+  roles: [web]
+  tasks:
+  - debug: {msg: '{{ a | combine(b) | shout }}'}
+  - {shell: cat x | unused, when: a | whisper}
+",
+        ),
+    ]);
+    let errors = site.errors();
+    let causes: Vec<_> =
+        errors.lines().map(|line| line.split(" is a Python").next().unwrap()).collect();
+    let expected = [
+        "roles/web/defaults/main.yml:1:11: the lookup 'vault_db'",
+        "roles/web/tasks/main.yml:1:39: the lookup 'vault_db'",
+        "site.yml:4:18: the filter 'shout'",
+        "site.yml:5:35: the filter 'whisper'",
+    ];
+    assert_eq!(causes, expected, "{errors}");
+}
+
+#[test]
+fn playbooks_are_read_as_editors_save_them() {
+    let text = "- hosts: all\n  tasks:\n  - coppy: {}\n";
+    let site = Site::new(&[("site.yml", text)]);
+    let expected = site.errors();
+    let with_mark = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let utf16 = with_mark.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [text.replace('\n', "\r").into_bytes(), with_mark.into_bytes(), utf16] {
+        std::fs::write(site.path("site.yml"), &bytes).unwrap();
+        assert_eq!(site.errors(), expected, "{bytes:?}");
+    }
+}
+
 /// For example, a file that was not written completely.
 #[test]
 fn playbooks_without_plays_are_errors() {

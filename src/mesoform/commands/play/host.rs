@@ -136,7 +136,7 @@ mod tests {
             common: Arc::new(CommonData::default()),
             inventory: Arc::default(),
             answers: Arc::default(),
-            permit: Permit::Ahead,
+            permit: Permit::UntilBarrier,
         };
         let login = User::from_uid(geteuid()).unwrap().unwrap().name;
         let predicted = Predicted::default();

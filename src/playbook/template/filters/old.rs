@@ -1,11 +1,8 @@
 //! Tests that could also be used as filters before Ansible 2.9: `result|failed`.
 
-use crate::template::blocks::Delimiters;
-use crate::template::is_template;
-use crate::template::rewrite::{map_code, string_end};
+use crate::template::used_names::filter_names;
 use minijinja::value::Rest;
 use minijinja::{Environment, State, Value};
-use std::cell::Cell;
 
 const NAMES: &[&str] = &[
     "change",
@@ -48,37 +45,8 @@ pub fn add(environment: &mut Environment<'static>) {
 
 /// Finds the first test that is used as a filter. `is_code`: the text is an expression, and not a string with templates.
 pub fn old_filter(text: &str, is_code: bool) -> Option<&'static str> {
-    if !text.contains('|') {
-        return None;
-    }
-    let found = Cell::new(if is_code { in_code(text) } else { None });
-    if is_template(text) {
-        // Only visits the code, and does not use the changed text.
-        map_code(text, Delimiters::default(), |code| {
-            found.set(found.get().or_else(|| in_code(code)));
-            String::new()
-        });
-    }
-    found.get()
-}
-
-fn in_code(code: &str) -> Option<&'static str> {
-    let mut rest = code;
-    while let Some(at) = rest.find(['|', '"', '\'']) {
-        rest = &rest[at..];
-        let Some(filter) = rest.strip_prefix('|') else {
-            rest = &rest[string_end(rest)..];
-            continue;
-        };
-        rest = filter.trim_start();
-        let is_word = |c: char| c.is_alphanumeric() || c == '_';
-        let name = &rest[..rest.find(|c| !is_word(c)).unwrap_or(rest.len())];
-        let found = NAMES.iter().copied().find(|known| *known == name);
-        if found.is_some() {
-            return found;
-        }
-    }
-    None
+    let names = filter_names(text, is_code);
+    names.iter().find_map(|name| NAMES.iter().copied().find(|known| known == name))
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! `map`, `select`, `reject`, `selectattr` and `rejectattr`, which apply a filter, a test or an attribute to each item.
-//! Unlike those of minijinja, they accept attributes whose parents are undefined, keyword arguments, and names with
-//! their collection.
+//! Unlike those of minijinja, they accept attributes whose parents are undefined, keyword arguments, and fully
+//! qualified names such as `ansible.builtin.match`.
 
 use crate::template::environment::failed;
 use crate::template::rewrite::short_name;
