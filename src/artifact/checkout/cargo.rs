@@ -27,6 +27,8 @@ impl Profile {
 
 /// Separator in `CARGO_ENCODED_RUSTFLAGS`.
 const SEPARATOR: &str = "\u{1f}";
+/// A panic aborts the process, and a published binary has no symbols for backtraces. The tables would be 7 % of its size.
+const NO_UNWIND_TABLES: &str = "-Cforce-unwind-tables=no";
 
 impl Checkout {
     /// Builds the binaries for `targets`. If something has to be compiled, `on_event` receives the
@@ -53,15 +55,15 @@ impl Checkout {
             let (targets, command, root) = (targets.clone(), command.clone(), self.root.clone());
             ArtifactError::Build { targets, command, root, cause }
         };
-        let remap = match profile {
-            Profile::Dist => self.remap_path_flags(),
+        let rustc_flags = match profile {
+            Profile::Dist => [self.remap_path_flags(), vec![NO_UNWIND_TABLES.to_owned()]].concat(),
             // With other flags, cargo would rebuild everything that `cargo build --release` has built.
             Profile::Release => Vec::new(),
         };
         let mut child = self
             .cargo(profile, &args)
-            .args(targets.iter().flat_map(|target| flags(linker, target, &remap)))
-            .envs(targets.iter().flat_map(|target| environment(linker, target, &remap)))
+            .args(targets.iter().flat_map(|target| flags(linker, target, &rustc_flags)))
+            .envs(targets.iter().flat_map(|target| environment(linker, target, &rustc_flags)))
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .spawn()
