@@ -21,26 +21,26 @@ pub enum JoinClaimsError {
 pub fn join_claims_for_new_hosts(
     plan: &Plan,
     max_hosts: u32,
-    until: i64,
+    expires_at: i64,
 ) -> Result<JoinClaims, JoinClaimsError> {
     Ok(JoinClaims {
         host: String::new(),
         dns: Vec::new(),
         ips: Vec::new(),
         unlisted_hosts: Some(max_hosts),
-        ..join_claims(plan, JoinServer::Operator, until)?
+        ..join_claims(plan, JoinServer::Operator, expires_at)?
     })
 }
 
 /// Returns the claims of a join token for the host of `plan`. They allow exactly the certificates in
-/// the plan, and expire at `until` (a Unix timestamp in seconds).
+/// the plan, and expire at `expires_at` (a Unix timestamp in seconds).
 ///
 /// # Errors
 /// The plan has no certificates, or the system's random number generator fails.
 pub fn join_claims(
     plan: &Plan,
     server: JoinServer,
-    until: i64,
+    expires_at: i64,
 ) -> Result<JoinClaims, JoinClaimsError> {
     let mut claims = JoinClaims {
         id: JoinClaims::new_id()?,
@@ -51,8 +51,8 @@ pub fn join_claims(
         roles: Vec::new(),
         dns: Vec::new(),
         ips: Vec::new(),
-        made: jiff::Timestamp::now().as_second(),
-        until,
+        issued_at: jiff::Timestamp::now().as_second(),
+        expires_at,
     };
     for step in &plan.steps {
         let Step::Certificate { role, host, dns, ips, .. } = step else { continue };
@@ -93,11 +93,11 @@ mod tests {
         let binary = BinaryRef { sha256: "ab".repeat(32), size: 1 };
         let plan = builder.host(&spec.hosts[1], &binary).unwrap();
         let [one, other] =
-            [1, 2].map(|until| join_claims(&plan, JoinServer::Operator, until).unwrap());
+            [1, 2].map(|expires_at| join_claims(&plan, JoinServer::Operator, expires_at).unwrap());
         assert_eq!((one.host.as_str(), one.dns.join(" ")), ("h2", "h2 localhost".to_owned()));
         let roles =
             [Role::Quorum, Role::Master, Role::Scheduler, Role::Agent, Role::Issuer].to_vec();
-        assert_eq!((one.roles, one.until), (roles, 1));
+        assert_eq!((one.roles, one.expires_at), (roles, 1));
         assert_ne!(one.id, other.id);
         let nothing = join_claims(&Plan::new("c", "h", Vec::new()), JoinServer::Operator, 1);
         assert!(matches!(nothing, Err(JoinClaimsError::NoCertificate(_))));

@@ -188,7 +188,7 @@ impl Authority {
             Signer::Root { issuer, .. } => {
                 let params = approved.grant.params(&self.cluster, self.not_after)?;
                 let signed = params.signed_by(&approved.key, issuer);
-                signed.map(|cert| cert.pem()).map_err(IdentityError::make)
+                signed.map(|cert| cert.pem()).map_err(IdentityError::creation_failed)
             }
             // A master's CA cannot sign another CA.
             Signer::Master(ca) if approved.grant.role != Role::Issuer => {
@@ -300,7 +300,7 @@ fn is_missing(path: &Path) -> bool {
 
 fn self_signed(cluster: &str, key_pem: &Secret) -> Result<String> {
     check_cluster(cluster)?;
-    let key = KeyPair::from_pem(key_pem.expose()).map_err(IdentityError::make)?;
+    let key = KeyPair::from_pem(key_pem.expose()).map_err(IdentityError::creation_failed)?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, format!("{CA_NAME_PREFIX}{cluster}"));
     // Allows one intermediate CA: that of a master.
@@ -310,7 +310,7 @@ fn self_signed(cluster: &str, key_pem: &Secret) -> Result<String> {
     let now = SystemTime::now();
     params.not_before = (now - crate::BACKDATE).into();
     params.not_after = (now + CA_LIFETIME).into();
-    params.self_signed(&key).map(|cert| cert.pem()).map_err(IdentityError::make)
+    params.self_signed(&key).map(|cert| cert.pem()).map_err(IdentityError::creation_failed)
 }
 
 /// An exclusive lock on a folder, released when dropped.

@@ -71,14 +71,14 @@ pub enum IdentityError {
         wanted_cluster: String,
     },
     #[error("a key or certificate cannot be created: {cause}")]
-    Make { cause: String },
+    CreationFailed { cause: String },
     #[error("TLS cannot be set up: {cause}")]
     Tls { cause: String },
 }
 
 impl IdentityError {
-    pub(crate) fn make(cause: impl ToString) -> Self {
-        Self::Make { cause: cause.to_string() }
+    pub(crate) fn creation_failed(cause: impl ToString) -> Self {
+        Self::CreationFailed { cause: cause.to_string() }
     }
 
     pub(crate) fn tls(cause: impl ToString) -> Self {

@@ -99,7 +99,7 @@ fn usages(role: Role) -> Vec<ExtendedKeyUsagePurpose> {
 /// A positive serial number of 16 bytes, with 126 random bits.
 pub(crate) fn random_serial() -> Result<SerialNumber> {
     let mut bytes = [0; 16];
-    SystemRandom::new().fill(&mut bytes).map_err(IdentityError::make)?;
+    SystemRandom::new().fill(&mut bytes).map_err(IdentityError::creation_failed)?;
     bytes[0] = (bytes[0] & 0x7f) | 0x40;
     Ok(SerialNumber::from_slice(&bytes))
 }

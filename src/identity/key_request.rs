@@ -22,7 +22,7 @@ impl KeyRequest {
     /// # Errors
     /// The system's random number generator failed.
     pub fn generate() -> Result<Self> {
-        Self::from_key(&KeyPair::generate().map_err(IdentityError::make)?)
+        Self::from_key(&KeyPair::generate().map_err(IdentityError::creation_failed)?)
     }
 
     /// Creates a request for an existing key, to renew its certificate.
@@ -42,7 +42,7 @@ impl KeyRequest {
         let csr_pem = params
             .serialize_request(key)
             .and_then(|request| request.pem())
-            .map_err(IdentityError::make)?;
+            .map_err(IdentityError::creation_failed)?;
         Ok(Self { key_pem: Secret::new(key.serialize_pem()), csr_pem })
     }
 }

@@ -78,7 +78,9 @@ impl MasterCa {
     pub fn sign(&self, approved: &ApprovedRequest, now: Timestamp) -> Result<String> {
         let (now, end) = (SystemTime::from(now), SystemTime::from(self.end));
         let params = approved.grant.params_at(now, &self.cluster, end)?;
-        let cert = params.signed_by(&approved.key, &self.issuer).map_err(IdentityError::make)?;
+        let cert = params
+            .signed_by(&approved.key, &self.issuer)
+            .map_err(IdentityError::creation_failed)?;
         Ok(format!("{}{}", cert.pem(), self.chain_pem))
     }
 }

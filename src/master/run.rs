@@ -52,7 +52,7 @@ async fn bind_http_servers(
     let internal =
         HttpServer::mutual_tls(settings.listen_agents, identity, &internal_api::ROLES).await?;
     let defaults = HttpLimits::default();
-    let requested = [defaults.connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS];
+    let requested = [defaults.max_connections, AGENT_CONNECTIONS, enrolment::CONNECTIONS];
     let [public_connections, internal_connections, enrolment_connections] =
         ConnectionBudget::of_this_process().divide(requested);
     let enrolment = match &settings.renewal {

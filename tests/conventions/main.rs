@@ -1,7 +1,12 @@
 //! Rules of the repository: allowed dependencies between crates, banned libraries, and documents
 //! that match the code.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "these are tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests fail by panicking"
+)]
 
 mod dependencies;
 mod documents;

@@ -7,7 +7,7 @@
     clippy::panic,
     clippy::print_stdout,
     clippy::print_stderr,
-    reason = "this is a test"
+    reason = "tests print, and fail by panicking"
 )]
 
 mod event;
@@ -117,7 +117,7 @@ impl Drill<'_> {
             outages.shortage.as_secs_f32(),
             outages.answers
         ));
-        let max_replacement = MAX_REPLACEMENT + MAX_LOAD_DELAY.mul_f64(load.share());
+        let max_replacement = MAX_REPLACEMENT + MAX_LOAD_DELAY.mul_f64(load.busy_fraction());
         failures.extend(unexpected_effects(event, &affected_hosts, &outages, max_replacement));
         if !failures.is_empty() {
             failures.iter().for_each(|failure| self.rig.log(&format!("   FAILED: {failure}")));

@@ -46,7 +46,7 @@ fn leaders_die() {
             took.as_secs_f32(),
             gap.as_secs_f32()
         ));
-        assert!(gap < MAX_API_GAP + MAX_LOAD_DELAY.mul_f64(load.share()), "{gap:?}");
+        assert!(gap < MAX_API_GAP + MAX_LOAD_DELAY.mul_f64(load.busy_fraction()), "{gap:?}");
         let restarts = dead.run(&format!("systemctl show -P NRestarts mesoform-{service}"));
         assert_eq!(restarts.text(), "1", "systemd starts it again, once");
         web.scale(instances).expect_status(200);
@@ -62,14 +62,14 @@ fn leaders_die() {
     let prober = web.probe(&unaffected);
     rig.log(&format!("{}, where the leading master is, loses its power", dead.name()));
     let failure = PowerFailure::of(dead);
-    let after = web.expect("six answer on the hosts that are left", |web| {
+    let after = web.expect("six instances respond on the remaining hosts", |web| {
         let answering = web.answering();
         let left = answering.iter().all(|task| task.host != dead.name());
         (answering.len() == 6 && left).then_some(answering)
     });
-    rig.log("six answer again");
+    rig.log("six instances respond again");
     failure.expect_replaced_in_time(&rig, &after);
-    web.expect("those of the other hosts are the same", |web| {
+    web.expect("the tasks on the other hosts are unchanged", |web| {
         let tasks = web.tasks();
         unaffected.iter().all(|task| tasks.contains(task)).then_some(())
     });

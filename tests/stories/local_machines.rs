@@ -24,7 +24,7 @@ fn local_machines() {
     let words = [log, &binary, "vagrant", "--backend", "nspawn", "--image", &image];
     let (network, load) = (host_network(&rig), MachineLoad::measure());
     let up = rig.run("env", &words).expect_success();
-    let limit = MAX_START + MAX_LOAD_DELAY.mul_f64(load.share());
+    let limit = MAX_START + MAX_LOAD_DELAY.mul_f64(load.busy_fraction());
     // The output has the time of each step.
     println!("{}three machines with their cluster: {:.1?}", up.stderr, up.took);
     assert!(up.took < limit, "{:?}, not {limit:?}", up.took);

@@ -6,7 +6,7 @@
     clippy::expect_used,
     clippy::panic,
     clippy::print_stdout,
-    reason = "these are tests"
+    reason = "tests print, and fail by panicking"
 )]
 
 mod agents_join_through_masters;

@@ -47,7 +47,7 @@ fn cpu_time_is_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container:
     let limits = json!({ "cpus": 0.1 });
     let definition = json!({ "cmd": BUSY_LOOP, "resourceLimits": limits, "container": container });
     let app = cluster.create_app("/computes", &definition);
-    let (periods, time) = app.expect("it has waited for new periods of its quota", |_| {
+    let (periods, time) = app.expect("the task was throttled", |_| {
         let measured = run_in_cgroup(host, "cpu", "[l]imited=yes", MEASURE_CPU)?;
         let number = |name: &str| -> Option<u64> {
             let mut lines = measured.lines();
@@ -90,5 +90,5 @@ pub fn memory_runs_out(rig: &Rig, cluster: &Cluster<'_>) {
         app.expect_failure("memory");
         app.remove();
     }
-    rig.log("tasks without memory are reported");
+    rig.log("tasks that ran out of memory are reported");
 }

@@ -53,7 +53,7 @@ impl PowerFailure {
     pub fn expect_replaced_in_time(&self, rig: &Rig, tasks: &[Task]) {
         let last = tasks.iter().map(|task| task.staged_at).max().expect("tasks");
         let took = Duration::try_from(last.duration_since(self.time)).expect("a new task");
-        let limit = MAX_REPLACEMENT + MAX_LOAD_DELAY.mul_f64(self.load.share());
+        let limit = MAX_REPLACEMENT + MAX_LOAD_DELAY.mul_f64(self.load.busy_fraction());
         rig.log(&format!("the tasks were replaced after {took:.1?}, with a limit of {limit:.1?}"));
         assert!(took < limit, "{took:?}, not {limit:?}");
     }

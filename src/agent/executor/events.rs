@@ -32,7 +32,7 @@ pub enum Event {
     /// The time limit of an [`Event::Execute`] has expired, and the receiver of its result is dropped.
     CommandTimedOut,
     /// The runtime has removed everything that it created for the task.
-    Removed,
+    ContainerRemoved,
 }
 
 /// A started task.

@@ -65,7 +65,7 @@ impl ExecutorLoop {
     pub fn new(dir: &Path, task: TaskFile) -> Result<Self, ExecutorError> {
         let task = Arc::new(task);
         // Before any other thread starts, since threads inherit the blocked signals.
-        let signals = Signals::take()?;
+        let signals = Signals::block()?;
         let (event_sender, events) =
             events::channel().map_err(|source| ExecutorError::EventQueue { source })?;
         Ok(Self {
@@ -208,7 +208,7 @@ impl ExecutorLoop {
             Event::Execute(execute) => self.runtime.execute(execute),
             Event::CommandTimedOut => self.runtime.kill_timed_out_commands(),
             // The main loop checks the runtime after each event.
-            Event::Removed => {}
+            Event::ContainerRemoved => {}
         }
     }
 

@@ -19,7 +19,7 @@ pub enum SignalKind {
 
 impl Signals {
     /// Blocks the signals, so that they are only received here.
-    pub fn take() -> Result<Self, ExecutorError> {
+    pub fn block() -> Result<Self, ExecutorError> {
         let mut set = SigSet::empty();
         for signal in [Signal::SIGCHLD, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
             set.add(signal);

@@ -36,11 +36,11 @@ impl Fixture {
             server: JoinServer::Operator,
             host: "h1".into(),
             unlisted_hosts: None,
-            made: 0,
+            issued_at: 0,
             roles: vec![Role::Master, Role::Agent],
             dns: vec!["h1.example".into()],
             ips: Vec::new(),
-            until: jiff::Timestamp::now().as_second() + 3600,
+            expires_at: jiff::Timestamp::now().as_second() + 3600,
         };
         let token = fixture.root.sign_join_token(&join_claims).unwrap();
         let config = JoinConfig::new(
@@ -228,11 +228,11 @@ fn unlisted_host_sends_its_name() {
         server: JoinServer::Operator,
         host: String::new(),
         unlisted_hosts: Some(1),
-        made: 0,
+        issued_at: 0,
         roles: vec![Role::Master, Role::Agent],
         dns: Vec::new(),
         ips: Vec::new(),
-        until: jiff::Timestamp::now().as_second() + 3600,
+        expires_at: jiff::Timestamp::now().as_second() + 3600,
     };
     let token = fixture.root.sign_join_token(&join_claims).unwrap();
     let unknown = plan_of(&fixture, "mesoform-unknown-1");

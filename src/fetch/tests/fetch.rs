@@ -1,6 +1,6 @@
 //! Fetches files from HTTP servers and the host into a sandbox.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "tests may")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
 mod support;
 
@@ -253,7 +253,7 @@ async fn cached_files_are_downloaded_once() {
     assert_eq!([a, b, c], [Ok(()), Ok(()), Ok(())]);
     assert!(
         fixtures.iter().all(|fixture| fixture.files() == TREE),
-        "the archive itself stays outside"
+        "the archive itself is not copied to the sandbox"
     );
     let conditional = "GET /app.tgz | if-none-match: \"1\"";
     assert_eq!(server.requests(), ["GET /app.tgz", conditional, conditional]);

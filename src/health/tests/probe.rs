@@ -1,6 +1,6 @@
 //! Probes of servers on loopback addresses.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use mesoform_health::Probe;
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};

@@ -1,6 +1,6 @@
 //! When checks run and what failures mean, with a simulated clock.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use mesoform_health::{Timing, Tracker};
 use proptest::prelude::*;

@@ -130,7 +130,7 @@ fn refused_clients_are_evicted_first() {
 }
 
 #[test]
-fn among_single_connections_the_oldest_is_evicted_later() {
+fn eviction_waits_longer_if_each_network_has_one_connection() {
     let (mut table, now) = (SlotTable::new(LIMITS), Instant::now());
     let ids: Vec<SlotId> = (0..4).map(|host| acquire(&mut table, host, now)).collect();
     let later = now + EVICTION_AGE;

@@ -62,10 +62,11 @@ pub struct JoinClaims {
     pub ips: Vec<IpAddr>,
     /// When the token was created, as a Unix timestamp. A host that has joined after this time cannot use
     /// the token to join again with other keys.
-    #[serde(default)]
-    pub made: i64,
+    #[serde(rename = "made", default)]
+    pub issued_at: i64,
     /// When the token expires, as a Unix timestamp.
-    pub until: i64,
+    #[serde(rename = "until")]
+    pub expires_at: i64,
 }
 
 impl JoinClaims {
@@ -75,22 +76,22 @@ impl JoinClaims {
     /// The system's random number generator failed.
     pub fn new_id() -> Result<String> {
         let mut id = [0; ID_BYTES];
-        SystemRandom::new().fill(&mut id).map_err(IdentityError::make)?;
+        SystemRandom::new().fill(&mut id).map_err(IdentityError::creation_failed)?;
         Ok(hex::encode(id))
     }
 
     /// Creates the token, signed with the root CA's key (PKCS#8, PEM).
     pub(crate) fn signed(&self, key_pem: &Secret) -> Result<Secret> {
         let der = PrivatePkcs8KeyDer::from_pem_slice(key_pem.expose().as_bytes())
-            .map_err(IdentityError::make)?;
+            .map_err(IdentityError::creation_failed)?;
         let random = SystemRandom::new();
         let pkcs8 = der.secret_pkcs8_der();
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, pkcs8, &random)
-            .map_err(IdentityError::make)?;
-        let claims = serde_json::to_vec(self).map_err(IdentityError::make)?;
+            .map_err(IdentityError::creation_failed)?;
+        let claims = serde_json::to_vec(self).map_err(IdentityError::creation_failed)?;
         let signature = key
             .sign(&random, &[SIGNATURE_DOMAIN, &claims].concat())
-            .map_err(IdentityError::make)?;
+            .map_err(IdentityError::creation_failed)?;
         let text = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
         Ok(Secret::new(format!("{PREFIX}.{}.{}", text(&claims), text(signature.as_ref()))))
     }
@@ -115,6 +116,6 @@ impl JoinClaims {
 
     /// When the token expires.
     pub fn end(&self) -> Timestamp {
-        Timestamp::from_second(self.until).unwrap_or(Timestamp::MIN)
+        Timestamp::from_second(self.expires_at).unwrap_or(Timestamp::MIN)
     }
 }

@@ -15,11 +15,11 @@ fn claims() -> JoinClaims {
         server: JoinServer::Operator,
         host: "h1".into(),
         unlisted_hosts: None,
-        made: 0,
+        issued_at: 0,
         roles: vec![Role::Master, Role::Agent, Role::Issuer],
         dns: vec!["h1.example".into()],
         ips: vec!["10.0.0.1".parse().unwrap()],
-        until: (now() + SignedDuration::from_hours(1)).as_second(),
+        expires_at: (now() + SignedDuration::from_hours(1)).as_second(),
     }
 }
 
@@ -66,7 +66,7 @@ fn refusals_name_their_cause() {
     };
     let keep = |_: &mut JoinRequest| {};
     for (error_text, reported) in [
-        (refused(&|i| i.until = now().as_second(), &keep), "expired on 2026-11-20T12:00:00Z"),
+        (refused(&|i| i.expires_at = now().as_second(), &keep), "expired on 2026-11-20T12:00:00Z"),
         (refused(&|i| i.cluster = "d".into(), &keep), "for the cluster `d`, not for `c`"),
         (refused(&|i| i.server = JoinServer::Masters, &keep), "accepted by the masters"),
         (refused(&|i| i.host = "h2".into(), &keep), "for the host h2, not for \"h1\""),
@@ -168,7 +168,7 @@ fn expired_tokens_are_forgotten() {
     tokens.record_use(&server.verify(&join_request, now()).unwrap(), now()).unwrap();
     // A use is kept for 7 days (the maximum lifetime of a token) plus 24 h.
     let late = one.end() + SignedDuration::from_hours(24 * 9);
-    let other = JoinClaims { until: late.as_second() + 3600, host: "h2".into(), ..claims() };
+    let other = JoinClaims { expires_at: late.as_second() + 3600, host: "h2".into(), ..claims() };
     let join_request = request(&root, &other, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, late).unwrap(), late).unwrap();
     let kept = serde_json::to_string(&tokens).unwrap();
@@ -235,7 +235,7 @@ fn joined_host_needs_a_newer_token() {
         "{refusal}"
     );
     assert!(refusal.to_string().contains("`mesoform up`"), "{refusal}");
-    let newer = JoinClaims { made: now().as_second() + 1, ..claims() };
+    let newer = JoinClaims { issued_at: now().as_second() + 1, ..claims() };
     assert!(
         tokens.record_use(&verify(&newer), now()).unwrap(),
         "the operator has created it later"
@@ -295,8 +295,8 @@ proptest! {
     #[test]
     fn claims_round_trip(host in "[a-z0-9.-]{1,40}", hours in 1..48_i64) {
         let root = Authority::create("c").unwrap();
-        let until = (now() + SignedDuration::from_hours(hours)).as_second();
-        let written = JoinClaims { host, until, ..claims() };
+        let expires_at = (now() + SignedDuration::from_hours(hours)).as_second();
+        let written = JoinClaims { host, expires_at, ..claims() };
         let join_request = request(&root, &written, &[Role::Agent]);
         prop_assert_eq!(verifier(&root).verify(&join_request, now()).unwrap().claims, written);
     }

@@ -12,8 +12,8 @@ use std::net::IpAddr;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UnlistedHost {
     /// When the token was created, as a Unix timestamp.
-    #[serde(default)]
-    pub made: i64,
+    #[serde(rename = "made", default)]
+    pub issued_at: i64,
     pub address: IpAddr,
     /// For masters, the size of their group.
     #[serde(rename = "masters", default, skip_serializing_if = "Option::is_none")]
@@ -60,7 +60,7 @@ impl UnlistedHost {
     pub(super) fn new(join: &VerifiedJoin, address: IpAddr) -> Self {
         let claims = &join.claims;
         Self {
-            made: claims.made,
+            issued_at: claims.issued_at,
             address,
             group_size: claims.unlisted_hosts.filter(|_| join.is_master()),
             is_agent: claims.roles.contains(&Role::Agent),
@@ -134,7 +134,7 @@ impl UsedTokens {
         new_use: &TokenUse,
     ) -> Result<(), JoinRefusal> {
         let new_master = new_use.unlisted_host.as_ref().filter(|host| host.group_size.is_some());
-        let Some(made) = new_master.map(|host| host.made) else { return Ok(()) };
+        let Some(issued_at) = new_master.map(|host| host.issued_at) else { return Ok(()) };
         let joined_hosts = self.joined_hosts();
         let is_waiting = |entry: &TokenUse, host: &UnlistedHost| {
             let has_joined =
@@ -142,7 +142,7 @@ impl UsedTokens {
             host.group_size.is_some() && entry.token != new_use.token && !has_joined
         };
         let is_newer = |entry: &TokenUse, host: &UnlistedHost| {
-            (host.made, entry.token.as_str()) > (made, new_use.token.as_str())
+            (host.issued_at, entry.token.as_str()) > (issued_at, new_use.token.as_str())
         };
         if self
             .unlisted_hosts()

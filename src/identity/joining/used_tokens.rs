@@ -24,7 +24,8 @@ pub struct TokenUse {
     pub at: Timestamp,
     /// When this use can be removed. For a host in the inventory, this is when all tokens that were created before it
     /// joined have expired: until then they must be refused.
-    pub until: Timestamp,
+    #[serde(rename = "until")]
+    pub expires_at: Timestamp,
     #[serde(rename = "guest", default, skip_serializing_if = "Option::is_none")]
     pub(super) unlisted_host: Option<UnlistedHost>,
 }
@@ -39,7 +40,7 @@ impl TokenUse {
             token: join.claims.id.clone(),
             keys: join.keys.clone(),
             at: now,
-            until: if unlisted_host.is_some() { end } else { end.max(longest) },
+            expires_at: if unlisted_host.is_some() { end } else { end.max(longest) },
             unlisted_host,
         }
     }
@@ -69,7 +70,8 @@ impl TokenUse {
     /// The host has joined with other keys.
     pub fn check_other_token(&self, join: &VerifiedJoin) -> Result<(), JoinRefusal> {
         let claims = &join.claims;
-        let is_new_token = claims.unlisted_hosts.is_none() && claims.made > self.at.as_second();
+        let is_new_token =
+            claims.unlisted_hosts.is_none() && claims.issued_at > self.at.as_second();
         let is_same_host = self.host.eq_ignore_ascii_case(&join.host);
         match is_same_host && !is_new_token && self.keys != join.keys {
             true => Err(JoinRefusal::AlreadyJoined { host: self.host.clone(), at: self.at }),
@@ -90,7 +92,7 @@ impl TokenUse {
     }
 
     pub fn can_be_forgotten(&self, now: Timestamp) -> bool {
-        now.duration_since(self.until) > KEEP_AFTER_EXPIRY
+        now.duration_since(self.expires_at) > KEEP_AFTER_EXPIRY
     }
 }
 

@@ -1,7 +1,7 @@
 //! The Vagrantfile: Vagrant itself validates it for the providers that can be installed here. A snapshot has the settings
 //! for the other providers, and for other processors.
 
-#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "these are tests")]
+#![allow(clippy::unwrap_used, clippy::print_stderr, reason = "tests print, and fail by panicking")]
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};

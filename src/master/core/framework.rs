@@ -41,7 +41,7 @@ pub struct Suppressed(pub BTreeSet<String>);
 #[derive(Debug, Clone)]
 pub struct OfferFilter {
     pub resources: Resources,
-    /// Relative to the start of the clock.
+    /// When the filter expires, relative to the start of the master's clock.
     pub until: Duration,
 }
 

@@ -205,11 +205,11 @@ impl Harness {
             server: mesoform_identity::JoinServer::Masters,
             host: "h7".into(),
             unlisted_hosts: None,
-            made: 0,
+            issued_at: 0,
             roles: vec![Role::Agent, Role::Scheduler, Role::Master],
             dns: vec!["h7.example".into()],
             ips: vec!["127.0.0.1".parse().unwrap()],
-            until: Timestamp::now().as_second() + 3600,
+            expires_at: Timestamp::now().as_second() + 3600,
         }
     }
 
@@ -279,7 +279,7 @@ async fn rejected_join_requests_get_the_cause() {
     let harness = Harness::new().await;
     let good = harness.claims();
     let agent = [Role::Agent];
-    let expired = JoinClaims { until: Timestamp::now().as_second() - 1, ..good.clone() };
+    let expired = JoinClaims { expires_at: Timestamp::now().as_second() - 1, ..good.clone() };
     let for_operator =
         JoinClaims { server: mesoform_identity::JoinServer::Operator, ..good.clone() };
     let mut with_forbidden_secret = harness.join_request(&good, &agent);

@@ -57,8 +57,8 @@ impl Authentication {
                     return Err(ModuleError::new("salt must be 20 characters long"));
                 }
                 // `005` means 5000 rounds.
-                let digits = sha256_crypt_digest(&password, salt.as_bytes(), 5000);
-                Secret::Hash(format!("$A$005${salt}{digits}"))
+                let digest = sha256_crypt_digest(&password, salt.as_bytes(), 5000);
+                Secret::Hash(format!("$A$005${salt}{digest}"))
             }
             (Secret::Text(password), _) if plugin == NATIVE => Secret::Hash(native_hash(&password)),
             (secret, _) => secret,
@@ -137,8 +137,8 @@ fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
         (None, Some(rest)) => (5000, rest),
         (None, None) => return false,
     };
-    let Some((salt, digits)) = rest.split_at_checked(SALT_LENGTH) else { return false };
-    digits.trim_start_matches('$') == sha256_crypt_digest(password, salt.as_bytes(), rounds)
+    let Some((salt, digest)) = rest.split_at_checked(SALT_LENGTH) else { return false };
+    digest.trim_start_matches('$') == sha256_crypt_digest(password, salt.as_bytes(), rounds)
 }
 
 #[cfg(test)]

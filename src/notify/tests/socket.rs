@@ -1,6 +1,6 @@
 //! Tests the messages at the service manager's socket.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use mesoform_notify::Notifier;
 use std::os::unix::net::UnixDatagram;

@@ -1,6 +1,6 @@
 use super::stage::NoListener;
 use super::{CACHE_BYTES, write};
-use crate::data_dir::{DataDir, LOG, STATE, Staging, VOTER, finish_activation, lock};
+use crate::data_dir::{DataDir, LOG, STATE, Staging, VOTER, finish_interrupted_activation, lock};
 use crate::error::{QuorumError, Result};
 use crate::log::LogStore;
 use crate::state_machine::State;
@@ -23,7 +23,7 @@ const MAX_ENTRIES_PER_TRANSACTION: u64 = 1024;
 pub fn salvage(settings: &QuorumSettings, staging: &Staging) -> Result<File> {
     let path = &settings.data_dir;
     let _lock = lock(path)?;
-    finish_activation(path)?;
+    finish_interrupted_activation(path)?;
     let copy = staging.copy_dir();
     copy_data(path, &copy).map_err(|error| match error {
         CopyError::Missing(name) => unusable(&path.join(name), "the file is missing"),
@@ -41,7 +41,7 @@ pub fn salvage(settings: &QuorumSettings, staging: &Staging) -> Result<File> {
     .map_err(|e| unusable(&path.join(STATE), e))?;
     written.map_err(staging.staging_error())?;
     drop((view, state, data_dir));
-    // Frees space for the new data.
+    // Frees disk space for the restore that follows.
     fs::remove_dir_all(&copy).map_err(staging.staging_error())?;
     Ok(backup)
 }
@@ -124,7 +124,7 @@ fn with_original_path(error: QuorumError, original: &Path) -> QuorumError {
         QuorumError::Database { path, cause } => unusable(&original_path(&path), cause),
         QuorumError::OtherOwner { path, found, wanted } => unusable(
             &original_path(&path),
-            format!("it belongs to the voter {found:x}, and {VOTER} to {wanted:x}"),
+            format!("it belongs to voter {found:x}, but the file {VOTER} names voter {wanted:x}"),
         ),
         QuorumError::DataDir { cause, .. } => unusable(original, cause),
         QuorumError::OtherCluster { found, wanted, .. } => unusable(

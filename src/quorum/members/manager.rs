@@ -47,7 +47,7 @@ impl MembershipManager {
         let own_cluster_id = self.peers.directory.cluster_id();
         if request.cluster_id != 0 && own_cluster_id != 0 && request.cluster_id != own_cluster_id {
             return Err(Status::failed_precondition(
-                "the voter has the data of another quorum: `mesoform voter renew` moves them away",
+                "the voter has the data of another quorum: `mesoform voter renew` moves its data folder aside",
             ));
         }
         let slot = u8::try_from(request.slot)

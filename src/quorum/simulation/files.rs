@@ -14,7 +14,7 @@ pub struct FileContent {
     /// Writes since the last flush.
     pending: Vec<Write>,
     /// Counts how often the file was opened. Only the last [`OpenFile`] can use it.
-    opened: u64,
+    generation: u64,
 }
 
 #[derive(Debug)]
@@ -55,7 +55,7 @@ impl FileContent {
             }
         }
         // Closes the file for the stopped voter.
-        self.opened += 1;
+        self.generation += 1;
     }
 }
 
@@ -63,7 +63,7 @@ impl FileContent {
 #[derive(Debug)]
 pub struct OpenFile {
     content: Arc<Mutex<FileContent>>,
-    opened: u64,
+    generation: u64,
     power: PowerSwitch,
     /// False with [`super::bug::SimulatedBug::IgnoredFlushes`].
     flushes: bool,
@@ -72,15 +72,15 @@ pub struct OpenFile {
 impl OpenFile {
     pub fn open(content: &Arc<Mutex<FileContent>>, power: PowerSwitch, flushes: bool) -> Self {
         let mut inner = content.lock().unwrap();
-        inner.opened += 1;
+        inner.generation += 1;
         inner.view = inner.durable.clone();
         inner.pending.clear();
-        Self { content: content.clone(), opened: inner.opened, power, flushes }
+        Self { content: content.clone(), generation: inner.generation, power, flushes }
     }
 
     fn content(&self) -> io::Result<MutexGuard<'_, FileContent>> {
         let content = self.content.lock().unwrap();
-        if self.power.is_off() || content.opened != self.opened {
+        if self.power.is_off() || content.generation != self.generation {
             return Err(io::Error::other("the power is off"));
         }
         Ok(content)

@@ -26,7 +26,7 @@ pub async fn defragment_when_full(
             continue;
         }
         let measured = state.clone();
-        // Stores the result, which `would_defragmentation_help` uses. Other tasks report failed storage.
+        // Stores the result, which `would_defragmentation_help` uses. Other tasks report disk errors.
         let _ = blocking(move || measured.measure_in_use()).await;
         let helps = alarms.would_defragmentation_help() && !state.is_being_defragmented();
         if helps && Instant::now() >= not_before {

@@ -76,7 +76,7 @@ impl Mounter<'_> {
     fn open_on_host(&self, path: &Path) -> Result<File, String> {
         let failed = |error: io::Error| match error.kind() {
             io::ErrorKind::NotFound => format!(
-                "{}: a volume without an image needs this path on the host; create it, or use a relative one, which \
+                "{}: the task has no image, so this path must exist on the host; create it, or use a relative one, which \
                  is in the sandbox",
                 path.display()
             ),
@@ -225,7 +225,7 @@ mod tests {
             (data, to_keys.as_str(), "must not access"),
             (data, "out/new", "leads out of the sandbox"),
             (data, "../new", "leads out of the sandbox"),
-            (data, "/no/such/place", "needs this path on the host"),
+            (data, "/no/such/place", "must exist on the host"),
         ] {
             let error = folders.mount(&[(source, target, false)], || ()).unwrap_err();
             assert!(error.contains(cause), "{target}: {error}");

@@ -1,5 +1,10 @@
 //! Tests an agent process with real executors and simulated masters.
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "these are tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests fail by panicking"
+)]
 
 mod api;
 mod full_disk;

@@ -1,6 +1,6 @@
 //! Hosts with container engines, and the container settings of their agents.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use crate::DELETE_DATA;
 use jiff::Timestamp;

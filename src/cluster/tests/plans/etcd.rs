@@ -1,6 +1,6 @@
 //! External etcd clusters: errors in the inventory, and the files on the hosts.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
 use mesoform_cluster::{
     BinaryRef, ClusterSpec, EtcdFiles, PlanBuilder, Service, SpecErrors, ignored_settings, resolve,

@@ -1,6 +1,6 @@
 //! Files and units that the operator adds, and errors in them.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use crate::{DELETE_DATA, KEEP_DATA};
 use mesoform_cluster::{BinaryRef, ClusterSpec, PlanBuilder, SpecErrors, removal_plan, resolve};

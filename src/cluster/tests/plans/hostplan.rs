@@ -1,6 +1,6 @@
 //! The plan of a cluster's host.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use crate::{DELETE_DATA, KEEP_DATA};
 use mesoform_cluster::{BinaryRef, ClusterSpec, PlanBuilder, removal_plan, resolve};

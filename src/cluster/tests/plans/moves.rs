@@ -1,7 +1,7 @@
 //! Hosts whose address, name or voter number changes get new certificates and settings, and keep
 //! their data.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
 use mesoform_cluster::{BinaryRef, ClusterSpec, PlanBuilder, resolve, sign_request};
 use mesoform_identity::{Authority, KeyRequest};

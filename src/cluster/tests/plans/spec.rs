@@ -1,6 +1,6 @@
 //! Validation of inventories: roles, voter numbers and errors.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 use mesoform_cluster::{
     ClusterSpec, Service, SpecErrors, check_keys, ignored_settings, resolve, resolve_hosts,

@@ -3,7 +3,12 @@
 //! Needs `etcd` and `etcdctl` in PATH (`apt-get install etcd-server etcd-client`). Without them, the tests fail in CI
 //! (`CI=true`), and otherwise print that they did not run.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test may fail")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests print, and fail by panicking"
+)]
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "tests print what they measure")]
 
 mod elections;

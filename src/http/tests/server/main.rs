@@ -1,6 +1,6 @@
 //! The server on real sockets, with reqwest and raw TCP clients.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod access;
 mod cross_origin;

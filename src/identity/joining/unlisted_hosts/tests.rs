@@ -103,7 +103,7 @@ fn newer_token_replaces_older_one() {
     let old = fixture.verified("n1", "10.0.0.1");
     fixture.join(&old, 1).unwrap();
     let id = JoinClaims::new_id().unwrap();
-    fixture.token = JoinClaims { id, made: now().as_second() + 60, ..fixture.token };
+    fixture.token = JoinClaims { id, issued_at: now().as_second() + 60, ..fixture.token };
     let new = fixture.verified("n1", "10.0.0.1");
     assert!(fixture.join(&new, 2).unwrap());
     assert_eq!(fixture.tokens.master_group(&new).unwrap().hosts, ["n1"]);

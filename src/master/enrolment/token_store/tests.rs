@@ -36,7 +36,7 @@ impl ClaimStore for InMemoryStore {
     }
 }
 
-fn verified_join(root: &Authority, host: &str, made: i64) -> VerifiedJoin {
+fn verified_join(root: &Authority, host: &str, issued_at: i64) -> VerifiedJoin {
     let now = Timestamp::now();
     let claims = JoinClaims {
         id: JoinClaims::new_id().unwrap(),
@@ -47,8 +47,8 @@ fn verified_join(root: &Authority, host: &str, made: i64) -> VerifiedJoin {
         roles: vec![Role::Agent],
         dns: Vec::new(),
         ips: Vec::new(),
-        made,
-        until: now.as_second() + 3600,
+        issued_at,
+        expires_at: now.as_second() + 3600,
     };
     let request = JoinRequest {
         token: root.sign_join_token(&claims).unwrap().expose().to_owned(),

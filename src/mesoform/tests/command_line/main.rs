@@ -1,6 +1,6 @@
 //! Tests of the command line as a user sees it: help, exit codes and errors.
 
-#![allow(clippy::unwrap_used, reason = "a test may fail")]
+#![allow(clippy::unwrap_used, reason = "tests fail by panicking")]
 
 mod binary;
 mod bundle;

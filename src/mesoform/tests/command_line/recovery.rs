@@ -33,7 +33,7 @@ fn incomplete_backup_is_refused() {
     for (content, cause, remedy) in [
         (&b""[..], "not a backup of a mesoform quorum", "`mesoform backup`"),
         (&b"PK etcd"[..], "not a backup of a mesoform quorum", "`mesoform backup`"),
-        (&complete[..100], "description is damaged", "an older backup"),
+        (&complete[..100], "header is damaged", "an older backup"),
         (&complete[..500], "incomplete backup", "an older backup"),
         (&damaged, "its checksum is wrong", "an older backup"),
     ] {

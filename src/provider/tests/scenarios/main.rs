@@ -1,6 +1,6 @@
 //! Tests with fakes of the providers' APIs on loopback.
 
-#![allow(clippy::unwrap_used, clippy::panic, reason = "these are tests")]
+#![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail by panicking")]
 
 mod hetzner;
 mod kit;

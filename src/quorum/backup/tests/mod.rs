@@ -112,7 +112,7 @@ fn unusable_backups_have_clear_errors() {
     assert!(check_error(b"").contains("not a backup"));
     assert!(check_error(&[7; 4096]).contains("not a backup"));
     // The file is truncated inside its header, which describes the backup.
-    assert!(check_error(&complete[..60]).contains("description is damaged"));
+    assert!(check_error(&complete[..60]).contains("header is damaged"));
 }
 
 #[test]

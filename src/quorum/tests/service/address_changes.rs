@@ -1,6 +1,11 @@
 //! Members get new addresses and names, one after the other, while the quorum is running, as in `mesoform up`.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "these are tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests fail by panicking"
+)]
 
 use crate::common::{Client, Cluster, Port, TEST_TIMEOUT};
 use mesoform_etcd::pb::MoveLeaderRequest;

@@ -1,6 +1,11 @@
 //! Adding and removing members while the quorum is running.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "these are tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests fail by panicking"
+)]
 
 use crate::common::{Client, Cluster, TEST_TIMEOUT};
 use mesoform_etcd::pb::{

@@ -1,6 +1,11 @@
 //! Restoring a quorum from a backup, or from the data of a single member.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "these are tests")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    clippy::panic,
+    reason = "tests fail by panicking"
+)]
 
 use crate::common::{self, Client, Cluster, TEST_TIMEOUT};
 use mesoform_etcd::pb::{MemberPromoteRequest, SnapshotRequest};

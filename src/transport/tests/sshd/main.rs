@@ -6,7 +6,7 @@
     clippy::expect_used,
     clippy::panic,
     clippy::print_stderr,
-    reason = "these are tests"
+    reason = "tests print, and fail by panicking"
 )]
 
 mod bastion;

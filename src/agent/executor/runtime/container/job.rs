@@ -64,7 +64,7 @@ impl Job {
         let _ = self.desired.wait_for(|desired| *desired == DesiredState::Remove).await;
         self.remove().await;
         self.is_clean.store(true, Ordering::Release);
-        self.events.send(Event::Removed).await;
+        self.events.send(Event::ContainerRemoved).await;
     }
 
     async fn start(&mut self, stdout: OwnedFd, stderr: OwnedFd) -> Result<Running, StartError> {

@@ -32,8 +32,8 @@ impl Fixture {
             roles: roles.to_vec(),
             dns: Vec::new(),
             ips: Vec::new(),
-            made: 0,
-            until: Timestamp::now().as_second() + 3600,
+            issued_at: 0,
+            expires_at: Timestamp::now().as_second() + 3600,
         };
         let (masters, agents) = (token(&MASTER_ROLES, 3), token(&[Role::Agent], 9));
         Self { folder, api, masters, agents }
