@@ -56,10 +56,11 @@ pub fn read_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Do
     if bytes.starts_with(&[0x1f, 0x8b]) {
         bail!("{name}: the document is compressed; unpack it with `gzip -d`");
     }
+    if bytes.len() > MAX_DOCUMENT_SIZE {
+        bail!("{name}: the document has more than 4 MiB; download the files with runcmd");
+    }
     let Some(text) = decode(bytes) else {
-        bail!(
-            "{name}: the document is not UTF-8 or UTF-16 text, or has more than 4 MiB; save it as UTF-8"
-        )
+        bail!("{name}: the document is not UTF-8 or UTF-16 text; save it as UTF-8")
     };
     Document::parse(&name, &text)?;
     let (language, text) = (Language::CloudConfig, Secret::new(text));
@@ -69,15 +70,14 @@ pub fn read_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Do
 /// Converts UTF-16, and lines that all end with CR. Other documents stay unchanged, since hosts identify them by their
 /// hash.
 fn decode(bytes: Vec<u8>) -> Option<String> {
-    let is_complete = bytes.len() <= MAX_DOCUMENT_SIZE;
     match String::from_utf8(bytes) {
-        Ok(text) if text.contains('\n') || !is_complete => Some(text),
+        Ok(text) if text.contains('\n') => Some(text),
         Ok(text) => decode_text(text.as_bytes()),
-        Err(error) => decode_text(error.as_bytes()).filter(|_| is_complete),
+        Err(error) => decode_text(error.as_bytes()),
     }
 }
 
-/// Reads at most one byte more than allowed, so that [`Document::parse`] refuses a longer document.
+/// Reads at most one byte more than allowed, which shows that a document is too long.
 fn read_limited(from: impl std::io::Read) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     from.take(MAX_DOCUMENT_SIZE as u64 + 1).read_to_end(&mut bytes)?;
