@@ -10,7 +10,7 @@ proptest! {
         drop(Document::parse("d", &format!("#cloud-config\n{text}\n")));
     }
 
-    /// Same for strings that look like documents.
+    /// Random YAML with the structure of a cloud-config causes no panic either.
     #[test]
     fn any_structure_does_not_panic(
         key in prop::sample::select(vec![

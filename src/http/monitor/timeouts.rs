@@ -21,7 +21,7 @@ pub(crate) enum TimeoutCause {
 /// earlier than the last result of [`Self::next_check`].
 #[derive(Debug)]
 pub(crate) struct ConnectionTimeouts {
-    /// `head`, `idle` and `stall` are timeouts, as in [`Limits`].
+    /// `head`, `idle` and `stall` are the header, idle and stall timeouts of [`Limits`].
     head: Duration,
     idle: Duration,
     stall: Duration,

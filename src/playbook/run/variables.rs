@@ -92,7 +92,7 @@ fn merged_dictionaries(layers: &[(Vars, bool)]) -> Map<String, Value> {
     for (name, _) in counts.into_iter().filter(|(_, count)| *count > 1) {
         let values = layers.iter().rev().filter_map(|(vars, is_template)| {
             let value = vars.get(name)?.clone();
-            // Strings of layers without templates are never rendered.
+            // Marks the values of sources that hold plain data as unsafe, so that `{{` in them is never rendered.
             Some(if *is_template { value } else { unsafe_value(value) })
         });
         let value = values.reduce(|lower, upper| merged_value(&lower, &upper));
