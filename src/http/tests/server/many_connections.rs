@@ -14,6 +14,8 @@ use tokio::time::timeout;
 const GET: &[u8] = b"GET /ping HTTP/1.1\r\nhost: localhost\r\n\r\n";
 /// Much longer than any time-out of these tests.
 const TEST_TIMEOUT: Duration = Duration::from_secs(90);
+/// Fewer connections than a server has handshake slots if its process may open 1,024 files.
+const MAX_UNANSWERED: usize = 64;
 
 /// Connects from one of the loopback addresses of this machine.
 async fn connect(from: u8, to: SocketAddr) -> TcpStream {
@@ -129,6 +131,10 @@ async fn many_idle_connections_are_accepted_and_then_closed() {
         let mut stream = connect((number % 20) as u8, api.addr).await;
         stream.write_all(GET).await.unwrap();
         open.push(stream);
+        // A server that falls far behind evicts connections before it has read their requests.
+        if let Some(earlier) = number.checked_sub(MAX_UNANSWERED) {
+            timeout(TEST_TIMEOUT, open[earlier].peek(&mut [0])).await.unwrap().unwrap();
+        }
     }
     println!("{} connections", open.len());
     let member = cluster.member(Role::Scheduler).get(api.https("/who")).send();
