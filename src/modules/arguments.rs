@@ -19,10 +19,10 @@ impl Arguments {
     ///
     /// # Errors
     /// An argument is unknown, missing or invalid.
-    pub fn new(module: &dyn Module, given: Map<String, Value>, home: &str) -> Result<Self> {
+    pub fn new(module: &dyn Module, task_arguments: Map<String, Value>, home: &str) -> Result<Self> {
         let declared = module.arguments();
         let mut values = Map::new();
-        for (name, value) in given {
+        for (name, value) in task_arguments {
             let argument =
                 find_argument(declared, &name).ok_or_else(|| unknown_argument(module, &name))?;
             if value.is_null() && !argument.is_nullable {
@@ -47,9 +47,9 @@ impl Arguments {
     /// Returns the subset of the arguments that `module` accepts. Used when one module calls another.
     pub(crate) fn for_module(&self, module: &dyn Module) -> Result<Self> {
         let is_known = |name: &str| find_argument(module.arguments(), name).is_some();
-        let given = self.values.iter().filter(|(name, _)| is_known(name));
-        let given = given.map(|(name, value)| (name.clone(), value.clone())).collect();
-        Self::new(module, given, &self.home)
+        let values = self.values.iter().filter(|(name, _)| is_known(name));
+        let values = values.map(|(name, value)| (name.clone(), value.clone())).collect();
+        Self::new(module, values, &self.home)
     }
 
     fn check_types(&self) -> Result<()> {
@@ -85,8 +85,8 @@ impl Arguments {
 
     /// The value as a string, falling back to the default.
     pub fn text(&self, name: &str) -> Option<String> {
-        let given = self.values.get(name).map(text_of);
-        given.or_else(|| self.default(name).map(str::to_owned))
+        let from_task = self.values.get(name).map(text_of);
+        from_task.or_else(|| self.default(name).map(str::to_owned))
     }
 
     /// Whether an argument has this value, set by the task or by default. Flags have the values `True` and `False`.
@@ -112,8 +112,8 @@ impl Arguments {
     }
 
     pub fn integer(&self, name: &str) -> Option<i64> {
-        let given = self.values.get(name).and_then(to_integer);
-        given.or_else(|| self.default(name).and_then(|default| default.parse().ok()))
+        let from_task = self.values.get(name).and_then(to_integer);
+        from_task.or_else(|| self.default(name).and_then(|default| default.parse().ok()))
     }
 
     /// A duration given in seconds, clamped to between zero and one year.
@@ -154,7 +154,7 @@ impl Arguments {
         self.path(name).ok_or_else(|| ModuleError::Missing { names: name.to_owned() })
     }
 
-    /// Owner, group, mode, SELinux context and flags.
+    /// The task's file attributes: owner, group, mode, SELinux context and `chattr` flags.
     ///
     /// # Errors
     /// The mode is invalid.
@@ -171,7 +171,7 @@ impl Arguments {
     }
 
     /// The arguments that the task sets, without defaults.
-    pub fn given(&self) -> &Map<String, Value> {
+    pub fn explicit_values(&self) -> &Map<String, Value> {
         &self.values
     }
 
@@ -181,14 +181,14 @@ impl Arguments {
 }
 
 /// Validates argument names, and values that contain no templates. The errors are reported before the playbook runs.
-pub fn static_argument_errors(module: &dyn Module, given: &Map<String, Value>) -> Vec<String> {
+pub fn static_argument_errors(module: &dyn Module, task_arguments: &Map<String, Value>) -> Vec<String> {
     let may_have_template = |value: &Value| match value {
         Value::String(text) => text.contains("{{") || text.contains("{%"),
         Value::Array(_) | Value::Object(_) => true,
         _ => false,
     };
     let mut errors = Vec::new();
-    for (name, value) in given {
+    for (name, value) in task_arguments {
         match find_argument(module.arguments(), name) {
             None => errors.push(unknown_argument(module, name).to_string()),
             Some(argument) if !value.is_null() && !may_have_template(value) => {
@@ -198,7 +198,7 @@ pub fn static_argument_errors(module: &dyn Module, given: &Map<String, Value>) -
             Some(_) => {}
         }
     }
-    let is_missing = |argument: &&Argument| !given.keys().any(|name| argument.has_name(name));
+    let is_missing = |argument: &&Argument| !task_arguments.keys().any(|name| argument.has_name(name));
     let missing: Vec<&str> = all_arguments(module.arguments())
         .filter(|argument| argument.is_required)
         .filter(is_missing)

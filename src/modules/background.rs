@@ -67,8 +67,8 @@ pub fn start(mut call: Call, home: &str, program: Option<&Path>) -> Result<Outco
     Ok(Outcome::new(true).with_all(fields).with("results_file", file.display().to_string()))
 }
 
-/// Starts a process that runs the request, and waits for its first output. From then on, the process survives the end of
-/// this session.
+/// Starts a process that runs the request, and waits for its first output. From then on, the
+/// process keeps running even if the connection to the controller closes.
 fn launch(program: &Path, request: &[u8]) -> io::Result<()> {
     let mut child = Command::new(program)
         .arg("module")

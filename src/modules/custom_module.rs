@@ -12,7 +12,8 @@ use std::path::Path;
 /// The playbook interpreter adds this prefix to the names of custom modules.
 pub const PREFIX: &str = "own:";
 
-/// Ansible replaces this text in a module by the arguments. Such a module reads no file.
+/// Ansible replaces this text in a module's source with the arguments as JSON. A module that
+/// contains the text gets no arguments file.
 const ARGUMENTS_PLACEHOLDER: &str = "<<INCLUDE_ANSIBLE_MODULE_JSON_ARGS>>";
 
 /// Returns the reason why a module with this source text is unsupported, or `None` if it can run.
@@ -35,7 +36,7 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
         return Err(ModuleError::new(reason));
     }
     let folder = private_folder()?;
-    let mut all = arguments;
+    let mut all_arguments = arguments;
     for (name, value) in [
         ("_ansible_check_mode", json!(system.check)),
         ("_ansible_diff", json!(system.diff)),
@@ -47,9 +48,9 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
         ("_ansible_shell_executable", json!("/bin/sh")),
         ("_ansible_tmpdir", json!(folder.path().display().to_string())),
     ] {
-        all.insert(name.to_owned(), value);
+        all_arguments.insert(name.to_owned(), value);
     }
-    let json_arguments = JsonStyle::default().write(&Value::Object(all.clone()));
+    let json_arguments = JsonStyle::default().write(&Value::Object(all_arguments.clone()));
     let program = folder.path().join(name);
     let arguments_file = folder.path().join(format!("{name}.args"));
     let is_embedded = text.as_ref().is_some_and(|text| text.contains(ARGUMENTS_PLACEHOLDER));
@@ -64,7 +65,7 @@ pub fn run(name: &str, arguments: Map<String, Value>, system: &mut System) -> Re
                 let value = text_of(value).replace('\'', "'\"'\"'");
                 format!("{name}='{value}'")
             };
-            Some(all.iter().map(word).collect::<Vec<_>>().join(" "))
+            Some(all_arguments.iter().map(word).collect::<Vec<_>>().join(" "))
         }
         _ => Some(json_arguments),
     };

@@ -64,7 +64,7 @@ impl ModuleError {
         }
     }
 
-    /// A field of the result.
+    /// An additional field of the failed module's result.
     pub fn field(&self, name: &str) -> Option<&Value> {
         match self {
             Self::Failed { fields, .. } => fields.get(name),

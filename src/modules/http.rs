@@ -94,7 +94,7 @@ impl Proxies {
     fn new(environment: &[(String, String)]) -> Self {
         let value = |name: &str| {
             let from_task =
-                environment.iter().rev().find(|(given, _)| given.eq_ignore_ascii_case(name));
+                environment.iter().rev().find(|(key, _)| key.eq_ignore_ascii_case(name));
             let from_process = || {
                 [name.to_owned(), name.to_uppercase()].iter().find_map(|n| std::env::var(n).ok())
             };
@@ -167,7 +167,7 @@ impl Request {
     /// Sends the request and returns the response with its body.
     ///
     /// # Errors
-    /// There is no response. Responses with an error status are returned.
+    /// The server does not respond. A response with an error status is not an error.
     pub fn send(&self) -> Result<HttpResponse> {
         let mut body = Vec::new();
         let mut response = self.send_to(&mut |part| {
@@ -274,7 +274,7 @@ impl Request {
             self.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("content-length"));
         Ok(match self.body.as_ref().filter(|body| !body.is_empty()) {
             Some(body) => request.body(body.clone()),
-            // Some servers refuse such a request without a length.
+            // Some servers refuse these methods without `Content-Length`, even with no body.
             None if matches!(self.method.as_str(), "PATCH" | "POST" | "PUT") && !has_length => {
                 request.header("Content-Length", "0")
             }
@@ -336,7 +336,7 @@ fn read_file(
     Ok(HttpResponse { status: 200, reason: "OK".to_owned(), length, ..HttpResponse::default() })
 }
 
-/// For `validate_certs: no`: accepts any certificate whose key the server has.
+/// For `validate_certs: no`: accepts any certificate if the server has its private key.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 
@@ -377,7 +377,7 @@ impl ServerCertVerifier for AnyCertificate {
     }
 }
 
-/// A response with the status and the headers. Its body has not arrived yet.
+/// Copies the status, URL and headers of a response. The body is left empty.
 fn without_body(response: &Response) -> HttpResponse {
     let status = response.status();
     let header = |(name, value): (&reqwest::header::HeaderName, &reqwest::header::HeaderValue)| {

@@ -14,7 +14,7 @@ pub trait Module: Sync {
     /// The module's name, followed by its aliases, without the collection prefix.
     fn names(&self) -> &'static [&'static str];
 
-    /// Its arguments, in groups: its own, and those that it shares with other modules.
+    /// The module's arguments, in groups, so that several modules can share a group.
     fn arguments(&self) -> &'static [&'static [Argument]];
 
     /// Constraints between arguments, such as mutual exclusion.

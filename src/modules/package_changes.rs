@@ -46,7 +46,7 @@ impl PackageChanges {
     /// Whether a package has changed, given that the call has reported a change.
     fn has_changed(&self, name: &str, after: &Packages, is_check: bool) -> bool {
         let is_removal = matches!(self.state.as_str(), "absent" | "removed");
-        // `jq=1.6`, `libc6:i386`, `glibc.i686` or `jq-1.6`
+        // Finds the package in a name such as `jq=1.6`, `libc6:i386`, `glibc.i686` or `jq-1.6`.
         let unversioned = name.split(['=', '<', '>', '~', ':', '/', ' ']).next().unwrap_or(name);
         let is_version =
             |at: &usize| unversioned[at + 1..].starts_with(|c: char| c.is_ascii_digit());
@@ -68,7 +68,8 @@ impl PackageChanges {
         if !is_check {
             return self.before.get(package) != after.get(package);
         }
-        // In check mode, both lists are equal. If the task names a version, it may differ from the installed one.
+        // In check mode, `before` and `after` are equal, so the change must be predicted. A version
+        // in the task may differ from the installed one.
         let has_version = package != name && Some(package) != without_arch;
         is_removal || self.state == "latest" || has_version
     }

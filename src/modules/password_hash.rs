@@ -75,7 +75,8 @@ fn digest(algorithm: &'static Algorithm, password: &[u8], salt: &[u8], rounds: u
     last
 }
 
-/// Encodes groups of three bytes, whose order rotates, as four digits each.
+/// Encodes a digest in the base64 of `crypt`. Each group of three bytes, which are a third of the
+/// digest apart, is rotated and written as four digits.
 fn encode(hash: &[u8]) -> String {
     let third = hash.len() / 3;
     let mut text = String::new();
@@ -160,7 +161,7 @@ mod tests {
         }
     }
 
-    /// Written by ansible-core with passlib.
+    /// The expected hashes were created by ansible-core with passlib.
     #[test]
     fn hashes_are_those_of_ansible() {
         let long =

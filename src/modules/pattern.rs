@@ -22,7 +22,8 @@ impl Pattern {
         Self::with_flags(text, "")
     }
 
-    /// With inline flags such as `im`: ignore case, and let `^` and `$` match at each line.
+    /// Compiles a pattern with flags, such as `i` (ignore case) and `m` (`^` and `$` match at each
+    /// line).
     ///
     /// # Errors
     /// The text is not a valid regular expression.

@@ -50,7 +50,7 @@ fn names_of_modules_are_unique() {
     let all: BTreeSet<&str> = names().collect();
     assert_eq!(all.len(), names().count());
     assert!(crate::find("ansible.builtin.copy").is_some() && crate::find("x.y.copy").is_none());
-    // This collection has moved.
+    // The MySQL modules have moved to another collection. Both names must work.
     for name in ["community.mysql.mysql_user", "ansible.mysql.mysql_user"] {
         assert!(crate::find(name).is_some(), "{name}");
     }
@@ -90,7 +90,7 @@ fn a_password_that_sudo_has_not_read_is_ignored() {
 }
 
 #[test]
-fn commands_report_as_in_ansible() {
+fn command_and_shell_return_the_same_fields_as_in_ansible() {
     let result = run("shell", json!({"_raw_params": "printf 'a\\n\\nb\\n\\n'; exit 3"}));
     assert_eq!(result["stdout_lines"], json!(["a", "", "b"]));
     assert_eq!(
@@ -147,10 +147,10 @@ fn arguments_are_checked() {
 }
 
 #[test]
-fn a_list_is_refused_as_a_name() {
+fn list_is_rejected_for_a_string_argument() {
     for module in ["service", "user"] {
-        let given = Map::from_iter([("name".to_owned(), json!(["a", "b"]))]);
-        let error = Arguments::new(crate::find(module).unwrap(), given, "/root").unwrap_err();
+        let raw_arguments = Map::from_iter([("name".to_owned(), json!(["a", "b"]))]);
+        let error = Arguments::new(crate::find(module).unwrap(), raw_arguments, "/root").unwrap_err();
         let message = "argument 'name' is of type list and cannot be converted to str";
         assert_eq!(error.to_string(), message);
     }
@@ -189,7 +189,7 @@ fn background_tasks_need_the_path_of_the_program() {
     }
 }
 
-/// If the start were reported earlier, the end of the SSH session could end the task.
+/// If `start` returned before the task runs, closing the SSH session could kill the task.
 #[test]
 fn a_background_task_has_begun_when_its_start_is_reported() {
     let home = tempfile::tempdir().unwrap();
@@ -208,7 +208,8 @@ fn a_background_task_has_begun_when_its_start_is_reported() {
     assert!(fs::read_to_string(home.path().join("program.call")).unwrap().contains("ping"));
 }
 
-/// The kernel refuses such a name, but only after the module has written it to `/etc/hostname`.
+/// Without this check, the kernel would refuse the name only after the module has written it to
+/// `/etc/hostname`.
 #[test]
 fn a_host_name_that_is_too_long_is_refused() {
     let mut predicted = Predicted::default();
@@ -217,7 +218,7 @@ fn a_host_name_that_is_too_long_is_refused() {
 }
 
 #[test]
-fn a_time_zone_is_a_name_and_not_a_path() {
+fn timezone_rejects_paths_outside_the_zoneinfo_folder() {
     let mut predicted = Predicted::default();
     for name in ["/etc/passwd", "../../../etc/passwd"] {
         let result = check("timezone", json!({"name": name}), &mut predicted);

@@ -8,7 +8,8 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Debug, Default)]
 pub struct UnflushedFiles {
     paths: Mutex<BTreeSet<PathBuf>>,
-    /// The error of an earlier flush, which the kernel reports only once. Locked while files are flushed.
+    /// The error of an earlier flush. It is kept, since the kernel reports it only once. This mutex
+    /// is held during a flush.
     error: Mutex<Option<String>>,
 }
 
@@ -59,7 +60,8 @@ mod tests {
         assert_eq!(waiting(), [path]);
         assert_eq!(run("command", json!({ "argv": ["true"] }))["rc"], 0);
         assert!(waiting().is_empty());
-        // A relative path cannot be flushed. The kernel reports an error of the disk only once.
+        // A relative path cannot be flushed, which simulates a disk error. All later calls must
+        // fail, since the kernel reports such an error only once.
         unflushed.add([PathBuf::from("relative")].into());
         for _ in 0..2 {
             assert_eq!(run("command", json!({ "argv": ["true"] }))["failed"], true);

@@ -37,7 +37,7 @@ pub struct Call {
     /// The file for the result of a module that runs in the background.
     #[serde(default)]
     pub results_file: Option<PathBuf>,
-    /// The result names the packages that have changed.
+    /// Whether the result must list the packages that have changed.
     #[serde(default)]
     pub lists_packages: bool,
 }
@@ -99,8 +99,9 @@ const UNPREDICTABLE_MODULES: &[&str] = &[
     "zypper",
 ];
 
-/// Modules that only write or read files, so that the writes of several calls can be flushed together. Other
-/// modules may depend on files that survive a crash, or replace their folders.
+/// Modules that only write or read files, so that the writes of several calls can be flushed
+/// together. Pending writes are flushed before any other module runs, since that module may need
+/// the files to be durable, or may replace their folders.
 const FILE_MODULES: &[&str] =
     &["blockinfile", "copy", "ini_file", "lineinfile", "replace", "stat", "template"];
 
@@ -196,20 +197,20 @@ fn run_as_current_user(
     program: Option<&Path>,
     unflushed: Option<&UnflushedFiles>,
 ) -> (Map<String, Value>, Predicted) {
-    let given = call.predicted.clone();
+    let predicted_before = call.predicted.clone();
     let mut system = match System::new() {
         Ok(system) => system,
-        Err(error) => return (error.result(), given),
+        Err(error) => return (error.result(), predicted_before),
     };
     if call.is_detached {
         let started = background::start(call, &system.home, program);
-        return (started.map_or_else(ModuleError::result, Outcome::result), given);
+        return (started.map_or_else(ModuleError::result, Outcome::result), predicted_before);
     }
     system.check = call.check;
     system.diff = call.diff;
     system.environment = call.environment;
     system.attachments = call.attachments;
-    // In check mode, single tasks can have `check_mode: no`. These see the real files.
+    // In check mode, single tasks can have `check_mode: no`. They see the files on disk.
     if call.check {
         system.predicted = call.predicted;
     }
@@ -234,7 +235,7 @@ fn run_as_current_user(
     let is_unpredictable = UNPREDICTABLE_MODULES.contains(&call.module.as_str())
         || call.module.starts_with(custom_module::PREFIX);
     system.predicted.is_partial |= is_unpredictable && (is_true("changed") || is_true("skipped"));
-    (result, if call.check { system.predicted } else { given })
+    (result, if call.check { system.predicted } else { predicted_before })
 }
 
 /// The characters that end a line in Python.
@@ -317,12 +318,13 @@ fn file_fields(path: &Value, system: &System) -> Option<Map<String, Value>> {
 pub fn serve(mut from: impl Read, mut to: impl Write) -> Result<(), ModuleError> {
     let mut bytes = Vec::new();
     from.read_to_end(&mut bytes).map_err(ModuleError::io("cannot read", "standard input"))?;
-    // If sudo needs no password, it does not read the line with the password.
+    // The call is the last line. If sudo needs no password, the password line is still before it.
     let line = bytes.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
     let mut call: Call =
         serde_json::from_slice(line).map_err(|e| ModuleError::new(format!("invalid call: {e}")))?;
     if let Some(file) = call.results_file.take() {
-        // The process outlives the session that has started it, which waits for this newline.
+        // A background job starts its own session, so that it outlives the SSH connection. The
+        // parent process waits for the newline, which tells it that the job has detached.
         let _ = nix::unistd::setsid();
         let _ = to.write_all(b"\n").and_then(|()| to.flush());
         return background::finish(&file, run_as_current_user(call, None, None).0);
@@ -344,7 +346,7 @@ fn drop_privileges(user: &str) -> Result<(), ModuleError> {
     let account = system.account(user).ok_or_else(|| fail("there is no such user".to_owned()))?;
     let name = CString::new(account.name).map_err(|error| fail(error.to_string()))?;
     let gid = Gid::from_raw(account.gid);
-    // The static binary itself finds only the groups in `/etc/group`.
+    // `groups_of` runs `id`, since `initgroups` in the static binary reads only `/etc/group`.
     let groups = system.groups_of(user);
     let groups = groups.map(|ids| ids.into_iter().map(Gid::from_raw).collect::<Vec<Gid>>());
     groups

@@ -112,9 +112,9 @@ fn partition(name: &str, folder: &Path, links: &[(&str, Links)]) -> Value {
     partition
 }
 
-/// Whether `other` is a partition of the disk `name`: `sda1`, or `nvme0n1p1`.
-fn is_partition(name: &str, other: &str) -> bool {
-    let number = other.strip_prefix(name).map(|rest| rest.strip_prefix('p').unwrap_or(rest));
+/// Whether `entry_name` is a partition of the disk `name`: `sda1`, or `nvme0n1p1`.
+fn is_partition(name: &str, entry_name: &str) -> bool {
+    let number = entry_name.strip_prefix(name).map(|rest| rest.strip_prefix('p').unwrap_or(rest));
     number.is_some_and(|number| !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()))
 }
 
@@ -125,7 +125,7 @@ fn links_of(name: &str, links: &[(&str, Links)]) -> Value {
     Value::Object(links.iter().map(of_kind).collect())
 }
 
-/// Adds the size of a disk or partition, and the volumes that use it.
+/// Adds the size of a disk or partition, and the device-mapper volumes that use it.
 fn add_size(device: &mut Value, folder: &Path) {
     let sector_size = file_text(folder.join("queue/logical_block_size"));
     let sector_size = if sector_size.is_empty() { "512".to_owned() } else { sector_size };

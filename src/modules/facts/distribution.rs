@@ -147,7 +147,7 @@ mod tests {
     use super::{release_file, release_version};
 
     #[test]
-    fn distributions_are_found_in_the_files_of_their_families() {
+    fn release_file_depends_on_the_distribution_family() {
         for (id, family, file) in [
             ("ubuntu", "Debian", ("/etc/os-release", "Debian")),
             ("fedora", "RedHat", ("/etc/redhat-release", "RedHat")),
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn centos_has_its_minor_version() {
+    fn centos_version_is_parsed_from_the_release_file() {
         for (text, version) in [
             ("CentOS Linux release 7.9.2009 (Core)", Some("7.9")),
             ("CentOS Stream release 9", Some("9")),

@@ -115,15 +115,16 @@ fn dmi() -> Facts {
         ("board_vendor", "board_vendor"),
         ("chassis_vendor", "chassis_vendor"),
     ] {
-        let found = file_text(Path::new("/sys/devices/virtual/dmi/id").join(file));
-        let found = if found.is_empty() { "NA".to_owned() } else { found };
-        facts.insert(name.to_owned(), found.into());
+        let value = file_text(Path::new("/sys/devices/virtual/dmi/id").join(file));
+        let value = if value.is_empty() { "NA".to_owned() } else { value };
+        facts.insert(name.to_owned(), value.into());
     }
     facts
 }
 
-/// The mounts of devices and network file systems in the kernel's table. `measure` reads their sizes. A size is
-/// omitted after `timeout`, since `statvfs` blocks while the server of a network file system is unreachable.
+/// The mounts of devices and network file systems in `table`, the text of `/proc/self/mounts`.
+/// `measure` reads their sizes. A size is omitted if it is not known within `timeout`, since
+/// `statvfs` blocks while the server of a network file system is unreachable.
 fn mounts(table: &str, timeout: Duration, measure: fn(&str) -> nix::Result<Statvfs>) -> Value {
     let mut mounts = Vec::new();
     for line in table.lines() {
@@ -142,24 +143,24 @@ fn mounts(table: &str, timeout: Duration, measure: fn(&str) -> nix::Result<Statv
     }
     let begin = Instant::now();
     let with_size = |(mut mount, size): (Value, Receiver<nix::Result<Statvfs>>)| {
-        if let Ok(Ok(found)) = size.recv_timeout(timeout.saturating_sub(begin.elapsed())) {
-            add_size(&mut mount, &found);
+        if let Ok(Ok(stats)) = size.recv_timeout(timeout.saturating_sub(begin.elapsed())) {
+            add_size(&mut mount, &stats);
         }
         mount
     };
     mounts.into_iter().map(with_size).collect()
 }
 
-fn add_size(mount: &mut Value, found: &Statvfs) {
+fn add_size(mount: &mut Value, stats: &Statvfs) {
     #[allow(clippy::useless_conversion, reason = "the types differ between C libraries")]
     let (size, total, free) = (
-        u64::from(found.fragment_size()),
-        u64::from(found.blocks()),
-        u64::from(found.blocks_available()),
+        u64::from(stats.fragment_size()),
+        u64::from(stats.blocks()),
+        u64::from(stats.blocks_available()),
     );
     mount["size_total"] = json!(size.saturating_mul(total));
     mount["size_available"] = json!(size.saturating_mul(free));
-    mount["block_size"] = json!(found.block_size());
+    mount["block_size"] = json!(stats.block_size());
     mount["block_total"] = json!(total);
     mount["block_available"] = json!(free);
 }

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 /// The custom facts in the files `NAME.fact` of a folder, usually `/etc/ansible/facts.d`. These files contain JSON or
-/// INI, or are programs that print one of the two.
+/// INI, or are programs that print JSON or INI.
 pub fn facts(folder: &Path, system: &System) -> Value {
     let mut facts = Map::new();
     for name in system.names(folder).unwrap_or_default() {

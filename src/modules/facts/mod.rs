@@ -37,7 +37,7 @@ pub fn gather(fact_path: &Path, timeout: Duration, system: &System) -> Facts {
     facts.extend(time::facts());
     facts.extend(managers(system));
     facts.extend(security());
-    // No module needs Python on the host.
+    // The Python facts are empty, since no module needs Python on the host.
     facts.insert("python".into(), json!({}));
     facts.insert("python_version".into(), "".into());
     facts.extend(user_and_environment(system));
@@ -54,7 +54,7 @@ fn file_text(path: impl AsRef<Path>) -> String {
     fs::read_to_string(path).unwrap_or_default().trim().to_owned()
 }
 
-/// The module for the package manager of this host, or `unknown`.
+/// The name of the Ansible module for this host's package manager, or `unknown`.
 pub fn package_manager(system: &System) -> &'static str {
     package_manager_of(distribution::os_family(), |program| system.which(program).is_some())
 }
@@ -97,7 +97,7 @@ fn security() -> Facts {
         }),
     };
     facts.insert("selinux".into(), selinux);
-    // Some playbooks install a Python library if this is false. No module needs it.
+    // Some playbooks install a Python library if this fact is false. No module needs the library.
     facts.insert("selinux_python_present".into(), true.into());
     let apparmor = Path::new("/sys/kernel/security/apparmor").exists();
     let apparmor = if apparmor { "enabled" } else { "disabled" };
@@ -161,7 +161,7 @@ mod tests {
     use super::package_manager_of;
 
     #[test]
-    fn the_distribution_decides_on_the_package_manager() {
+    fn package_manager_of_the_distribution_is_preferred() {
         for (family, installed, module) in [
             ("Debian", &["apt-get", "dnf"][..], "apt"),
             ("RedHat", &["apt-get", "dnf", "yum"], "dnf"),

@@ -121,7 +121,7 @@ struct Ipv6Entry {
 /// `IFA_F_TEMPORARY`, `IFA_F_DADFAILED`, `IFA_F_DEPRECATED` and `IFA_F_TENTATIVE` of the kernel.
 const UNUSABLE_FLAGS: u32 = 0x01 | 0x08 | 0x20 | 0x40;
 
-/// The addresses by interface.
+/// Parses `/proc/net/if_inet6`. Returns the addresses by interface name.
 fn ipv6_addresses(table: &str) -> BTreeMap<String, Vec<Ipv6Entry>> {
     let mut found: BTreeMap<String, Vec<Ipv6Entry>> = BTreeMap::new();
     for line in table.lines() {
@@ -167,7 +167,7 @@ fn ipv6_fact(ipv6: &Ipv6Entry) -> Value {
     })
 }
 
-/// The fact about an interface. `folder`: its folder in `/sys/class/net`.
+/// The fact about an interface. `folder` is its folder in `/sys/class/net`.
 fn interface_fact(name: &str, folder: &Path, ipv4: &[Ipv4Entry], ipv6: &[Ipv6Entry]) -> Value {
     let mut fact = Map::new();
     fact.insert("device".into(), name.into());
@@ -190,7 +190,8 @@ fn interface_fact(name: &str, folder: &Path, ipv4: &[Ipv4Entry], ipv6: &[Ipv6Ent
     fact.into()
 }
 
-/// The type of an interface. `folder`: its folder in `/sys/class/net`, where `type` has the number of the hardware type.
+/// The type of an interface. `folder` is its folder in `/sys/class/net`, in which the file `type`
+/// contains the number of the hardware type.
 fn interface_type(folder: &Path) -> &'static str {
     match file_text(folder.join("type")).as_str() {
         "772" => "loopback",
@@ -201,7 +202,7 @@ fn interface_type(folder: &Path) -> &'static str {
     }
 }
 
-/// The source address of the default route.
+/// The source address of the default IPv4 route.
 fn default_ipv4(routes: &[Route], by_interface: &BTreeMap<String, Vec<Ipv4Entry>>) -> Value {
     let defaults = routes
         .iter()
@@ -217,7 +218,7 @@ fn default_ipv4(routes: &[Route], by_interface: &BTreeMap<String, Vec<Ipv4Entry>
     fact
 }
 
-/// As [`default_ipv4`]. `routes`: the text of `/proc/net/ipv6_route`.
+/// The source address of the default IPv6 route. `routes` is the text of `/proc/net/ipv6_route`.
 fn default_ipv6(routes: &str, by_interface: &BTreeMap<String, Vec<Ipv6Entry>>) -> Value {
     let routes = routes.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
@@ -236,7 +237,7 @@ fn default_ipv6(routes: &str, by_interface: &BTreeMap<String, Vec<Ipv6Entry>>) -
     };
     let candidates =
         by_interface.get(interface).into_iter().flatten().filter(|ipv6| ipv6.is_usable);
-    // The kernel prefers public addresses to unique local ones, and these to link-local ones.
+    // The kernel prefers public addresses, then unique local addresses, then link-local addresses.
     let rank = |ipv6: &&Ipv6Entry| (ipv6.scope != "global", ipv6.address.is_unique_local());
     let Some(source) = candidates.min_by_key(rank) else { return json!({}) };
     let mut fact = ipv6_fact(source);
@@ -290,7 +291,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_default_address_is_the_main_one_in_the_network_of_the_gateway() {
+    fn default_ipv4_is_the_first_address_in_the_subnet_of_the_gateway() {
         let table = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\n\
             eth0\t00000000\t0100000A\t0003\t0\t0\t100\t00000000\t0\t0\t0\n\
             eth0\t0000000A\t00000000\t0001\t0\t0\t100\t00FFFFFF\t0\t0\t0\n";
@@ -305,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn any_interface_can_be_down() {
+    fn even_the_loopback_interface_is_inactive_if_its_state_is_down() {
         let folder = tempfile::tempdir().unwrap();
         for (state, is_active) in [("down\n", false), ("unknown\n", true)] {
             std::fs::write(folder.path().join("operstate"), state).unwrap();
@@ -314,13 +315,13 @@ mod tests {
     }
 
     #[test]
-    fn addresses_have_the_interface_and_mask_of_the_kernel() {
+    fn ipv4_addresses_include_localhost_with_its_interface_and_mask() {
         let (address, mask) = (Ipv4Addr::LOCALHOST, Ipv4Addr::new(255, 0, 0, 0));
         assert!(ipv4_addresses().contains(&("lo".to_owned(), Ipv4Entry { address, mask })));
     }
 
     #[test]
-    fn the_default_ipv6_address_is_one_of_the_default_route() {
+    fn default_ipv6_is_a_public_address_on_the_interface_of_the_default_route() {
         let addresses = "fe800000000000000000000000000007 02 40 20 80     eth9\n\
             fd000000000000000000000000000007 02 40 00 80     eth9\n\
             20010db8000000000000000000000abc 02 40 00 01     eth9\n\

@@ -49,7 +49,7 @@ mod tests {
     use jiff::{Timestamp, tz::TimeZone};
 
     #[test]
-    fn the_time_zone_has_its_name_in_summer() {
+    fn dst_abbreviation_is_the_same_all_year_in_both_hemispheres() {
         for (zone, summer) in [
             ("CET-1CEST,M3.5.0,M10.5.0/3", "CEST"),
             ("AEST-10AEDT,M10.1.0,M4.1.0/3", "AEDT"),

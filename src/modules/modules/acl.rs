@@ -60,14 +60,14 @@ impl Module for Acl {
                 command.args([verb, &entry.text, &path_text])
             };
             // `--test` changes nothing, and prints `*,*` after the path of a file whose ACL would not change.
-            let planned = lines(&setfacl(Some("--test")), system)?;
+            let planned = output_lines(&setfacl(Some("--test")), system)?;
             changed = !planned.iter().all(|line| line.ends_with("*,*"));
             if changed {
                 system.run_change(&setfacl(None))?;
             }
         }
         let get = Command::new("getfacl").args(["--omit-header", "--absolute-names"]);
-        let acl = lines(&get.args(&options).args([&path_text]), system)?;
+        let acl = output_lines(&get.args(&options).args([&path_text]), system)?;
         Ok(Outcome::new(changed).with("msg", message).with("acl", acl))
     }
 }
@@ -77,7 +77,7 @@ struct Entry {
     /// Whether the entry belongs to a folder's default ACL, which new files inherit.
     is_default: bool,
     kind: &'static str,
-    /// The name of the user or group. Empty for the owner, and for the types without names.
+    /// The name of the user or group. Empty for the file's owner, and for `mask` and `other`.
     entity: String,
     /// The entry as an argument of `setfacl`.
     text: String,
@@ -176,7 +176,7 @@ fn parse_entry(entry: &str, is_absent: bool) -> Result<(bool, String, String, St
 }
 
 /// Runs a command and returns its stdout lines, without comments.
-fn lines(command: &Command, system: &System) -> Result<Vec<String>> {
+fn output_lines(command: &Command, system: &System) -> Result<Vec<String>> {
     let output = system.query(command).map_err(|error| error.with_package("acl"))?;
     if !output.is_success() {
         let error = ModuleError::new(command.failure(&output.error_text(), &output));

@@ -126,7 +126,7 @@ impl Group {
         let mut group =
             if output.is_success() { Self::parse(name, &output.text()) } else { Self::default() };
         if group.link.is_none() {
-            // On Red Hat's systems, only this file has the link.
+            // On Red Hat's systems, `--display` omits the link. It is the second line of this file.
             let file = std::fs::read_to_string(format!("/var/lib/alternatives/{name}"));
             group.link = file.ok().and_then(|text| text.lines().nth(1).map(str::to_owned));
         }
@@ -178,7 +178,7 @@ mod tests {
     use super::Group;
 
     #[test]
-    fn families_of_red_hat_are_read() {
+    fn red_hat_output_with_families_is_parsed() {
         let text = "java - status is auto.\n link currently points to /jvm/17/java\n\
                     /jvm/8/java - family java-1.8.0 priority 1800\n slave jre: /jvm/8\n\
                     /jvm/17/java - family java-17 priority 1700\n";

@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 
-/// A module of the Apache HTTP server, on Debian and similar systems.
+/// Enables or disables a module of the Apache HTTP server, on Debian and similar systems.
 pub struct Apache2Module;
 
 /// Modules with irregular identifiers: a substring of the `a2enmod` name, and the name that `apache2ctl -M` prints.

@@ -120,8 +120,8 @@ impl Module for Apt {
             }
             _ => outputs.push(install(&names, arguments, system)?),
         }
-        // As in Ansible, only for tasks without packages. If apt-get ran above, its option `--auto-remove` has the same
-        // effect.
+        // As in Ansible, `apt-get autoremove` runs only for tasks without packages. If apt-get ran
+        // above, its option `--auto-remove` had the same effect.
         if arguments.flag("autoremove") && names.is_empty() && outputs.is_empty() {
             outputs.push(apt_get(&["autoremove"], &[], arguments, system)?);
         }
@@ -143,7 +143,7 @@ impl Module for Apt {
             if system.diff && outcome.changed {
                 outcome = outcome.with("diff", json!({ "prepared": changed_packages(&stdout) }));
             }
-            // As in Ansible, the message about an upgrade is the output.
+            // As in Ansible, `msg` contains the output of `apt-get` after an upgrade.
             if upgrade.is_some() {
                 outcome = outcome.with("msg", stdout.clone());
             }
@@ -186,7 +186,7 @@ fn install(names: &[String], arguments: &Arguments, system: &System) -> Result<(
         if is_installed || (arguments.flag("only_upgrade") && is_missing) {
             continue;
         }
-        // In check mode, earlier tasks have not added its repository or updated the package lists.
+        // In check mode, earlier tasks have not added the repository or updated the package lists.
         if system.check {
             return Ok((true, Output::default()));
         }
@@ -247,7 +247,7 @@ mod tests {
     use super::changed_packages;
 
     #[test]
-    fn only_the_packages_are_shown_as_a_difference() {
+    fn diff_shows_only_the_package_lists_and_the_summary() {
         let packages = "The following NEW packages will be installed:\n  jq libjq1\n\
                         0 upgraded, 2 newly installed, 0 to remove and 5 not upgraded.";
         let output = format!("Reading state information...\n{packages}\nUnpacking jq (1.6) ...\n");

@@ -87,8 +87,8 @@ pub fn apt_get(
     Ok((!has_no_changes(&output.text()), output))
 }
 
-/// Calls `run` while `policy-rc.d` returns `code`. Packages ask this program through `invoke-rc.d` whether they may start
-/// services; 101 forbids it.
+/// Calls `run` with a temporary `policy-rc.d` that exits with `code`. Packages run this program
+/// through `invoke-rc.d` to check whether they may start services. Exit code 101 forbids that.
 fn with_policy_rc_d<T>(code: i64, run: impl FnOnce() -> Result<T>) -> Result<T> {
     let path = Path::new("/usr/sbin/policy-rc.d");
     let write_error = || ModuleError::io("cannot write", path);
@@ -108,7 +108,8 @@ fn with_policy_rc_d<T>(code: i64, run: impl FnOnce() -> Result<T>) -> Result<T> 
     result
 }
 
-/// Whether apt's summary lists no changes. It must begin with `0`, since `10 upgraded` contains `0 upgraded`.
+/// Whether apt's summary lists no changes. Matches the start of the line, since `10 upgraded`
+/// contains `0 upgraded`.
 fn has_no_changes(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("0 upgraded, 0 newly installed, 0 to remove"))
 }
@@ -170,7 +171,7 @@ mod tests {
     use super::has_no_changes;
 
     #[test]
-    fn the_summary_tells_whether_something_changes() {
+    fn only_a_summary_with_all_zero_counts_means_no_changes() {
         let summary = |begin: &str| {
             format!(
                 "Reading package lists...\n{begin} upgraded, 0 newly installed, 0 to remove and 2 not upgraded.\n"

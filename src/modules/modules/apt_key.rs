@@ -75,7 +75,7 @@ impl Module for AptKey {
         let Some(first) = found.first() else {
             return Err(ModuleError::new("the key cannot be read"));
         };
-        // Without an id, the downloaded key is compared with the installed ones.
+        // If the task has no `id`, only the key's fingerprint shows that it is installed already.
         if !find(first, system)?.is_empty() {
             return Ok(outcome);
         }
@@ -92,8 +92,8 @@ impl Module for AptKey {
         };
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         let attributes = Attributes { mode: Some(Mode::Exact(0o644)), ..Attributes::default() };
-        let written = system.write(&path, &key, &attributes)?;
-        Ok(Outcome { changed: written.changed, ..outcome }.with("fp", first.clone()))
+        let write_result = system.write(&path, &key, &attributes)?;
+        Ok(Outcome { changed: write_result.changed, ..outcome }.with("fp", first.clone()))
     }
 }
 
@@ -156,11 +156,12 @@ fn load_key(arguments: &Arguments, id: Option<&str>, system: &System) -> Result<
     Ok(response.body)
 }
 
-/// The address of a key server, which may have a scheme such as `hkps://`.
+/// Converts the address of a key server, which may have a scheme such as `hkps://`, to an HTTP URL.
 fn key_server_url(server: &str) -> String {
     let (scheme, address) = server.split_once("://").unwrap_or(("hkp", server));
     let address = address.trim_end_matches('/');
-    // With a port, usually 11371, key servers speak HTTP. The large ones also speak HTTPS, which needs no port.
+    // `hkp` with a port, usually 11371, means HTTP. Without a port, HTTPS is used, which the large
+    // key servers support.
     let is_plain = scheme == "http" || (scheme == "hkp" && address.contains(':'));
     format!("{}://{address}", if is_plain { "http" } else { "https" })
 }
@@ -252,7 +253,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn a_key_has_the_fingerprint_of_its_packet() {
+    fn fingerprints_are_computed_for_binary_and_armored_keys() {
         // Version 4, a creation time, an algorithm, and a part of the key.
         let body = [4, 0, 0, 0, 1, 1, 0, 8, 200];
         let old_format = [&[0x98, 9][..], &body].concat();
@@ -269,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn key_servers_are_asked_over_https_if_their_scheme_says_so() {
+    fn key_servers_use_https_except_for_hkp_with_a_port() {
         for (server, url) in [
             ("keys.example.com", "https://keys.example.com"),
             ("hkp://keys.example.com:80", "http://keys.example.com:80"),
@@ -293,9 +294,9 @@ mod tests {
         for (state, changed) in
             [("present", true), ("present", false), ("absent", true), ("absent", false)]
         {
-            let given = json!({ "data": data, "id": id, "keyring": path, "state": state });
+            let raw_arguments = json!({ "data": data, "id": id, "keyring": path, "state": state });
             let arguments =
-                Arguments::new(&AptKey, given.as_object().cloned().unwrap(), "/").unwrap();
+                Arguments::new(&AptKey, raw_arguments.as_object().cloned().unwrap(), "/").unwrap();
             let outcome = AptKey.run(&arguments, &mut System::new().unwrap()).unwrap();
             assert_eq!((outcome.changed, path.exists()), (changed, state == "present"), "{state}");
         }

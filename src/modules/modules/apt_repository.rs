@@ -71,13 +71,14 @@ fn apply(folder: &Path, arguments: &Arguments, system: &mut System) -> Result<Ou
     let mut outcome = Outcome::new(!changes.is_empty());
     let attributes = Attributes { mode, ..Attributes::default() };
     for change in &changes {
-        let written = system.write(&change.path, &change.new, &attributes)?;
-        outcome = outcome.with_diff(written.diff);
+        let write_result = system.write(&change.path, &change.new, &attributes)?;
+        outcome = outcome.with_diff(write_result.diff);
     }
     if outcome.changed
         && let Err(error) = update_cache(arguments, system)
     {
-        // Otherwise, the next run would find nothing to change, and not update the lists.
+        // Undo the changes. Otherwise, the next run would find nothing to change, and would not
+        // update the package lists.
         for change in changes {
             match change.old {
                 Some(old) => drop(system.write(&change.path, &old, &Attributes::default())?),
@@ -136,7 +137,7 @@ fn removals(
         if !has_source(&old, wanted) {
             continue;
         }
-        // Fails if the file is not UTF-8. Converting `old` instead would damage such a file.
+        // Fails if the file is not UTF-8. A lossy conversion of `old` would damage such a file.
         let text = system.read_text(&path)?.unwrap_or_default();
         let rest = text
             .split_inclusive('\n')
@@ -267,7 +268,7 @@ mod tests {
         assert_eq!(file_name(line).unwrap(), "download_docker_com_linux_debian.list");
     }
 
-    /// Otherwise, the next run would find nothing to change, and not update the lists.
+    /// If the change stayed, the next run would find nothing to change, and not update the lists.
     #[test]
     fn sources_stay_as_they_are_if_the_lists_cannot_be_updated() {
         let folder = tempfile::tempdir().unwrap();
@@ -279,9 +280,9 @@ mod tests {
         let mut run = |state: &str, exit_code: u8| {
             fs::write(&apt_get, format!("#!/bin/sh\nexit {exit_code}\n")).unwrap();
             fs::set_permissions(&apt_get, fs::Permissions::from_mode(0o755)).unwrap();
-            let given = json!({ "repo": "deb http://x y", "filename": "x", "state": state });
-            let given = given.as_object().cloned().unwrap();
-            let arguments = Arguments::new(&AptRepository, given, "/").unwrap();
+            let raw_arguments = json!({ "repo": "deb http://x y", "filename": "x", "state": state });
+            let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+            let arguments = Arguments::new(&AptRepository, raw_arguments, "/").unwrap();
             let outcome = apply(folder.path(), &arguments, &mut system);
             (outcome.ok().map(|outcome| outcome.changed), sources_dir.join("x.list").exists())
         };
@@ -321,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_personal_archive_is_trusted_without_a_valid_certificate_if_the_task_allows_it() {
+    fn ppa_lookup_accepts_an_invalid_certificate_without_validate_certs() {
         let body = "{\"signing_key_fingerprint\": \"0123456789ABCDEF\"}";
         let address = serve_untrusted(|_| response("200 OK", "", body));
         let mut system = System::new().unwrap();
@@ -332,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_source_has_its_own_line() {
+    fn an_appended_source_starts_on_a_new_line() {
         for content in [&b""[..], b"deb x y\n", b"deb x y"] {
             let text = String::from_utf8(with_line(content, "deb a b")).unwrap();
             assert!(text.ends_with("deb a b\n") && text.lines().all(|line| line.len() == 7));

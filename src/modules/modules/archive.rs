@@ -95,7 +95,7 @@ impl Module for Archive {
 /// The files and folders that a task names. A path that ends with a slash means the contents of the folder.
 struct Sources {
     /// The paths as given in the task.
-    given: Vec<String>,
+    unexpanded: Vec<String>,
     /// The paths after glob expansion.
     expanded: Vec<String>,
     excluded: Vec<String>,
@@ -104,7 +104,7 @@ struct Sources {
 
 impl Sources {
     fn new(arguments: &Arguments, system: &System) -> Result<Self> {
-        let given = |name: &str| -> Vec<String> {
+        let path_list = |name: &str| -> Vec<String> {
             let paths = arguments.list(name).into_iter();
             paths.map(|path| expand_text(&path, &system.home, &[])).collect()
         };
@@ -116,12 +116,12 @@ impl Sources {
             let paths = matching_paths(&absolute(Path::new(path)), system).into_iter();
             paths.map(|path| path.display().to_string()).collect()
         };
-        let (paths, excluded) = (given("path"), given("exclude_path"));
+        let (paths, excluded) = (path_list("path"), path_list("exclude_path"));
         Ok(Self {
             expanded: paths.iter().flat_map(expand).collect(),
             excluded: excluded.iter().flat_map(expand).collect(),
             has_patterns: paths.iter().any(is_pattern),
-            given: paths,
+            unexpanded: paths,
         })
     }
 }
@@ -150,7 +150,7 @@ impl Plan {
         paths.dedup();
         let Some(first) = paths.first() else {
             return Err(ModuleError::new("Error, no source paths were found")
-                .with("path", sources.given.join(", "))
+                .with("path", sources.unexpanded.join(", "))
                 .with("expanded_paths", sources.expanded.join(", "))
                 .with("expanded_exclude_paths", sources.excluded.join(", ")));
         };
@@ -167,7 +167,7 @@ impl Plan {
             None if !is_archive => format!("{first}.{format}"),
             None => {
                 let message = "Error, must specify \"dest\" when archiving multiple files or trees";
-                return Err(ModuleError::new(message).with("path", sources.given.join(", ")));
+                return Err(ModuleError::new(message).with("path", sources.unexpanded.join(", ")));
             }
         };
         let path = system.real_path(&absolute(Path::new(&dest)))?;
@@ -343,7 +343,7 @@ fn tar(out: &mut dyn Write, entries: &[Entry]) -> io::Result<()> {
         } else if metadata.is_dir() {
             archive.append_data(&mut header, name, io::empty())?;
         } else {
-            // The header has the size already. If the file shrinks meanwhile, zeros fill the rest.
+            // The size is already in the header. If the file has shrunk since, pad it with zeros.
             let content = File::open(path)?.chain(io::repeat(0)).take(metadata.len());
             archive.append_data(&mut header, name, content)?;
         }
@@ -384,8 +384,8 @@ fn zip_time(seconds: i64) -> zip::DateTime {
     .unwrap_or_default()
 }
 
-/// Removes the archived source paths. As in Ansible, `exclusion_patterns` protects files that the task names, but
-/// no files in its folders, which are removed as a whole.
+/// Removes the archived source paths. As in Ansible, `exclusion_patterns` protects only files that
+/// the task names directly. Source folders are removed with all their contents.
 fn remove(paths: &[String], archived: &[String], system: &mut System) -> Result<()> {
     for path in paths {
         let location = absolute(Path::new(path));
@@ -402,7 +402,7 @@ mod tests {
     use super::common_folder;
 
     #[test]
-    fn names_begin_at_the_common_folder() {
+    fn common_folder_is_the_closest_shared_parent() {
         for (paths, expected) in [
             (vec!["/a/b/c"], "/a/b/"),
             (vec!["/a/b/"], "/a/b/"),

@@ -68,9 +68,9 @@ impl Module for Assemble {
             crate::system::validate(system, &dest, &content, &command)?;
         }
         let attributes = arguments.attributes()?;
-        let written =
+        let write_result =
             system.write_with_backup(&dest, &content, &attributes, arguments.flag("backup"))?;
-        let outcome = Outcome::new(written.changed).with_diff(written.diff).with("msg", "OK");
+        let outcome = Outcome::new(write_result.changed).with_diff(write_result.diff).with("msg", "OK");
         let outcome = outcome.with("src", source.display().to_string());
         let outcome = outcome.with("dest", dest.display().to_string());
         Ok(outcome.with("checksum", sha1_hex(&content)).with("md5sum", md5_hex(&content)))

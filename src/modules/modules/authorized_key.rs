@@ -87,9 +87,9 @@ impl Module for AuthorizedKey {
                 changed |= system.make_folders(folder, &attributes(0o700))?;
                 changed |= system.set_attributes(folder, &attributes(0o700))?;
             }
-            let written = system.write(&path, new.as_bytes(), &attributes(0o600))?;
-            changed |= written.changed;
-            diff = written.diff;
+            let write_result = system.write(&path, new.as_bytes(), &attributes(0o600))?;
+            changed |= write_result.changed;
+            diff = write_result.diff;
         }
         let file = path.display().to_string();
         Ok(Outcome::new(changed)
@@ -108,7 +108,7 @@ impl Module for AuthorizedKey {
     }
 }
 
-/// A line of the file: `options type key comment`.
+/// A line of `authorized_keys`: `options type key comment`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Key {
     options: String,
@@ -211,7 +211,7 @@ mod tests {
             "ssh-ed25519 C d\n"
         );
         let remaining = edited(old, &[key("ssh-rsa BBB")], "absent", exclusive);
-        assert_eq!(remaining, "# mine\nssh-rsa AAA a@b\n", "the other keys still get in");
+        assert_eq!(remaining, "# mine\nssh-rsa AAA a@b\n", "removing a key keeps the other keys");
         assert_eq!(edited("", &[key("ssh-rsa A b c")], "present", with_others), "ssh-rsa A b c\n");
         // The last line has no newline, and two spaces follow the type.
         let odd = "ssh-rsa AAA a\nssh-rsa  BBB b";

@@ -74,8 +74,8 @@ impl Module for BlockInFile {
             Some(_) if is_empty => "Block removed",
             Some(_) => "Block inserted",
         };
-        let written = text_file::save(&path, old.as_deref(), &new, arguments, system)?;
-        Ok(text_file::outcome(written, message))
+        let write_result = text_file::save(&path, old.as_deref(), &new, arguments, system)?;
+        Ok(text_file::outcome(write_result, message))
     }
 }
 

@@ -59,7 +59,8 @@ fn parse(text: &str) -> Flags {
     all
 }
 
-/// Applies `cap_net_raw+ep` or, to remove it, `cap_net_raw`.
+/// Returns the capabilities after a change such as `cap_net_raw+ep`. Without `is_present`, removes
+/// the named capabilities, and `change` needs no flags.
 fn apply(existing: &Flags, change: &str, is_present: bool) -> Result<Flags> {
     let mut wanted = existing.clone();
     let at = change.find(['=', '+', '-']);
@@ -73,12 +74,12 @@ fn apply(existing: &Flags, change: &str, is_present: bool) -> Result<Flags> {
             wanted.remove(name);
             continue;
         }
-        let given: BTreeSet<char> = flags.chars().skip(1).collect();
+        let changed_flags: BTreeSet<char> = flags.chars().skip(1).collect();
         let old = existing.get(name).cloned().unwrap_or_default();
         let new: BTreeSet<char> = match flags.chars().next() {
-            Some('+') => old.union(&given).copied().collect(),
-            Some('-') => old.difference(&given).copied().collect(),
-            _ => given,
+            Some('+') => old.union(&changed_flags).copied().collect(),
+            Some('-') => old.difference(&changed_flags).copied().collect(),
+            _ => changed_flags,
         };
         match new.is_empty() {
             true => drop(wanted.remove(name)),

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 pub struct Command;
 /// Runs a command line in a shell.
 pub struct Shell;
-/// Runs a command line in a shell, without the options of `shell`.
+/// Runs a command line in a shell. Unlike `shell`, ignores arguments such as `chdir` and `creates`.
 pub struct Raw;
 /// Runs a script from the operator's machine.
 pub struct Script;
@@ -25,12 +25,12 @@ const COMMON_ARGUMENTS: &[Argument] = &[
     Argument::path("chdir"),
     Argument::path("creates"),
     Argument::path("removes"),
-    // Only `shell` uses it.
+    // Only `shell` uses `executable`.
     Argument::text("executable"),
     Argument::any("stdin"),
     Argument::flag("stdin_add_newline").default("yes"),
     Argument::flag("strip_empty_ends").default("yes"),
-    // Only `command` uses it.
+    // Only `command` uses `expand_argument_vars`.
     Argument::flag("expand_argument_vars").default("yes"),
     // Ignored. Playbooks for Ansible 2.13 and before turn off warnings with it.
     Argument::flag("warn"),
@@ -102,7 +102,7 @@ impl Module for Raw {
         const ALL: &[&[Argument]] = &[&[
             Argument::text("_raw_params").required(),
             Argument::text("executable"),
-            // As in Ansible, these have no effect.
+            // As in Ansible, the following arguments have no effect.
             Argument::any("chdir"),
             Argument::any("creates"),
             Argument::any("removes"),

@@ -2,7 +2,7 @@ use super::find::links_to_non_ancestor_folder;
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::system::{
-    Attachment, Attributes, FileKind, FileState, Mode, System, Written, expand_path, validate,
+    Attachment, Attributes, FileKind, FileState, Mode, System, WriteResult, expand_path, validate,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, md5_hex, sha1_hex, text_of};
 use serde_json::Value;
@@ -90,21 +90,22 @@ impl Module for Copy {
             (false, Some(name)) => dest.join(name),
             _ => dest.clone(),
         };
-        // As in Ansible, `force: no` does not copy a folder of the host into an existing one.
+        // As in Ansible, `force: no` with `remote_src` does not copy into an existing folder.
         if !arguments.flag("force")
             && arguments.flag("remote_src")
             && system.lstat(&target)?.is_some()
         {
             return Ok(already_exists(&target, arguments));
         }
-        // As in Ansible, the files of a folder on the host keep their modes, and `mode` is for the folder itself.
+        // As in Ansible, with `remote_src` the copied files keep their modes, and `mode` applies
+        // only to the top folder.
         let keeps_modes = arguments.flag("remote_src");
         let mut new_folder_attributes = folder_attributes(arguments)?;
         let top = files.first().filter(|file| keeps_modes && file.path.is_empty());
         new_folder_attributes.mode =
             new_folder_attributes.mode.or(top.map(|top| Mode::Exact(top.mode)));
         let source_path = expand_path(source.as_deref().unwrap_or_default(), &system.home);
-        // The source is listed before the copy, since the target can be in it.
+        // The source is listed before the copy, since the target can be inside the source.
         let remote_paths = match arguments.flag("remote_src") {
             true => paths_below(&source_path, arguments.flag("local_follow"), system)?,
             false => Vec::new(),
@@ -113,22 +114,23 @@ impl Module for Copy {
         let mut outcome = Outcome::default();
         for file in &files {
             let path = target.join(&file.path);
-            let written = copy_entry(&path, file, &new_folder_attributes, arguments, system)?;
-            changed |= written.changed;
-            outcome = outcome.with_diff(written.diff);
+            let write_result = copy_entry(&path, file, &new_folder_attributes, arguments, system)?;
+            changed |= write_result.changed;
+            outcome = outcome.with_diff(write_result.diff);
         }
         for remote_path in &remote_paths {
             let path = target.join(remote_path.strip_prefix(&source_path).unwrap_or(remote_path));
-            let written =
+            let write_result =
                 copy_remote_entry(&path, remote_path, &new_folder_attributes, arguments, system)?;
-            changed |= written.changed;
-            outcome = outcome.with_diff(written.diff);
+            changed |= write_result.changed;
+            outcome = outcome.with_diff(write_result.diff);
         }
         if keeps_modes {
             changed |= system.set_attributes(&target, &arguments.attributes()?)?;
         }
         outcome.changed = changed;
-        // As in Ansible, the result names the copy only if the source is on the host.
+        // As in Ansible, `dest` in the result is the path of the copied folder only with
+        // `remote_src`. Otherwise, it is the task's `dest`.
         let dest = match target == dest || !arguments.flag("remote_src") {
             true => format!("{}/", dest_text.trim_end_matches('/')),
             false => target.display().to_string(),
@@ -188,16 +190,16 @@ fn copy_remote_entry(
     new_folder_attributes: &Attributes,
     arguments: &Arguments,
     system: &mut System,
-) -> Result<Written> {
+) -> Result<WriteResult> {
     let follows_links = arguments.flag("local_follow");
     let file = if follows_links { system.stat(source)? } else { system.lstat(source)? };
     // The symlink may be dangling, or another process may have removed the file.
-    let Some(file) = file else { return Ok(Written::default()) };
+    let Some(file) = file else { return Ok(WriteResult::default()) };
     let content = match &file.kind {
         FileKind::Folder => None,
         FileKind::Link(target) => return copy_link(path, target, new_folder_attributes, system),
         _ => match system.read(source)? {
-            None => return Ok(Written::default()),
+            None => return Ok(WriteResult::default()),
             content => content,
         },
     };
@@ -212,14 +214,14 @@ fn copy_link(
     target: &Path,
     new_folder_attributes: &Attributes,
     system: &mut System,
-) -> Result<Written> {
+) -> Result<WriteResult> {
     let kind = FileKind::Link(target.to_owned());
     let is_same = system.lstat(path)?.is_some_and(|existing| existing.kind == kind);
     if !is_same {
         system.link(path, target)?;
     }
     let changed = system.set_attributes(path, new_folder_attributes)? || !is_same;
-    Ok(Written { changed, ..Written::default() })
+    Ok(WriteResult { changed, ..WriteResult::default() })
 }
 
 /// Copies a file, folder or symlink to `path`.
@@ -229,7 +231,7 @@ fn copy_entry(
     new_folder_attributes: &Attributes,
     arguments: &Arguments,
     system: &mut System,
-) -> Result<Written> {
+) -> Result<WriteResult> {
     if let Some(target) = &file.link {
         return copy_link(path, Path::new(target), new_folder_attributes, system);
     }
@@ -239,10 +241,10 @@ fn copy_entry(
         let mode = source_mode.or_else(|| new_folder_attributes.mode.clone());
         let changed =
             system.make_folders(path, &Attributes { mode, ..new_folder_attributes.clone() })?;
-        return Ok(Written { changed, ..Written::default() });
+        return Ok(WriteResult { changed, ..WriteResult::default() });
     }
     if !arguments.flag("force") && system.lstat(path)?.is_some() {
-        return Ok(Written::default());
+        return Ok(WriteResult::default());
     }
     let mut attributes = file_attributes(file, arguments)?;
     if keeps_mode {
@@ -270,15 +272,15 @@ fn copy_file(
     }
     let content = file.content.as_deref().unwrap_or_default();
     let old = if exists { system.read(path)? } else { None };
-    let written = write_file(path, file, &file_attributes(file, arguments)?, arguments, system)?;
+    let write_result = write_file(path, file, &file_attributes(file, arguments)?, arguments, system)?;
     let dest = path.display().to_string();
     let mut outcome =
-        Outcome::new(written.changed).with_diff(written.diff).with("dest", dest.clone());
+        Outcome::new(write_result.changed).with_diff(write_result.diff).with("dest", dest.clone());
     if old.as_deref() == Some(content) {
         // For an unchanged file, Ansible returns the result of its module `file`, which has this field.
         outcome = outcome.with("path", dest);
     }
-    if let Some(backup) = written.backup {
+    if let Some(backup) = write_result.backup {
         outcome = outcome.with("backup_file", backup.display().to_string());
     }
     if let Some(source) = arguments.text("src") {
@@ -308,7 +310,7 @@ fn write_file(
     attributes: &Attributes,
     arguments: &Arguments,
     system: &mut System,
-) -> Result<Written> {
+) -> Result<WriteResult> {
     let content = file.content.as_deref().unwrap_or_default();
     let path = if arguments.flag("follow") { system.real_path(path)? } else { path.to_owned() };
     if let Some(wanted) = arguments.text("checksum").filter(|wanted| *wanted != sha1_hex(content)) {
@@ -324,7 +326,7 @@ fn write_file(
         // As in Ansible, a regular file replaces the link. `write` does this itself, but only if the content differs.
         system.write_file(&path, content, attributes)?;
         system.set_attributes(&path, attributes)?;
-        return Ok(Written { changed: true, ..Written::default() });
+        return Ok(WriteResult { changed: true, ..WriteResult::default() });
     }
     if let Some(command) = arguments.text("validate").filter(|_| old.as_deref() != Some(content)) {
         validate(system, &path, content, &command).map_err(|error| match error {
@@ -334,7 +336,7 @@ fn write_file(
             other => other,
         })?;
     }
-    let written = system.write_with_backup(&path, content, attributes, arguments.flag("backup"))?;
-    let diff = written.diff.filter(|_| !file.is_secret);
-    Ok(Written { diff, ..written })
+    let write_result = system.write_with_backup(&path, content, attributes, arguments.flag("backup"))?;
+    let diff = write_result.diff.filter(|_| !file.is_secret);
+    Ok(WriteResult { diff, ..write_result })
 }

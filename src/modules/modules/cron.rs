@@ -5,7 +5,7 @@ use serde_json::json;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
-/// A job in a crontab. A comment line before it contains its name.
+/// Manages a job in a crontab. A comment line above the job contains its name.
 pub struct Cron;
 
 /// The prefix of the comment that names a job.
@@ -178,8 +178,8 @@ impl Crontab {
     }
 }
 
-/// Sets the line after the comment with the job's name, or removes both. If an identical unnamed job exists,
-/// only adds the comment.
+/// Sets the line after the comment that names the job. If `job` is `None`, removes the comment and
+/// that line. If an identical unnamed job exists, only adds the comment.
 fn set_job(lines: &mut Vec<String>, name: &str, job: Option<String>) {
     let comment = format!("{NAME_PREFIX}{name}");
     match (lines.iter().position(|line| *line == comment), job) {
@@ -200,7 +200,8 @@ fn set_job(lines: &mut Vec<String>, name: &str, job: Option<String>) {
     }
 }
 
-/// Sets or removes a variable. A new one is added before or after the variable that the task names, or at the top.
+/// Sets or removes an environment variable. A new variable is added next to the one in
+/// `insertbefore` or `insertafter`, or else at the top.
 fn set_variable(
     lines: &mut Vec<String>,
     name: &str,

@@ -101,10 +101,10 @@ impl Module for Deb822Repository {
             changed = is_changed;
         }
         let text = stanza(arguments, key.as_deref());
-        let written = system.write(&path, text.as_bytes(), &attributes)?;
-        changed |= written.changed;
+        let write_result = system.write(&path, text.as_bytes(), &attributes)?;
+        changed |= write_result.changed;
         let outcome = Outcome::new(changed).with("repo", text).with("dest", dest);
-        Ok(outcome.with("key_filename", key).with_diff(written.diff))
+        Ok(outcome.with("key_filename", key).with_diff(write_result.diff))
     }
 }
 
@@ -130,11 +130,11 @@ fn install_key(
     }
     let path = if is_armored(&response.body) { armored } else { binary };
     system.make_folders(Path::new(KEY_FOLDER), &Attributes::default())?;
-    let written = system.write(path, &response.body, attributes)?;
-    Ok((path.clone(), written.changed))
+    let write_result = system.write(path, &response.body, attributes)?;
+    Ok((path.clone(), write_result.changed))
 }
 
-/// The content of the `.sources` file. `key`: the path of a downloaded key.
+/// The content of the `.sources` file. `key` is the path of the downloaded key, if any.
 fn stanza(arguments: &Arguments, key: Option<&str>) -> String {
     let mut text = String::new();
     for (name, field) in FIELDS {
@@ -175,15 +175,15 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Compared with ansible-core 2.19.
+    /// The expected text is the output of ansible-core 2.19.
     #[test]
-    fn stanzas_are_those_of_ansible() {
-        let given = json!({
+    fn stanza_matches_the_output_of_ansible() {
+        let raw_arguments = json!({
             "name": "Docker CE", "types": ["deb", "deb-src"], "uris": "https://x/y", "suites": "bookworm",
             "components": ["main", "stable"], "enabled": false, "signed_by": "-----BEGIN\n\nabc\n-----END\n",
         });
-        let given = given.as_object().cloned().unwrap();
-        let arguments = Arguments::new(&Deb822Repository, given, "/").unwrap();
+        let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+        let arguments = Arguments::new(&Deb822Repository, raw_arguments, "/").unwrap();
         let wanted = "Components: main stable\nEnabled: no\nX-Repolib-Name: Docker CE\n\
                       Signed-By:\n    -----BEGIN\n    .\n    abc\n    -----END\nSuites: bookworm\nTypes: deb deb-src\n\
                       URIs: https://x/y\n";

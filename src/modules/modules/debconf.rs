@@ -5,7 +5,7 @@ use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, Sy
 use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
-/// Answers to the questions that Debian packages ask during the installation.
+/// Sets the answers to the questions that Debian packages ask during their installation.
 pub struct Debconf;
 /// Sets a package's dpkg selection state: `install`, `hold`, `deinstall` or `purge`.
 pub struct DpkgSelections;

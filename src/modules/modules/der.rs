@@ -66,7 +66,7 @@ pub fn bit_string(bytes: &[u8]) -> Vec<u8> {
     value(BIT_STRING, &[no_unused_bits, bytes].concat())
 }
 
-/// The content of an object identifier such as `2.5.4.3`.
+/// Encodes an object identifier such as `2.5.4.3`, without tag and length.
 pub fn object_identifier(dotted: &str) -> Result<Vec<u8>> {
     let parsed = dotted.parse::<Oid<'static>>();
     let parsed = parsed

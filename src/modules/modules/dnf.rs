@@ -93,7 +93,7 @@ impl Module for Dnf {
             if only_updates && !is_all && !is_present {
                 continue;
             }
-            // Only dnf knows which groups are installed, so it gets all of them.
+            // Only dnf knows which groups are installed, so groups are always passed to dnf.
             let is_group = name.starts_with('@');
             let must_change = !is_all && (is_group || is_present == is_removal);
             // `dnf install` would replace a newer version by the one in the task.
@@ -118,16 +118,16 @@ impl Module for Dnf {
         };
         if !names_to_change.is_empty() {
             let words: Vec<&str> = names_to_change.iter().map(String::as_str).collect();
-            let named: Vec<&str> = words.iter().copied().filter(|word| *word != "*").collect();
+            let explicit_names: Vec<&str> = words.iter().copied().filter(|word| *word != "*").collect();
             // Without names, `upgrade` and `check-update` apply to all installed packages.
-            let updated = if words.contains(&"*") { &[][..] } else { &named[..] };
+            let upgrade_names = if words.contains(&"*") { &[][..] } else { &explicit_names[..] };
             let verb = if is_removal { "remove" } else { "install" };
-            let change = (!named.is_empty()).then_some((verb, &named[..]));
-            let update = (state == "latest").then_some(("upgrade", updated));
+            let change = (!explicit_names.is_empty()).then_some((verb, &explicit_names[..]));
+            let update = (state == "latest").then_some(("upgrade", upgrade_names));
             if system.check {
                 let mut changed = is_change_certain;
                 let groups: Vec<&str> =
-                    named.iter().copied().filter(|name| name.starts_with('@')).collect();
+                    explicit_names.iter().copied().filter(|name| name.starts_with('@')).collect();
                 for (verb, _) in change.into_iter().chain(update) {
                     if !changed && !groups.is_empty() {
                         let dry_run = Command::new(program).args(["--assumeno"]).args(&options);
@@ -137,7 +137,7 @@ impl Module for Dnf {
                 }
                 if !changed && update.is_some() {
                     // `check-update` may download the package lists first.
-                    let updates = command(&[&["check-update"][..], updated].concat());
+                    let updates = command(&[&["check-update"][..], upgrade_names].concat());
                     let updates = updates.timeout(CHANGE_TIMEOUT);
                     // `check-update` exits with 100 if there are updates.
                     changed = system.query(&updates)?.code == 100;
@@ -161,8 +161,8 @@ impl Module for Dnf {
     }
 }
 
-/// Downloads packages for `validate_certs: no`, and replaces their URLs by paths in the returned folder. dnf's own
-/// option would also disable certificate validation for repositories.
+/// Downloads packages for `validate_certs: no`, and replaces their URLs by paths in the returned
+/// folder. dnf's option `sslverify` would also disable certificate validation for repositories.
 fn download(names: &mut [String], system: &System) -> Result<TempDir> {
     let folder = private_folder()?;
     let urls = names.iter_mut().filter(|name| name.starts_with("https://"));

@@ -21,7 +21,7 @@ pub fn list(
         "upgrades" => vec!["list", "updates"],
         other => vec!["list", other],
     };
-    // The program may download the package lists first.
+    // dnf or yum may download the package lists first.
     let command = command(&words).timeout(CHANGE_TIMEOUT);
     let output = system.query(&command)?;
     let is_empty = output.error_text().to_lowercase().contains("no matching packages");
@@ -63,7 +63,7 @@ fn packages(text: &str) -> Vec<Value> {
     found
 }
 
-/// A package in Ansible's format. `state`: `installed` or `available`.
+/// A package in Ansible's format. `state` is `installed` or `available`.
 fn package(name: &str, version: &str, repository: &str, state: &str) -> Option<Value> {
     let (name, arch) = name.rsplit_once('.')?;
     let (epoch, version) = version.split_once(':').unwrap_or(("0", version));
@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_changes_packages_and_not_only_groups() {
+    fn transaction_that_only_marks_groups_or_skips_packages_is_no_change() {
         let group = "Installing Groups:\n Web\n\nTransaction Summary\n=====\n";
         for (summary, end, changes) in [
             (group, "Operation aborted.\n", false),

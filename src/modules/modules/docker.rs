@@ -61,11 +61,11 @@ impl Module for Docker {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let mut given = arguments.given().clone();
-        given.shift_remove("count");
+        let mut raw_arguments = arguments.explicit_values().clone();
+        raw_arguments.shift_remove("count");
         for (old, new) in RENAMED {
-            if let Some(value) = given.shift_remove(*old) {
-                given.insert((*new).to_owned(), value);
+            if let Some(value) = raw_arguments.shift_remove(*old) {
+                raw_arguments.insert((*new).to_owned(), value);
             }
         }
         let wanted = arguments.value("state");
@@ -74,14 +74,14 @@ impl Module for Docker {
             "reloaded" | "restarted" | "running" => "started",
             state => state,
         };
-        given.insert("state".to_owned(), state.into());
-        given.insert("force_kill".to_owned(), (wanted == "killed").into());
-        given.insert("restart".to_owned(), (wanted == "restarted").into());
+        raw_arguments.insert("state".to_owned(), state.into());
+        raw_arguments.insert("force_kill".to_owned(), (wanted == "killed").into());
+        raw_arguments.insert("restart".to_owned(), (wanted == "restarted").into());
         if wanted != "reloaded" {
             // Only `reloaded` replaces a container that has other settings than the task.
-            given.insert("comparisons".to_owned(), json!({ "*": "ignore" }));
+            raw_arguments.insert("comparisons".to_owned(), json!({ "*": "ignore" }));
         }
-        let arguments = Arguments::new(&DockerContainer, given, &system.home)?;
+        let arguments = Arguments::new(&DockerContainer, raw_arguments, &system.home)?;
         let outcome = DockerContainer.run(&arguments, system)?;
         let containers: Vec<Value> = outcome.fields.get("container").cloned().into_iter().collect();
         Ok(outcome.with("ansible_facts", json!({ "docker_containers": containers })))

@@ -40,7 +40,7 @@ const PROJECT_ARGUMENTS: &[Argument] = &[
     // `always`, `never` and so on, or a boolean in the old module `docker_compose`.
     Argument::any("build"),
     Argument::any("pull"),
-    // Only the old module `docker_compose` has these.
+    // Only the old module `docker_compose` has these two arguments.
     Argument::flag("restarted"),
     Argument::flag("stopped"),
     // Ignored: `docker compose up` has no such options.
@@ -73,7 +73,8 @@ impl Module for DockerCompose {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let mut docker = docker_command(arguments);
-        // These arguments are TLS options. With them, the program connects to a TCP port by default, not to the socket.
+        // `docker.args` has only TLS options so far. With TLS options, `docker` connects to a TCP
+        // port by default, not to the socket.
         if arguments.has("docker_host") || !docker.args.is_empty() {
             docker = docker.env("DOCKER_HOST", &engine_address(arguments, system));
         }
@@ -81,7 +82,7 @@ impl Module for DockerCompose {
         docker.folder = arguments.path("project_src");
         if let Some(folder) = &docker.folder {
             match system.stat(folder)? {
-                // In check mode, an earlier task would have created it.
+                // In check mode, an earlier task would have created the folder.
                 Some(found) if found.is_predicted => return Ok(Outcome::new(true)),
                 Some(_) => {}
                 None => {

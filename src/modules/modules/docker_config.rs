@@ -36,7 +36,7 @@ impl Config {
             let kind =
                 SETTING_ARGUMENTS.iter().find(|known| known.name == *name).map(|known| known.kind);
             if arguments.has(name) {
-                let value = converted(name, kind, arguments);
+                let value = api_value(name, kind, arguments);
                 config.add(name, *section, field, value, *compare);
             }
         }
@@ -67,7 +67,7 @@ impl Config {
                 Value::Array(words) => words.iter().map(text_of).collect(),
                 line => split_words(&text_of(line))?,
             };
-            // If it is empty, the container runs the command of its image.
+            // If the command is empty, the container runs the command of its image.
             let compare = if words.is_empty() { Compare::Ignored } else { Compare::Same };
             self.add("command", Section::Config, "Cmd", json!(words), compare);
         }
@@ -310,8 +310,9 @@ impl Config {
         settings.map(field).collect::<Map<String, Value>>().into()
     }
 
-    /// The settings that differ: those that need a new container, and those that can change while it runs. `container`
-    /// and `image` are objects of the engine.
+    /// Returns the fields in which the container differs from the task: first the fields that need
+    /// a new container, then the fields that can change while it runs. `container` and `image` are
+    /// `docker inspect` data.
     pub fn differences(
         &self,
         container: &Value,
@@ -322,7 +323,8 @@ impl Config {
                 Section::HostConfig => ("HostConfig", &Value::Null),
                 Section::Config => ("Config", &image["Config"][setting.field]),
             };
-            // A container without a health check lacks the field, and a task can turn off the check of the image.
+            // A container without a health check has no `Healthcheck` field. That matches a task
+            // that disables the health check.
             let no_check = json!({ "Test": ["NONE"] });
             let existing = match &container[section][setting.field] {
                 Value::Null if setting.field == "Healthcheck" => &no_check,
@@ -340,11 +342,11 @@ impl Config {
 pub fn comparison(arguments: &Arguments, name: &str) -> Result<Option<String>> {
     let comparisons = arguments.map("comparisons").unwrap_or_default();
     let declared = SETTING_ARGUMENTS.iter().find(|argument| argument.name == name);
-    let is_name_or_alias = |given: &str| {
-        given == name || declared.is_some_and(|argument| argument.aliases.contains(&given))
+    let is_name_or_alias = |key: &str| {
+        key == name || declared.is_some_and(|argument| argument.aliases.contains(&key))
     };
     let specific =
-        comparisons.iter().find(|(given, _)| is_name_or_alias(given)).map(|(_, value)| value);
+        comparisons.iter().find(|(key, _)| is_name_or_alias(key)).map(|(_, value)| value);
     let word = specific.or_else(|| comparisons.get("*")).map(text_of);
     match word.as_deref() {
         None | Some("ignore" | "strict" | "allow_more_present") => Ok(word),
@@ -353,7 +355,7 @@ pub fn comparison(arguments: &Arguments, name: &str) -> Result<Option<String>> {
 }
 
 /// The value of an argument in the type that the Docker API expects.
-fn converted(name: &str, kind: Option<ArgumentKind>, arguments: &Arguments) -> Value {
+fn api_value(name: &str, kind: Option<ArgumentKind>, arguments: &Arguments) -> Value {
     match kind {
         Some(ArgumentKind::Flag) => arguments.flag(name).into(),
         Some(ArgumentKind::Integer) => arguments.integer(name).into(),

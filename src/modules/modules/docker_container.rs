@@ -78,7 +78,7 @@ impl Module for DockerContainer {
     }
 }
 
-/// One call of the module.
+/// The state of one run of the module.
 struct Task<'a> {
     arguments: &'a Arguments,
     engine: Engine,
@@ -92,7 +92,8 @@ impl Task<'_> {
         self.engine.run_change(method, path, body)
     }
 
-    /// The container with the task's settings. `None` if check mode would create it.
+    /// Creates, recreates or updates the container, and returns its `docker inspect` data. Returns
+    /// `None` in check mode if the container would be created.
     fn create_or_update(&mut self, name: &str) -> Result<Option<Value>> {
         let arguments = self.arguments;
         let mut config = Config::new(arguments, &self.engine)?;

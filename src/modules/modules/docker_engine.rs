@@ -97,7 +97,7 @@ impl Engine {
     pub fn new(arguments: &Arguments, system: &System) -> Self {
         let host = engine_address(arguments, system);
         let mut request = Request::get("", arguments.seconds("timeout"), system);
-        // No proxies.
+        // Proxy variables do not apply to the connection to the engine.
         request.proxies = Proxies::default();
         let has_tls = arguments.flag("tls") || arguments.flag("validate_certs");
         let address = match host.strip_prefix("unix://") {
@@ -194,7 +194,7 @@ impl Engine {
         Ok(demultiplexed(&bytes))
     }
 
-    /// The path of a file on this host.
+    /// Expands `~` and variables in the path of a file on this host.
     pub fn local_path(&self, text: &str) -> PathBuf {
         expand_path(text, &self.home)
     }
@@ -268,8 +268,8 @@ impl Engine {
     }
 }
 
-/// The name of a registry in the address that `docker login` stores. For Docker Hub, this is
-/// `https://index.docker.io/v1/`.
+/// Extracts the registry's host from an address that `docker login` stores. Docker Hub's address
+/// `https://index.docker.io/v1/` becomes `docker.io`.
 fn registry_host(address: &str) -> &str {
     let address = address.split_once("://").map_or(address, |(_, rest)| rest);
     match address.split('/').next().unwrap_or(address) {
@@ -299,7 +299,7 @@ mod tests {
     use crate::modules::docker_image::DockerImage;
 
     #[test]
-    fn names_and_outputs_are_split() {
+    fn image_tags_are_split_off_and_log_frames_are_joined() {
         assert_eq!(name_and_tag("nginx"), ("nginx", "latest"));
         assert_eq!(name_and_tag("h:5000/nginx"), ("h:5000/nginx", "latest"));
         assert_eq!(name_and_tag("h:5000/nginx:1"), ("h:5000/nginx", "1"));
@@ -319,8 +319,8 @@ mod tests {
         std::fs::write(home.path().join(".docker/config.json"), logins.to_string()).unwrap();
         let mut system = System::new().unwrap();
         system.home = home.path().display().to_string();
-        let given = json!({ "name": "web" }).as_object().cloned().unwrap();
-        let engine = Engine::new(&Arguments::new(&DockerImage, given, "/").unwrap(), &system);
+        let raw_arguments = json!({ "name": "web" }).as_object().cloned().unwrap();
+        let engine = Engine::new(&Arguments::new(&DockerImage, raw_arguments, "/").unwrap(), &system);
         for (image, user) in [
             ("nginx:1", "joe"),
             ("docker.io/library/nginx", "joe"),

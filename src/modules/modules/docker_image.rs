@@ -19,7 +19,7 @@ const IMAGE_ARGUMENTS: &[Argument] = &[
     Argument::text("state").default("present").one_of(&["absent", "present"]),
     Argument::text("source").one_of(&["build", "load", "pull", "local"]),
     Argument::map("build"),
-    // Old versions had a flag of this name.
+    // A map of options or, in old versions of Ansible, a flag.
     Argument::any("pull"),
     Argument::path("load_path"),
     Argument::text("repository"),
@@ -121,8 +121,8 @@ fn fetch_image(
     system: &System,
 ) -> Result<Option<(String, String)>> {
     let docker = docker_command(arguments).env("DOCKER_HOST", &engine_address(arguments, system));
-    let given = arguments.text("source");
-    let source = match given.as_deref() {
+    let source_argument = arguments.text("source");
+    let source = match source_argument.as_deref() {
         Some(source) => source,
         None if arguments.has("path") => "build",
         None if arguments.has("load_path") => "load",
@@ -181,8 +181,8 @@ fn legacy_build_argument(arguments: &Arguments) -> Map<String, Value> {
         ("rm", "rm"),
     ];
     let value = |old: &str| arguments.any(old).cloned();
-    let given = names.into_iter().filter_map(|(old, name)| Some((name.to_owned(), value(old)?)));
-    given.collect()
+    let entries = names.into_iter().filter_map(|(old, name)| Some((name.to_owned(), value(old)?)));
+    entries.collect()
 }
 
 /// The arguments of `docker build`.
@@ -249,7 +249,7 @@ const LOGIN_ARGUMENTS: &[Argument] = &[
         .aliases(&["registry", "url"]),
     Argument::text("username"),
     Argument::text("password"),
-    // Ignored: registries do not use it.
+    // Ignored: registries do not use the email address.
     Argument::text("email"),
     Argument::flag("reauthorize").aliases(&["reauth"]),
     Argument::text("state").default("present").one_of(&["present", "absent"]),

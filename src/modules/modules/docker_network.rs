@@ -48,7 +48,7 @@ impl Module for DockerNetwork {
         let mut outcome = Outcome::new(false);
         let is_kept =
             is_wanted && !arguments.flag("force") && existing.as_ref().is_none_or(is_same);
-        // A new network gets the containers of the one that it replaces.
+        // Without `connected`, a recreated network keeps the containers of the old network.
         let members = if arguments.has("connected") {
             arguments.list("connected")
         } else {
@@ -127,9 +127,9 @@ fn address_pool(pool: &Value) -> Value {
         ("gateway", "Gateway"),
         ("aux_addresses", "AuxiliaryAddresses"),
     ];
-    let given = |name: &str| pool.get(name).filter(|value| !value.is_null()).cloned();
+    let value_of = |name: &str| pool.get(name).filter(|value| !value.is_null()).cloned();
     let fields =
-        fields.iter().filter_map(|(name, field)| Some(((*field).to_owned(), given(name)?)));
+        fields.iter().filter_map(|(name, field)| Some(((*field).to_owned(), value_of(name)?)));
     fields.collect::<Map<String, Value>>().into()
 }
 

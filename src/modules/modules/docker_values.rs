@@ -15,7 +15,7 @@ pub enum Compare {
     Ignored,
 }
 
-/// Whether an object of the engine has the wanted value. An empty value equals one that the engine omits.
+/// Whether an object of the engine has the wanted value. An empty value matches a missing field.
 pub fn matches_wanted(wanted: &Value, existing: &Value, compare: Compare) -> bool {
     match (wanted, existing) {
         _ if compare == Compare::Ignored => true,
@@ -35,7 +35,7 @@ pub fn matches_wanted(wanted: &Value, existing: &Value, compare: Compare) -> boo
     }
 }
 
-/// Whether a container has something that neither the task nor the image sets.
+/// Whether a container's list or map has an entry that neither the task nor the image sets.
 pub fn has_extra(wanted: &Value, image_value: &Value, existing: &Value) -> bool {
     let name = |item: &Value| text_of(item).split('=').next().unwrap_or_default().to_owned();
     match existing {
@@ -182,18 +182,18 @@ pub fn mount_object(mount: &Value) -> Result<Value> {
         return Err(ModuleError::new("mounts: 'target' is missing"));
     }
     let mut fields = json!({ "Type": "volume", "ReadOnly": false });
-    for (name, given) in mount.as_object().into_iter().flatten() {
+    for (name, option_value) in mount.as_object().into_iter().flatten() {
         let option = MOUNT_OPTIONS.iter().find(|(known, _)| known == name);
         let unknown = || ModuleError::new(format!("mounts: there is no option '{name}'"));
         let (_, path) = option.ok_or_else(unknown)?;
-        // As in Ansible, the options of a driver have no effect without its name.
+        // As in Ansible, `volume_options` has no effect without `volume_driver`.
         let is_ignored = name == "volume_options" && text("volume_driver").is_empty();
         if text(name).is_empty() || is_ignored {
             continue;
         }
         let value: Value = match name.as_str() {
             "labels" | "volume_options" => {
-                with_text_values(given.as_object().cloned().unwrap_or_default()).into()
+                with_text_values(option_value.as_object().cloned().unwrap_or_default()).into()
             }
             "tmpfs_mode" => {
                 let mode = u32::from_str_radix(&text(name), 8);
@@ -202,7 +202,7 @@ pub fn mount_object(mount: &Value) -> Result<Value> {
             }
             // `[{uid: '1000'}, {noexec: null}]`
             "tmpfs_options" => {
-                let maps = given.as_array().into_iter().flatten().filter_map(Value::as_object);
+                let maps = option_value.as_array().into_iter().flatten().filter_map(Value::as_object);
                 let words = |(name, value): (&String, &Value)| match value {
                     Value::Null => json!([name]),
                     value => json!([name, text_of(value)]),
@@ -212,7 +212,7 @@ pub fn mount_object(mount: &Value) -> Result<Value> {
             "tmpfs_size" => parse_size(&text(name))?.into(),
             "consistency" | "propagation" | "source" | "subpath" | "target" | "type"
             | "volume_driver" => text(name).into(),
-            _ => crate::to_bool(given).unwrap_or(false).into(),
+            _ => crate::to_bool(option_value).unwrap_or(false).into(),
         };
         let is_image = name == "subpath" && text("type") == "image";
         let path: &[&str] = if is_image { &["ImageOptions", "Subpath"] } else { path };

@@ -47,7 +47,7 @@ impl Module for File {
     }
 }
 
-/// Brings the path into the state that the task describes. `path_text`: the path for results and messages.
+/// Brings the path into the state that the task describes. Results and messages show `path_text`.
 fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     // As in Ansible, an empty path counts as already absent.
     if path_text.is_empty() && arguments.value("state") == "absent" {
@@ -78,12 +78,12 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
         }
         _ => {}
     }
-    let real = if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
+    let resolved_path = if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
     let changed = match state.as_str() {
-        "directory" => create_folder(path_text, &real, &attributes, arguments, system)?,
-        "touch" => touch(&real, &attributes, arguments, system)?,
+        "directory" => create_folder(path_text, &resolved_path, &attributes, arguments, system)?,
+        "touch" => touch(&resolved_path, &attributes, arguments, system)?,
         _ => {
-            match system.lstat(&real)? {
+            match system.lstat(&resolved_path)? {
                 None => {
                     let message = format!("file ({path_text}) is absent, cannot continue");
                     return Err(ModuleError::new(message).with("state", "absent"));
@@ -94,12 +94,12 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
                 }
                 Some(_) => {}
             }
-            let has_new_attributes = system.set_attributes(&real, &attributes)?;
-            set_times(&real, "preserve", arguments, system)? || has_new_attributes
+            let has_new_attributes = system.set_attributes(&resolved_path, &attributes)?;
+            set_times(&resolved_path, "preserve", arguments, system)? || has_new_attributes
         }
     };
     let key = if state == "touch" { "dest" } else { "path" };
-    let path_text = if real == path { path_text.to_owned() } else { real.display().to_string() };
+    let path_text = if resolved_path == path { path_text.to_owned() } else { resolved_path.display().to_string() };
     let after = system.lstat(&path)?;
     let diff = system.diff.then(|| state_diff(&path, before.as_ref(), after.as_ref()));
     let state = if state == "touch" { "file" } else { &state };

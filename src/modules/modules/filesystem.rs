@@ -12,7 +12,8 @@ const BLKID_AMBIGUOUS: i32 = 8;
 /// The types that `blkid` reports under another name.
 const BLKID_NAMES: [(&str, &str); 2] = [("lvm", "LVM2_member"), ("ext4dev", "ext4")];
 
-/// A type, the program that creates it, its option to overwrite another file system, and its option for the UUID.
+/// Each entry has a file system type, the program that creates it, the program's option to
+/// overwrite another file system, and the program's option for the UUID.
 const KINDS: &[(&str, &str, Option<&str>, Option<&str>)] = &[
     ("btrfs", "mkfs.btrfs", Some("-f"), Some("-U")),
     ("ext2", "mkfs.ext2", Some("-F"), Some("-U")),
@@ -103,7 +104,7 @@ impl Module for Filesystem {
         if !existing.is_empty() && !force {
             let message =
                 format!("'{device}' is already used as {existing}, use force=true to overwrite");
-            // In Ansible, these are the exit code and the errors of `blkid`.
+            // In Ansible, `rc` and `err` are the exit code and the stderr of `blkid`.
             return Err(ModuleError::new(message).with("rc", 0).with("err", ""));
         }
         let kind = KINDS.iter().find(|(known, ..)| *known == name);
@@ -157,9 +158,9 @@ fn grow(name: &str, path: &Path, system: &System) -> Result<Outcome> {
     // `unused` is the space that the file system may leave free, in bytes.
     let (command, size, unused) = match name {
         "ext2" | "ext3" | "ext4" | "ext4dev" => {
-            let shown = system.query(&Command::new("dumpe2fs").args(["-h", &device]))?.text();
+            let report = system.query(&Command::new("dumpe2fs").args(["-h", &device]))?.text();
             let field = |name: &str| {
-                let line = shown.lines().find_map(|line| line.strip_prefix(name));
+                let line = report.lines().find_map(|line| line.strip_prefix(name));
                 line.and_then(|rest| rest.trim().parse::<u64>().ok())
             };
             let size = field("Block count:").zip(field("Block size:")).map(|(n, size)| n * size);
@@ -167,14 +168,14 @@ fn grow(name: &str, path: &Path, system: &System) -> Result<Outcome> {
         }
         "xfs" => {
             let point = mount_point(path).ok_or_else(|| not_mounted(&device))?;
-            let shown = system.query(&Command::new("xfs_info").args([&point]))?.text();
-            (Command::new("xfs_growfs").args([&point]), xfs_size(&shown), 64 << 10)
+            let report = system.query(&Command::new("xfs_info").args([&point]))?.text();
+            (Command::new("xfs_growfs").args([&point]), xfs_size(&report), 64 << 10)
         }
         "lvm" => {
             let query = ["--noheadings", "--nosuffix", "--units", "b", "-o", "pv_size", &device];
-            let shown = system.query(&Command::new("pvs").args(query))?.text();
+            let report = system.query(&Command::new("pvs").args(query))?.text();
             // Allows for LVM's metadata and a partial extent.
-            (Command::new("pvresize").args([&device]), shown.trim().parse().ok(), 8 << 20)
+            (Command::new("pvresize").args([&device]), report.trim().parse().ok(), 8 << 20)
         }
         other => {
             let message = format!("module does not support resizing {other} filesystem yet");
@@ -212,18 +213,18 @@ fn device_size(path: &Path, system: &System) -> Result<u64> {
     if metadata.is_file() {
         return Ok(metadata.len());
     }
-    let shown = path.display().to_string();
-    let output = system.query(&Command::new("blockdev").args(["--getsize64", &shown]))?;
+    let path_text = path.display().to_string();
+    let output = system.query(&Command::new("blockdev").args(["--getsize64", &path_text]))?;
     let size = output.text().trim().parse();
-    size.map_err(|_| ModuleError::new(format!("the size of {shown} cannot be read")))
+    size.map_err(|_| ModuleError::new(format!("the size of {path_text} cannot be read")))
 }
 
 fn mount_point(path: &Path) -> Option<String> {
-    let real = std::fs::canonicalize(path).ok()?;
+    let resolved_path = std::fs::canonicalize(path).ok()?;
     let mounts = std::fs::read_to_string("/proc/self/mounts").ok()?;
     mounts.lines().find_map(|line| {
         let (device, rest) = line.split_once(' ')?;
-        let is_match = std::fs::canonicalize(device).is_ok_and(|device| device == real);
+        let is_match = std::fs::canonicalize(device).is_ok_and(|device| device == resolved_path);
         is_match.then(|| rest.split(' ').next().unwrap_or_default().replace("\\040", " "))
     })
 }

@@ -58,8 +58,8 @@ impl Module for Find {
         'search: for path in arguments.list("paths") {
             let path = crate::system::expand_path(&path, &system.home);
             if system.stat(&path)?.is_none_or(|file| file.kind != FileKind::Folder) {
-                let shown = path.display().to_string();
-                skipped.insert(shown.clone(), format!("'{shown}' is not a directory").into());
+                let path_text = path.display().to_string();
+                skipped.insert(path_text.clone(), format!("'{path_text}' is not a directory").into());
                 continue;
             }
             let mut pending = vec![(path, 1)];
@@ -162,8 +162,8 @@ impl Conditions {
         Ok(Self {
             patterns: globs("patterns")?,
             excludes: globs("excludes")?,
-            // As in Ansible, it must match from the beginning of a line, but anywhere in a whole file. With other values
-            // of `file_type`, it has no effect.
+            // As in Ansible, `contains` must match at the start of a line or, with
+            // `read_whole_file`, anywhere. It has an effect only with `file_type: file`.
             contains: match arguments.text("contains").filter(|_| kind == "file") {
                 Some(text) if arguments.flag("read_whole_file") => Some(Pattern::new(&text)?),
                 Some(text) => Some(Pattern::new(&format!("^(?:{text})"))?),
@@ -229,7 +229,7 @@ impl Conditions {
     }
 }
 
-/// Parses a number with a unit, such as `-2w` or `10k`. `units`: each unit and its factor.
+/// Parses a number with a unit, such as `-2w` or `10k`. `units` has the factor of each unit.
 fn parse_number(text: &str, units: &[(char, i64)]) -> Result<i64> {
     let bad = || ModuleError::new(format!("failed to process '{text}' as an age or size"));
     let unit = text.chars().last().ok_or_else(bad)?.to_ascii_lowercase();

@@ -176,7 +176,8 @@ impl Setting {
 enum Configuration {
     /// The permanent configuration, which applies after a reload or reboot.
     Permanent,
-    /// The runtime configuration. A new setting expires after `timeout` seconds, or at the next reload if it is 0.
+    /// The runtime configuration. A new setting expires after `timeout` seconds, or at the next
+    /// reload if `timeout` is 0.
     Runtime { timeout: i64 },
 }
 
@@ -217,7 +218,7 @@ impl Zone {
             return Ok(false);
         }
         let verb = match (is_wanted, setting.option) {
-            // An interface belongs to one zone.
+            // An interface can belong to only one zone; `change` moves it from its old zone.
             (true, "interface") => "change",
             (true, _) => "add",
             (false, _) => "remove",

@@ -37,22 +37,22 @@ impl Module for GetUrl {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let begin = Instant::now();
         let text = arguments.value("dest");
-        let given = crate::system::expand_path(&text, &system.home);
-        let is_folder = system.stat(&given)?.is_some_and(|file| file.kind == FileKind::Folder);
+        let dest_path = crate::system::expand_path(&text, &system.home);
+        let is_folder = system.stat(&dest_path)?.is_some_and(|file| file.kind == FileKind::Folder);
         let url = arguments.value("url");
         if text.ends_with('/') && !is_folder {
-            let message = format!("Destination {} does not exist", given.display());
+            let message = format!("Destination {} does not exist", dest_path.display());
             return Err(ModuleError::new(message).with("url", url).with("dest", text));
         }
         let target = Target {
-            path: if is_folder { given.join(name_in_url(&url)) } else { given },
+            path: if is_folder { dest_path.join(name_in_url(&url)) } else { dest_path },
             is_folder,
             sum: expected_checksum(arguments, system)?,
         };
         let dest = target.path.display().to_string();
-        let done = download(target, arguments, system);
+        let result = download(target, arguments, system);
         let elapsed = begin.elapsed().as_secs();
-        match done {
+        match result {
             Ok(outcome) => Ok(outcome.with("url", url).with("elapsed", elapsed)),
             Err(error) => Err(error.with("url", url).with("dest", dest).with("elapsed", elapsed)),
         }
@@ -127,7 +127,7 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
         )));
     }
     if target.is_folder {
-        // The server can redirect to another name.
+        // A redirect or `Content-Disposition` can change the file name.
         target.path.set_file_name(served_name(&response));
     }
     let sum = |name: &str, path: &Path| checksum::of_file(name, path).and_then(std::io::Result::ok);

@@ -70,7 +70,7 @@ fn add_entry(entries: &mut Map<String, Value>, name: String, fields: Value) {
         entries.insert(name, fields);
         return;
     };
-    // One entry is a list of its fields, and several are a list of these lists.
+    // A single entry is a list of fields. For several entries, wrap it in an outer list.
     if !existing[0].is_array() {
         *existing = json!([existing.take()]);
     }

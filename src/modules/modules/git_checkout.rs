@@ -17,7 +17,7 @@ pub struct Checkout {
     /// `HEAD`, or the name of a branch, a tag or a commit.
     version: String,
     is_bare: bool,
-    /// Such as `--depth=1`.
+    /// The option for a shallow clone, such as `--depth=1`.
     depth: Option<String>,
     /// References to fetch in addition to branches and tags.
     refspec: Option<String>,
@@ -30,7 +30,7 @@ pub struct Checkout {
 pub struct RemoteVersion {
     /// `None` if the remote has no such branch or tag.
     pub hash: Option<String>,
-    /// Such as `refs/heads/main`. `None` for `HEAD` and for commits.
+    /// The full ref name, such as `refs/heads/main`. `None` for `HEAD` and for commits.
     reference: Option<String>,
     /// The names of all remote branches. Empty for a full hash.
     branches: BTreeSet<String>,
@@ -100,7 +100,7 @@ impl Checkout {
             named.filter(|(_, known)| *known == name).map(|(hash, _)| hash.to_owned()).next()
         };
         let (branch, tag) = (format!("refs/heads/{version}"), format!("refs/tags/{version}"));
-        // The commit of an annotated tag has a line of its own.
+        // For an annotated tag, the line `refs/tags/NAME^{}` has the hash of the commit.
         let names = [version, &branch, &format!("{tag}^{{}}"), &tag];
         let hash = names.into_iter().find_map(|name| find(name));
         let reference = [branch, tag].into_iter().find(|name| find(name).is_some());
@@ -109,7 +109,8 @@ impl Checkout {
         Ok(RemoteVersion { hash, reference, branches })
     }
 
-    /// Whether the version is a tag that the checkout does not have. Its commit can be older, and already checked out.
+    /// Whether the version is a tag that the checkout does not have. This can happen even if the
+    /// tagged commit is checked out, since a tag can be created after its commit was fetched.
     pub fn lacks_tag(&self, wanted: &RemoteVersion, system: &System) -> Result<bool> {
         let tag = wanted.reference.as_ref().filter(|name| name.starts_with("refs/tags/"));
         let Some(tag) = tag else { return Ok(false) };
@@ -208,7 +209,8 @@ impl Checkout {
         if !current.is_empty() {
             return Ok(Some(current));
         }
-        // An earlier task has checked out a tag or a commit.
+        // `HEAD` is detached, since an earlier task checked out a tag or a commit. Use the remote's
+        // default branch.
         let default = name(&format!("refs/remotes/{}/HEAD", self.remote))?;
         Ok(default.split_once('/').map(|(_, branch)| branch.to_owned()))
     }
@@ -246,7 +248,8 @@ fn is_hash(version: &str) -> bool {
     version.len() >= 7 && version.bytes().all(|b| b.is_ascii_hexdigit())
 }
 
-/// The repository. A path on the host becomes a `file:` URL, as in Ansible, so that both tools set the same remote.
+/// The repository's URL. A path on the host becomes a `file:` URL, as in Ansible, so that
+/// Ansible and mesoform set the same remote.
 fn repository(arguments: &Arguments) -> String {
     match arguments.path("repo") {
         Some(path) if arguments.value("repo").starts_with(['/', '~']) => {
@@ -278,9 +281,9 @@ mod tests {
 
     #[test]
     fn key_files_are_quoted_for_the_shell() {
-        let given = json!({ "repo": "r", "dest": "/w", "key_file": "/home/joe/it's mine" });
-        let given = given.as_object().cloned().unwrap();
-        let arguments = Arguments::new(&Git, given, "/").unwrap();
+        let raw_arguments = json!({ "repo": "r", "dest": "/w", "key_file": "/home/joe/it's mine" });
+        let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+        let arguments = Arguments::new(&Git, raw_arguments, "/").unwrap();
         let command = ssh_command(&arguments).unwrap();
         assert!(command.contains(r"-i '/home/joe/it'\''s mine' -o"), "{command}");
     }

@@ -124,7 +124,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt as _;
 
     #[test]
-    fn a_local_group_can_have_the_name_of_one_in_the_directory() {
+    fn local_group_is_created_even_if_a_directory_service_has_the_name() {
         let folder = tempfile::tempdir().unwrap();
         let getent = folder.path().join("getent");
         fs::write(&getent, "#!/bin/sh\necho directory-group:x:7000:\n").unwrap();
@@ -133,8 +133,8 @@ mod tests {
         system.check = true;
         system.environment = vec![("PATH".to_owned(), folder.path().display().to_string())];
         for is_local in [false, true] {
-            let given = json!({ "name": "directory-group", "local": is_local });
-            let arguments = Arguments::new(&Group, given.as_object().cloned().unwrap(), "/");
+            let raw_arguments = json!({ "name": "directory-group", "local": is_local });
+            let arguments = Arguments::new(&Group, raw_arguments.as_object().cloned().unwrap(), "/");
             let outcome = Group.run(&arguments.unwrap(), &mut system).unwrap();
             assert_eq!(outcome.changed, is_local, "{outcome:?}");
         }

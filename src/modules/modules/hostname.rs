@@ -33,7 +33,7 @@ impl Module for Hostname {
         let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
         let current = read("/proc/sys/kernel/hostname");
         let file = Path::new("/etc/hostname");
-        let written = system.write(file, format!("{name}\n").as_bytes(), &Attributes::default())?;
+        let write_result = system.write(file, format!("{name}\n").as_bytes(), &Attributes::default())?;
         if current != name && !system.check {
             nix::unistd::sethostname(&name)
                 .map_err(|errno| ModuleError::new(format!("cannot set the host name: {errno}")))?;
@@ -43,7 +43,7 @@ impl Module for Hostname {
         let facts = json!({
             "ansible_hostname": short, "ansible_nodename": name, "ansible_fqdn": name, "ansible_domain": domain,
         });
-        let changed = written.changed || current != name;
+        let changed = write_result.changed || current != name;
         let diff = (system.diff && changed).then(|| Diff {
             before: format!("hostname = {current}\n"),
             after: format!("hostname = {name}\n"),

@@ -84,12 +84,12 @@ impl Module for Htpasswd {
         };
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         // The outcome has no diff, which would show hashes of passwords.
-        let written = system.write(&path, new.as_bytes(), &arguments.attributes()?)?;
-        let message = match written.has_new_attributes {
+        let write_result = system.write(&path, new.as_bytes(), &arguments.attributes()?)?;
+        let message = match write_result.has_new_attributes {
             true => format!("{message} and ownership, perms or SE linux context changed"),
             false => message,
         };
-        Ok(Outcome::new(written.changed).with("msg", message))
+        Ok(Outcome::new(write_result.changed).with("msg", message))
     }
 }
 
@@ -112,7 +112,7 @@ fn is_hash_of(hash: &str, password: &str) -> bool {
             let scheme = if kind == "5" { "sha256_crypt" } else { "sha512_crypt" };
             let (rounds, salt) = match rest {
                 [rounds, salt, _] => (rounds.trim_start_matches("rounds=").parse().ok(), *salt),
-                // The default of the specification.
+                // 5000 rounds is the default of the SHA-crypt specification.
                 [salt, _] => (Some(5000), *salt),
                 _ => return false,
             };
@@ -177,7 +177,7 @@ fn apr1_hash(password: &[u8], salt: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    /// From the documentation of Apache, and from `openssl passwd`.
+    /// The expected hashes come from Apache's documentation and from `openssl passwd`.
     #[test]
     fn passwords_match_their_hashes() {
         assert_eq!(apr1_hash(b"myPassword", b"r31....."), "$apr1$r31.....$HqJZimcKQFAMYayBlzkrA/");

@@ -64,12 +64,12 @@ impl Module for IniFile {
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         let attributes = arguments.attributes()?;
         let backup = arguments.flag("backup");
-        let written = system.write_with_backup(&path, new.as_bytes(), &attributes, backup)?;
-        let outcome = match written.backup {
+        let write_result = system.write_with_backup(&path, new.as_bytes(), &attributes, backup)?;
+        let outcome = match write_result.backup {
             Some(backup) => outcome.with("backup_file", backup.display().to_string()),
             None => outcome,
         };
-        Ok(Outcome { changed: written.changed, ..outcome.with_diff(written.diff) })
+        Ok(Outcome { changed: write_result.changed, ..outcome.with_diff(write_result.diff) })
     }
 }
 
@@ -182,7 +182,8 @@ impl Setting {
         })
     }
 
-    /// Whether a line with the option is active and not a comment, and the option's value. `None` for other lines.
+    /// Parses a line that has the option. Returns whether the line is active (not commented out),
+    /// and the option's value. Returns `None` for other lines.
     fn parse_line(&self, option: &str, line: &str) -> Option<(bool, Option<String>)> {
         let line = line.trim_start();
         let comment = line.strip_prefix(['#', ';']);
@@ -203,7 +204,8 @@ impl Setting {
         }
     }
 
-    /// Sets the values in a section. Lines that have them stay, and lines with other values are replaced.
+    /// Sets the option's values in a section. Lines with a wanted value stay. With `is_exclusive`,
+    /// lines with other values are replaced or removed.
     fn set_values(&self, option: &str, lines: &mut Vec<String>) -> Option<&'static str> {
         let mut message = None;
         let mut missing = self.values.clone();

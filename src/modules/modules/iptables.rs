@@ -146,8 +146,8 @@ impl Filter<'_> {
         let jump = arguments.text("jump").or_else(|| has_log_options.then(|| "LOG".to_owned()));
         let rule = rule_options(arguments, jump, self.program == "ip6tables");
         if rule.is_empty() {
-            // The task is about the chain. As in Ansible, a difference counts as a change, even without
-            // `chain_management`.
+            // Without a rule, the task manages the chain itself. As in Ansible, a missing or
+            // unwanted chain is reported as a change, even without `chain_management`.
             let exists = is_found(&self.command("-L").args(["-n"]), system)?;
             if exists != is_wanted && arguments.flag("chain_management") {
                 system.run_change(&self.command(if is_wanted { "-N" } else { "-X" }))?;

@@ -2,7 +2,7 @@
 
 use super::openssl_keys::PrivateKey;
 use crate::error::Result;
-use crate::system::{Attributes, FileKind, Written};
+use crate::system::{Attributes, FileKind, WriteResult};
 use crate::{Argument, Arguments, ModuleError, Outcome, System};
 use std::path::Path;
 
@@ -71,8 +71,8 @@ fn refusal(message: &str, allowed_values: &str) -> ModuleError {
     ))
 }
 
-/// Writes `new` to the file of a task. `None`: the content stays, and only the attributes are set. With
-/// `return_content`, the result has the content in the field `name`.
+/// Writes `new` to the file in the argument `path`. If `new` is `None`, only sets the attributes.
+/// With `return_content`, the result has the content in the field `name`.
 pub fn update_key_file(
     name: &str,
     new: Option<Vec<u8>>,
@@ -81,19 +81,19 @@ pub fn update_key_file(
     system: &mut System,
 ) -> Result<Outcome> {
     let path = arguments.required_path("path")?;
-    let written = match &new {
+    let write_result = match &new {
         Some(content) => {
             let backup = arguments.flag("backup");
             system.write_with_backup(&path, content, attributes, backup)?
         }
         None => {
-            Written { changed: system.set_attributes(&path, attributes)?, ..Written::default() }
+            WriteResult { changed: system.set_attributes(&path, attributes)?, ..WriteResult::default() }
         }
     };
-    let mut outcome = Outcome::new(new.is_some() || written.changed)
+    let mut outcome = Outcome::new(new.is_some() || write_result.changed)
         .with("filename", path.display().to_string())
-        .with_diff(written.diff);
-    if let Some(backup) = written.backup {
+        .with_diff(write_result.diff);
+    if let Some(backup) = write_result.backup {
         outcome = outcome.with("backup_file", backup.display().to_string());
     }
     if arguments.flag("return_content") {
@@ -103,7 +103,7 @@ pub fn update_key_file(
     Ok(outcome)
 }
 
-/// Removes the file of a task.
+/// Removes the file in the argument `path`.
 pub fn remove_key_file(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let path = arguments.required_path("path")?;
     let backup = match arguments.flag("backup") {

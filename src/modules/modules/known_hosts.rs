@@ -64,8 +64,8 @@ impl Module for KnownHosts {
         }
         let mut outcome = Outcome::new(false);
         if new != old {
-            let written = system.write(&path, new.as_bytes(), &Attributes::default())?;
-            outcome = Outcome::new(written.changed).with_diff(written.diff);
+            let write_result = system.write(&path, new.as_bytes(), &Attributes::default())?;
+            outcome = Outcome::new(write_result.changed).with_diff(write_result.diff);
         }
         Ok(outcome
             .with("name", arguments.value("name"))
@@ -93,7 +93,7 @@ fn without_outdated_keys(text: &str, host: &str, wanted: &[Entry], is_present: b
     text.split_inclusive('\n').filter(|line| !is_outdated(line)).collect()
 }
 
-/// A line of the file: `host,address type key`.
+/// A line of `known_hosts`: `host,address type key`.
 struct Entry {
     hosts: String,
     kind: String,
@@ -121,7 +121,7 @@ impl Entry {
     }
 }
 
-/// Whether a string is the hash of a host name: `|1|salt|hash`, with its HMAC-SHA1.
+/// Whether `text` is the hashed form of `host`: `|1|salt|hash`, where `hash` is an HMAC-SHA1.
 fn is_hash_of(text: &str, host: &str) -> bool {
     let parts = text.strip_prefix("|1|").and_then(|rest| rest.split_once('|'));
     let decoded = parts.map(|(salt, hash)| (STANDARD.decode(salt), STANDARD.decode(hash)));

@@ -1,7 +1,7 @@
 use super::text_file::{self, EDIT_ARGUMENTS};
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
-use crate::system::{Attributes, System, Written};
+use crate::system::{Attributes, System, WriteResult};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, Rule, expand_replacement};
 use std::path::Path;
 
@@ -72,7 +72,7 @@ fn edit_file(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let (path, old) = text_file::read(arguments, system)?;
     let search = Search::new(arguments)?;
     if arguments.value("state") == "absent" {
-        if !search.is_given() && !arguments.has("line") {
+        if !search.has_condition() && !arguments.has("line") {
             let message = "one of line, search_string, or regexp is required with state=absent";
             return Err(ModuleError::new(message));
         }
@@ -95,8 +95,8 @@ fn edit_file(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
     let mut lines: Vec<String> = text.split_inclusive('\n').map(str::to_owned).collect();
     let message = edit(&mut lines, &line, &search, arguments)?;
     let new = lines.concat();
-    let written = text_file::save(&path, old.as_deref(), &new, arguments, system)?;
-    Ok(outcome(written, message))
+    let write_result = text_file::save(&path, old.as_deref(), &new, arguments, system)?;
+    Ok(outcome(write_result, message))
 }
 
 /// The condition that finds the line.
@@ -111,7 +111,7 @@ impl Search {
         Ok(Self { pattern, text: arguments.text("search_string") })
     }
 
-    fn is_given(&self) -> bool {
+    fn has_condition(&self) -> bool {
         self.pattern.is_some() || self.text.is_some()
     }
 
@@ -165,7 +165,7 @@ fn edit(
         lines[at] = new;
         return Ok("line replaced");
     }
-    // Finds the line next to which a new one is inserted.
+    // The pattern for the line next to which the new line is inserted.
     let anchor = match (after.as_deref(), before.as_deref()) {
         (Some(text), _) if text != "EOF" && text != "BOF" => Some(Pattern::new(text)?),
         (_, Some(text)) if text != "BOF" => Some(Pattern::new(text)?),
@@ -176,7 +176,7 @@ fn edit(
         if lines[at] == new {
             return Ok("");
         }
-        // Only its line break was missing.
+        // The line exists, but its line ending is missing or different.
         lines[at] = new;
         return Ok("line replaced");
     }
@@ -219,20 +219,20 @@ fn remove_lines(
         return Ok(Outcome::new(false).with("msg", "file not present"));
     };
     let line = arguments.value("line");
-    let is_match = |existing: &&str| match search.is_given() {
+    let is_match = |existing: &&str| match search.has_condition() {
         true => search.is_match(existing),
         false => without_newline(existing) == line,
     };
     let found = old.split_inclusive('\n').filter(is_match).count();
     let new: String = old.split_inclusive('\n').filter(|existing| !is_match(existing)).collect();
     let message = if found > 0 { format!("{found} line(s) removed") } else { String::new() };
-    let written = text_file::save(path, Some(&old), &new, arguments, system)?;
-    Ok(outcome(written, &message).with("found", found))
+    let write_result = text_file::save(path, Some(&old), &new, arguments, system)?;
+    Ok(outcome(write_result, &message).with("found", found))
 }
 
 /// Builds the result. Unlike similar modules, this one always returns `backup` instead of `backup_file`.
-fn outcome(written: Written, message: &str) -> Outcome {
-    let mut outcome = text_file::outcome(written, message);
+fn outcome(write_result: WriteResult, message: &str) -> Outcome {
+    let mut outcome = text_file::outcome(write_result, message);
     let backup = outcome.fields.remove("backup_file").unwrap_or_else(|| "".into());
     outcome.with("backup", backup)
 }

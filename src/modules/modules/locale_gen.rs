@@ -51,10 +51,10 @@ impl Module for LocaleGen {
             return Ok(outcome);
         }
         let new = names.iter().fold(old, |text, name| edited(&text, &supported, name, is_wanted));
-        let written =
+        let write_result =
             system.write(Path::new(LOCALE_LIST), new.as_bytes(), &Attributes::default())?;
         system.run_change(&Command::new("locale-gen"))?;
-        Ok(Outcome { changed: true, ..outcome }.with_diff(written.diff))
+        Ok(Outcome { changed: true, ..outcome }.with_diff(write_result.diff))
     }
 }
 
@@ -76,7 +76,7 @@ fn find_locale<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     entries.find(|entry| normalized(entry) == normalized(name))
 }
 
-/// Uncomments or comments out the line for a locale. `supported`: the list from which a missing line is copied.
+/// Uncomments or comments out the line for a locale. A missing line is copied from `supported`.
 fn edited(text: &str, supported: &str, name: &str, is_wanted: bool) -> String {
     let Some(wanted) = find_locale(text, name).or_else(|| find_locale(supported, name)) else {
         return text.to_owned();
@@ -96,7 +96,7 @@ mod tests {
     use super::{edited, find_locale};
 
     #[test]
-    fn lines_of_locales_become_active_or_comments() {
+    fn locale_lines_are_uncommented_commented_out_or_added() {
         let text = "# This file lists locales\n# de_DE.UTF-8 UTF-8\nen_US.UTF-8 UTF-8\n";
         let (active, comment) = (true, false);
         let german = edited(text, "", "de_DE.utf8", active);

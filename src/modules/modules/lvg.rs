@@ -46,9 +46,9 @@ impl Module for Lvg {
         }
         let mut devices = Vec::new();
         for device in arguments.list("pvs") {
-            let real = std::fs::canonicalize(&device);
+            let resolved_path = std::fs::canonicalize(&device);
             let missing = |_| ModuleError::new(format!("Device {device} not found."));
-            devices.push(real.map_err(missing)?.display().to_string());
+            devices.push(resolved_path.map_err(missing)?.display().to_string());
         }
         let mut changed = match (&group, devices.is_empty()) {
             (None, true) => return Err(ModuleError::new("No physical volumes given.")),
@@ -97,8 +97,8 @@ fn set_devices(
     for volume in &volumes {
         let [device, group] = &volume[..] else { continue };
         // LVM prefers names such as `/dev/mapper/data`, which are links.
-        let real = std::fs::canonicalize(device);
-        let device = real.map_or_else(|_| device.clone(), |path| path.display().to_string());
+        let resolved_path = std::fs::canonicalize(device);
+        let device = resolved_path.map_or_else(|_| device.clone(), |path| path.display().to_string());
         if group == name {
             existing.insert(device);
         } else if devices.contains(&device) && !group.is_empty() {

@@ -120,12 +120,12 @@ impl Module for Lvol {
             system.run_change(&Command::new("lvchange").args([option, &target]))?;
             changed = true;
         }
-        // As in Ansible, `size` is the one before the change.
+        // As in Ansible, the result has the size before the change.
         Ok(Outcome::new(changed).with("vg", group).with("lv", name).with("size", current))
     }
 }
 
-/// `10g`, `+5g`, or `50%VG`.
+/// The argument `size`, such as `10g`, `+5g`, or `50%VG`.
 #[derive(Debug, PartialEq)]
 struct Size {
     /// `+` and `-` make the size relative to the current one.
@@ -255,14 +255,14 @@ fn resize_volume(
         "%ORIGIN" => Some(sizes.origin),
         _ => None,
     };
-    let given =
+    let amount =
         percentage_base.map_or_else(|| size.mebibytes(), |whole| whole * size.number / 100.0);
     let wanted = match size.operator {
-        Some('+') => sizes.current + given,
-        Some(_) => sizes.current - given,
+        Some('+') => sizes.current + amount,
+        Some(_) => sizes.current - amount,
         // Without an operator, a percentage of the free space is added to the volume.
-        None if size.unit == "%FREE" => sizes.current + given,
-        None => given,
+        None if size.unit == "%FREE" => sizes.current + amount,
+        None => amount,
     };
     let extent = sizes.extent.max(f64::MIN_POSITIVE);
     let wanted = match size.is_percentage() {

@@ -27,7 +27,7 @@ impl Module for Modprobe {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let (name, state) = (arguments.value("name"), arguments.value("state"));
         let loaded = std::fs::read_to_string("/proc/modules").unwrap_or_default();
-        // The kernel lists all names with `_`.
+        // The kernel lists module names with `_` instead of `-`.
         let listed_name = name.replace('-', "_");
         let is_loaded = loaded.lines().any(|line| line.split(' ').next() == Some(&listed_name))
             || is_built_in(&listed_name);
@@ -61,8 +61,9 @@ fn persist(name: &str, arguments: &Arguments, system: &mut System) -> Result<boo
     Ok(set_line(Path::new("/etc/modprobe.d"), name, &options, params, system)? || is_load_new)
 }
 
-/// Sets the values of `key`, such as `options dummy`, in the files of a folder. `None`: no line has the key. As in
-/// Ansible, lines with other values are commented out, and the new line is in the file `NAME.conf`.
+/// Sets the values of `key`, such as `options dummy`, in the `.conf` files of a folder. If `wanted`
+/// is `None`, the key must not occur. As in Ansible, old lines with the key are commented out, and
+/// the new line is appended to `NAME.conf`. Returns whether a file has changed.
 fn set_line(
     folder: &Path,
     name: &str,

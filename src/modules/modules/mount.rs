@@ -122,7 +122,7 @@ impl Mount {
                 (is_fstab_changed || is_mounted || is_removed, backup)
             }
         };
-        let given = |name: &str| arguments.text(name).map(|value| (name.to_owned(), value.into()));
+        let result_field = |name: &str| arguments.text(name).map(|value| (name.to_owned(), value.into()));
         let mut outcome = Outcome::new(changed)
             .with("name", mount_point)
             .with("opts", entry.options)
@@ -131,7 +131,7 @@ impl Mount {
             .with("fstab", arguments.value("fstab"))
             .with("boot", if arguments.flag("boot") { "yes" } else { "no" })
             .with("backup_file", backup.unwrap_or_default());
-        outcome.fields.extend(["src", "fstype"].into_iter().filter_map(given));
+        outcome.fields.extend(["src", "fstype"].into_iter().filter_map(result_field));
         Ok(outcome)
     }
 }
@@ -208,7 +208,7 @@ struct Fstab {
 }
 
 impl Fstab {
-    /// A call of `mount` that reads this table.
+    /// A `mount` command that reads this fstab file.
     fn mount_command(&self) -> Command {
         let is_default_path = self.path == Path::new("/etc/fstab");
         let option = (!is_default_path).then(|| ["-T".to_owned(), self.path.display().to_string()]);
@@ -238,9 +238,9 @@ impl Fstab {
             return Ok((false, None));
         }
         let plain = Attributes::default();
-        let written =
+        let write_result =
             system.write_with_backup(&self.path, text.as_bytes(), &plain, self.keeps_backup)?;
-        Ok((written.changed, written.backup.map(|path| path.display().to_string())))
+        Ok((write_result.changed, write_result.backup.map(|path| path.display().to_string())))
     }
 }
 
@@ -293,16 +293,16 @@ fn add_and_mount(
     let is_folder_new =
         system.make_folders(Path::new(&entry.mount_point), &Attributes::default())?;
     let is_mounted = mounted_source(&entry.mount_point).is_some();
-    let done = match is_mounted {
+    let mount_result = match is_mounted {
         false => system.run_change(&fstab.mount_command().args([&entry.mount_point])).map(drop),
         true if is_fstab_changed => fstab.apply(&entry.mount_point, system),
         true => Ok(()),
     };
-    if let (Err(_), Some(old)) = (&done, old) {
-        // A file system that cannot be mounted would stop the next boot.
+    if let (Err(_), Some(old)) = (&mount_result, old) {
+        // Restore the old fstab, since an entry that cannot be mounted would stop the next boot.
         system.write(&fstab.path, &old, &Attributes::default())?;
     }
-    done?;
+    mount_result?;
     Ok((is_fstab_changed || is_folder_new || !is_mounted, backup))
 }
 

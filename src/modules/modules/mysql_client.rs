@@ -19,7 +19,8 @@ pub const LOGIN_ARGUMENTS: &[Argument] = &[
     Argument::path("client_key").aliases(&["ssl_key"]),
 ];
 
-/// Without `ANSI_QUOTES` and `NO_BACKSLASH_ESCAPES`, which would change the meaning of string literals.
+/// Sets an SQL mode without `ANSI_QUOTES` and `NO_BACKSLASH_ESCAPES`, which would change the
+/// meaning of string literals.
 const SQL_MODE: &str = "SET SESSION sql_mode = 'STRICT_ALL_TABLES';\n";
 
 /// Asks for the version of the server, and whether it has the plugin `mysql_native_password`.
@@ -42,15 +43,16 @@ pub struct Client {
 impl Client {
     /// Logs in. `setup` has statements for the beginning of each connection.
     pub fn new(arguments: &Arguments, setup: &str, system: &System) -> Result<Self> {
-        let given = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
-        // Only some modules have this argument. It tries the user root without a password first.
+        let non_empty = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
+        // With `check_implicit_admin`, which only some modules have, first try to log in as root
+        // without a password.
         if arguments.flag("check_implicit_admin") {
             let options = option_file(arguments, Some("root"), Some(""));
             if let Ok(client) = Self::log_in(arguments, &options, setup, system) {
                 return Ok(client);
             }
         }
-        let (user, password) = (given("login_user"), given("login_password"));
+        let (user, password) = (non_empty("login_user"), non_empty("login_password"));
         let options = option_file(arguments, user.as_deref(), password.as_deref());
         let connected = Self::log_in(arguments, &options, setup, system);
         connected.map_err(|error| match error.to_string() {
@@ -117,7 +119,8 @@ impl Client {
         self.is_at_least((5, 7), (10, 2))
     }
 
-    /// Builds a command for a client program, with the credentials. `mariadb` and `mysql` are its alternative names.
+    /// Builds a command for a client program, with the credentials. `mariadb` and `mysql` are the
+    /// program's names in MariaDB and in MySQL.
     pub fn program(&self, mariadb: &str, mysql: &str, system: &System) -> Command {
         // New versions of MariaDB warn about the old names.
         let path = [mariadb, mysql].into_iter().find_map(|name| system.which(name));
@@ -190,7 +193,8 @@ fn option_file(arguments: &Arguments, user: Option<&str>, password: Option<&str>
         }
     }
     if is_remote && arguments.has("ca_cert") {
-        // MySQL and MariaDB name this differently, and ignore unknown options with the prefix `loose`.
+        // MySQL and MariaDB have different options to verify the server's certificate. Both ignore
+        // an unknown option if it has the prefix `loose`.
         add("loose-ssl-mode", "VERIFY_IDENTITY");
         add("loose-ssl-verify-server-cert", "1");
     }

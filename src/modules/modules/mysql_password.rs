@@ -28,8 +28,8 @@ enum Secret {
 impl Authentication {
     /// `None` if the task sets no password and no plugin.
     pub fn new(arguments: &Arguments, client: &Client) -> Result<Option<Self>> {
-        let given = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
-        let (plugin, secret) = match (given("password"), given("plugin")) {
+        let non_empty = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
+        let (plugin, secret) = match (non_empty("password"), non_empty("plugin")) {
             (Some(hash), _) if arguments.flag("encrypted") => {
                 let digits = hash.strip_prefix('*').unwrap_or_default();
                 if digits.len() != 40 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
@@ -45,13 +45,13 @@ impl Authentication {
             }
             (Some(password), _) => (SHA2.to_owned(), Secret::Text(password)),
             (None, Some(plugin)) => {
-                let hash = given("plugin_hash_string").map(Secret::Hash);
-                let text = given("plugin_auth_string").map(Secret::Text);
+                let hash = non_empty("plugin_hash_string").map(Secret::Hash);
+                let text = non_empty("plugin_auth_string").map(Secret::Text);
                 (plugin, hash.or(text).unwrap_or(Secret::None))
             }
             (None, None) => return Ok(None),
         };
-        let secret = match (secret, given("salt")) {
+        let secret = match (secret, non_empty("salt")) {
             (Secret::Text(password), Some(salt)) if plugin == SHA2 => {
                 if salt.len() != SALT_LENGTH {
                     return Err(ModuleError::new("salt must be 20 characters long"));
@@ -130,7 +130,7 @@ fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
     let (rounds, rest) = match (hash.strip_prefix("$A$"), hash.strip_prefix("$5$")) {
         (Some(rest), _) => {
             let Some((rounds, rest)) = rest.split_once('$') else { return false };
-            // The largest number that MySQL writes.
+            // 0xfff is the largest number that MySQL writes.
             let thousands = u64::from_str_radix(rounds, 16).unwrap_or_default().min(0xfff);
             (thousands * 1000, rest)
         }
@@ -145,7 +145,7 @@ fn is_sha2_hash_of(hash: &str, password: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Written by Ansible's module and by MariaDB.
+    /// The expected hashes were created by Ansible's module and by MariaDB.
     #[test]
     fn passwords_match_their_hashes() {
         let hash = "$A$005$1234567890abcdefghij8Z8CDaiw/qWJLMvhgdMrOmBUOSfR29zbEm4P2JHDqR6";

@@ -98,7 +98,7 @@ fn parse_list(text: &str) -> BTreeSet<String> {
         let name = match name.trim().to_uppercase() {
             name if name == "ALL PRIVILEGES" => "ALL".to_owned(),
             name if name == "GRANT OPTION" => "GRANT".to_owned(),
-            // MariaDB shows this name, and accepts both.
+            // MariaDB shows `REPLICATION CLIENT` as `BINLOG MONITOR`, and accepts both names.
             name if name == "BINLOG MONITOR" => "REPLICATION CLIENT".to_owned(),
             name => name,
         };
@@ -151,7 +151,7 @@ pub fn collapse_to_all(privileges: &mut Privileges, known: &[Vec<String>]) {
             _ => BTreeSet::new(),
         };
         let mut all: BTreeSet<String> = known.iter().flat_map(names).collect();
-        // `ALL` does not include these.
+        // `ALL` includes neither `GRANT` nor `PROXY`.
         all.retain(|name| name != "GRANT" && name != "PROXY");
         if !all.is_empty() && all.is_subset(has) {
             has.retain(|name| name == "GRANT");
@@ -199,7 +199,7 @@ pub fn privilege_changes(
             PrivilegeMode::Replace => {
                 grant = wants.difference(has).map(String::as_str).collect();
                 revoke = has.difference(wants).map(String::as_str).collect();
-                // `ALL` includes all others.
+                // `ALL` includes all other privileges except `GRANT`.
                 revoke.retain(|name| *name == "GRANT" || !wants.contains("ALL"));
                 // As in Ansible, root keeps the privileges that the task does not name.
                 if is_root && !wanted.contains_key(object) {
@@ -224,7 +224,8 @@ pub fn privilege_changes(
         }
         if !revoke.is_empty() {
             revocations.push(format!("REVOKE {} ON {object} FROM {account}", list(&revoke)));
-            // Grants them again, since the `REVOKE` may cover them, through `ALL` or a synonym.
+            // Repeat the `GRANT`, since the `REVOKE` may have removed the new privileges too,
+            // through `ALL` or a synonym.
             revocations.extend(grant);
         }
     }
@@ -286,7 +287,8 @@ mod tests {
         assert_eq!(statements(other, PrivilegeMode::Replace), expected);
     }
 
-    /// The server refuses a mistake in the first statement. The last one restores what the second one has revoked.
+    /// The first `GRANT` fails on an invalid privilege before anything is revoked. The second
+    /// `GRANT` restores the wanted privileges that the `REVOKE` has removed.
     #[test]
     fn privileges_are_granted_before_others_are_revoked() {
         let has = ["GRANT ALL PRIVILEGES ON `shop`.* TO `bob`@`%`"];
@@ -314,15 +316,15 @@ mod tests {
     }
 
     #[test]
-    fn a_privilege_that_mariadb_has_renamed_is_the_same() {
+    fn binlog_monitor_equals_replication_client() {
         let has = parse_grants(["GRANT PROCESS, BINLOG MONITOR ON *.* TO `bob`@`%`"]);
         let wanted = parse_privileges(&json!("*.*:REPLICATION CLIENT,PROCESS")).unwrap();
         assert_eq!(has, wanted);
     }
 
-    /// The output has the format of MySQL 8, with fewer privileges.
+    /// `known` has the format of `SHOW PRIVILEGES` in MySQL 8, but fewer rows.
     #[test]
-    fn a_complete_list_of_privileges_is_all() {
+    fn complete_list_of_privileges_counts_as_all() {
         let known = [
             [
                 "Alter routine",

@@ -98,20 +98,20 @@ impl Module for MysqlUser {
         }
         let is_updated = arguments.value("update_password") == "always";
         let authentication = authentication.filter(|_| is_updated);
-        let (mut statements, mut done) = (Vec::new(), Vec::new());
+        let (mut statements, mut change_messages) = (Vec::new(), Vec::new());
         for host in &hosts {
             let account = Account { user: &user, host, client: &client };
-            done.extend(account.update_privileges(&wanted, system)?);
+            change_messages.extend(account.update_privileges(&wanted, system)?);
             let changes = account.changes(authentication.as_ref(), &wanted, system)?;
             let (new, messages): (Vec<String>, Vec<&str>) = changes.into_iter().unzip();
             statements.extend(new);
-            done.extend(messages);
+            change_messages.extend(messages);
         }
         // These statements run last and in one connection: they may change the account with which the task logs in.
         client.run_change(&statements, system)?;
-        let changed = !done.is_empty();
-        let has_new_password = done.contains(&PASSWORD_UPDATED);
-        let message = done.pop().unwrap_or("User unchanged");
+        let changed = !change_messages.is_empty();
+        let has_new_password = change_messages.contains(&PASSWORD_UPDATED);
+        let message = change_messages.pop().unwrap_or("User unchanged");
         let outcome = outcome.with("msg", message).with("password_changed", has_new_password);
         Ok(Outcome { changed, ..outcome })
     }
@@ -152,7 +152,8 @@ fn existing_authentication(
     Ok(Some(Authentication::of_account(plugin, hash)))
 }
 
-/// The hash of the password in `mysql.user`. MariaDB and old versions of MySQL have two columns for it.
+/// The SQL expression for the password hash in `mysql.user`. MariaDB and old versions of MySQL have
+/// two columns for the hash.
 fn hash_column(client: &Client) -> &'static str {
     match client.is_mariadb || !client.has_alter_user() {
         true => "COALESCE(NULLIF(Password, ''), authentication_string, '')",
@@ -164,7 +165,7 @@ fn hash_column(client: &Client) -> &'static str {
 struct WantedAccount {
     privileges: Option<Privileges>,
     mode: PrivilegeMode,
-    /// The TLS requirements. As in Ansible, a task without `tls_requires` removes those of the account.
+    /// The TLS requirements. As in Ansible, a task without `tls_requires` removes existing ones.
     tls: Property,
     limits: Option<Property>,
     is_locked: Option<bool>,

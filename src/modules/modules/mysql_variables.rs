@@ -74,7 +74,7 @@ fn is_number(text: &str) -> bool {
     text.ends_with(|last: char| last.is_ascii_digit()) && text.parse::<f64>().is_ok()
 }
 
-/// Whether two values are the same text or number: `1` and `1.0` are.
+/// Whether two values are the same text or the same number, such as `1` and `1.0`.
 fn is_same_value(one: &str, other: &str) -> bool {
     // Floating-point numbers cannot represent all 64-bit integers exactly.
     let integer = |text: &str| text.trim().parse::<i128>().ok();

@@ -3,7 +3,7 @@ use super::openssl_keys::write_for_program;
 use super::user_files::with_passphrase;
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
-use crate::system::{Attributes, Mode, Written, private_folder};
+use crate::system::{Attributes, Mode, WriteResult, private_folder};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Output, System};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -57,15 +57,15 @@ impl Module for OpensshKeypair {
 }
 
 /// Validates the key size in bits, or returns the default for the key type.
-fn size(kind: &str, given: Option<i64>) -> Result<i64> {
+fn size(kind: &str, requested_size: Option<i64>) -> Result<i64> {
     let (default_size, allowed) = match kind {
         "rsa" => (4096, "at least 1024"),
         "dsa" => (1024, "1024"),
         "ecdsa" => (256, "256, 384 or 521"),
-        // These keys ignore the argument.
+        // Ed25519 keys have a fixed size, so the argument is ignored.
         _ => return Ok(256),
     };
-    let size = given.unwrap_or(default_size);
+    let size = requested_size.unwrap_or(default_size);
     let is_allowed = match kind {
         "rsa" => size >= 1024,
         "dsa" => size == 1024,
@@ -122,15 +122,15 @@ fn save_public_key(
     let wanted = arguments.text("comment");
     let attributes = arguments.attributes()?;
     let has_comment = wanted.as_deref().is_none_or(|wanted| wanted == found_comment);
-    let (comment, written) = if found_key == key && has_comment {
+    let (comment, write_result) = if found_key == key && has_comment {
         let changed = system.set_attributes(path, &attributes)?;
-        (found_comment.to_owned(), Written { changed, ..Written::default() })
+        (found_comment.to_owned(), WriteResult { changed, ..WriteResult::default() })
     } else {
         let comment = wanted.unwrap_or_default();
         let line = format!("{}\n", format!("{key} {comment}").trim_end());
         (comment, system.write(path, line.as_bytes(), &attributes)?)
     };
-    let outcome = Outcome::new(written.changed).with_diff(written.diff);
+    let outcome = Outcome::new(write_result.changed).with_diff(write_result.diff);
     Ok(outcome.with("public_key", key).with("comment", comment))
 }
 

@@ -34,8 +34,8 @@ impl Module for OpensslDhParam {
         let new = if is_up_to_date {
             None
         } else {
-            // Uses `change` for its longer timeout, since large parameters take many minutes. It does nothing in check
-            // mode.
+            // Uses `run_change` for its longer timeout, since generating large parameters takes
+            // many minutes. `run_change` does nothing in check mode.
             let command = Command::new("openssl").args(["dhparam", &size.to_string()]);
             let output =
                 system.run_change(&command).map_err(|error| error.with_package("openssl"))?;

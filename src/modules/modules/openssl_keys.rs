@@ -126,7 +126,8 @@ impl PrivateKey {
         Ok(public_key.map(|public_key| Self { pem, passphrase, public_key }))
     }
 
-    /// The key in PEM, with `options` of `openssl pkey` for the format. A passphrase needs a cipher among them.
+    /// Converts the key to PEM. `options` are options of `openssl pkey` that select the format. To
+    /// encrypt the key with `passphrase`, they must include a cipher.
     pub fn convert(&self, options: &[&str], passphrase: &str, system: &System) -> Result<Vec<u8>> {
         let command = Command::new("openssl")
             .args(["pkey", "-passin", &format!("env:{PASSPHRASE_VARIABLE}")])
@@ -138,7 +139,8 @@ impl PrivateKey {
         openssl_output(&command, system)
     }
 
-    /// Adds the signature to the signed part of a certificate or request. `digest` is one of [`DIGESTS`].
+    /// Signs `body`, the to-be-signed part of a certificate or request, and returns the complete
+    /// certificate or request in DER. `digest` is one of [`DIGESTS`].
     pub fn sign(&self, body: &[u8], digest: &str, system: &System) -> Result<Vec<u8>> {
         let algorithm = self.signature_algorithm(digest)?;
         let folder = private_folder()?;
@@ -227,7 +229,7 @@ impl PublicKey {
                 let curve = CURVES.iter().find(|(known, _, _)| *known == oid);
                 let (curve, size) =
                     curve.map_or((oid.as_str(), 0), |(_, name, size)| (*name, *size));
-                // The first byte is the format.
+                // The first byte is the format of the point.
                 let point = bits.get(1..).unwrap_or_default();
                 let (x, y) = point.split_at(point.len() / 2);
                 json!({

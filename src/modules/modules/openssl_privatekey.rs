@@ -124,7 +124,7 @@ impl WantedKey {
         }
     }
 
-    /// Writes the key, unless the file has one that the task keeps.
+    /// Generates or converts the key, unless the existing file is to be kept.
     fn save(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let found = system.read(&arguments.required_path("path")?)?;
         let read = |pem| PrivateKey::read(pem, self.passphrase.clone(), system);

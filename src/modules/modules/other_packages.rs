@@ -44,37 +44,38 @@ impl PackageManager<'_> {
     }
 
     fn apply(&self, arguments: &Arguments, system: &System) -> Result<Outcome> {
-        let mut given = arguments.list("name");
-        given.retain(|name| !name.is_empty());
+        let mut task_names = arguments.list("name");
+        task_names.retain(|name| !name.is_empty());
         let state = arguments.value("state");
-        let refreshed = match arguments.flag("update_cache") {
+        let refresh_output = match arguments.flag("update_cache") {
             true => Some(system.run_change(&self.command(self.refresh))?),
             false => None,
         };
         // To install or remove `*` would mean all packages.
-        let names: Vec<String> = given.iter().filter(|name| *name != "*").cloned().collect();
-        let has_wildcard = names.len() < given.len();
+        let names: Vec<String> = task_names.iter().filter(|name| *name != "*").cloned().collect();
+        let has_wildcard = names.len() < task_names.len();
         let upgrades_all = arguments.flag("upgrade") || (has_wildcard && state == "latest");
         if !upgrades_all {
-            return self.change_packages(&names, &state, refreshed, system);
+            return self.change_packages(&names, &state, refresh_output, system);
         }
         let text = system.run_change(&self.command(self.upgrade))?.text();
         let changed = system.check || !self.is_unchanged(&text);
         if names.is_empty() {
-            return Ok(Outcome::new(changed).with("stdout", text).with("packages", given));
+            return Ok(Outcome::new(changed).with("stdout", text).with("packages", task_names));
         }
-        let mut outcome = self.change_packages(&names, &state, refreshed, system)?;
+        let mut outcome = self.change_packages(&names, &state, refresh_output, system)?;
         outcome.changed |= changed;
         let rest = outcome.fields.get("stdout").map(text_of).unwrap_or_default();
         Ok(outcome.with("stdout", text + &rest))
     }
 
-    /// Installs, updates or removes packages. `refreshed`: the output of an update of the package lists.
+    /// Installs, updates or removes packages. `refresh_output` is the output of the update of the
+    /// package lists, if the task has updated them.
     fn change_packages(
         &self,
         names: &[String],
         state: &str,
-        refreshed: Option<Output>,
+        refresh_output: Option<Output>,
         system: &System,
     ) -> Result<Outcome> {
         let is_removal = matches!(state, "absent" | "removed");
@@ -100,11 +101,11 @@ impl PackageManager<'_> {
                 (_, true) => "package(s) already removed",
                 _ => "package(s) already installed",
             };
-            let changed = refreshed.is_some() && names.is_empty();
-            let refreshed = refreshed.unwrap_or_default();
+            let changed = refresh_output.is_some() && names.is_empty();
+            let refresh_output = refresh_output.unwrap_or_default();
             let outcome = Outcome::new(changed).with("msg", message);
-            let outcome = outcome.with("stdout", refreshed.text());
-            return Ok(outcome.with("stderr", refreshed.error_text()));
+            let outcome = outcome.with("stdout", refresh_output.text());
+            return Ok(outcome.with("stderr", refresh_output.error_text()));
         }
         let verb = match (is_removal, state) {
             (true, _) => self.remove,
@@ -114,9 +115,9 @@ impl PackageManager<'_> {
         let output = system.run_change(&self.command(&[verb, &names_to_change].concat()))?;
         let text = output.text();
         let changed = system.check || is_change_certain || !self.is_unchanged(&text);
-        let done = if is_removal { "removed" } else { "installed" };
+        let action = if is_removal { "removed" } else { "installed" };
         Ok(Outcome::new(changed)
-            .with("msg", format!("{done} {} package(s)", names_to_change.join(" ")))
+            .with("msg", format!("{action} {} package(s)", names_to_change.join(" ")))
             .with("packages", names_to_change)
             .with("stdout", text)
             .with("stderr", output.error_text()))

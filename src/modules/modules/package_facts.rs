@@ -133,8 +133,8 @@ impl Module for ServiceFacts {
             system.query(&Command::new(program).args(args)).map(|output| output.text())
         };
         let mut services = Map::new();
-        // `state`: `running`, `stopped`, or `inactive` if systemd has not loaded the unit; `status`: whether the
-        // service starts at boot, such as `enabled`.
+        // `state` is `running`, `stopped`, or `inactive` if systemd has not loaded the unit.
+        // `status`, such as `enabled`, says whether the service starts at boot.
         let mut add = |name: &str, state: &str, status: &str, source: &str| {
             let service =
                 json!({ "name": name, "state": state, "status": status, "source": source });

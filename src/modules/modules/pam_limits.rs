@@ -97,13 +97,13 @@ impl Module for PamLimits {
         }
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
         let backup = arguments.flag("backup");
-        let written =
+        let write_result =
             system.write_with_backup(&path, new.as_bytes(), &Attributes::default(), backup)?;
-        let outcome = match written.backup {
+        let outcome = match write_result.backup {
             Some(backup) => outcome.with("backup_file", backup.display().to_string()),
             None => outcome,
         };
-        Ok(Outcome { changed: written.changed, ..outcome }.with_diff(written.diff))
+        Ok(Outcome { changed: write_result.changed, ..outcome }.with_diff(write_result.diff))
     }
 }
 

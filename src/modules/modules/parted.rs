@@ -62,7 +62,7 @@ impl Module for Parted {
             "present" => {
                 script = partition_commands(&table, number, arguments);
                 disk.run_change(&script, arguments, system)?;
-                // A new partition has neither a name nor flags.
+                // Read the table again, since a new partition has neither a name nor flags.
                 if !script.is_empty() && !system.check {
                     table = disk.read(system)?;
                 }
@@ -166,11 +166,11 @@ impl Disk {
         let output = system.query(&Command::new("parted").args(print))?;
         let (text, errors) = (output.text(), output.error_text());
         let is_blank = [&text, &errors].iter().any(|text| text.contains("unrecognised disk label"));
-        // After any other error, `mklabel` could replace an existing table.
+        // Any other error must fail the task. Otherwise, `mklabel` could replace an existing table.
         if let Some(table) = parse(&text, &self.unit).filter(|_| output.is_success() || is_blank) {
             return Ok(table);
         }
-        // Old versions do not describe a disk without a table.
+        // Old versions of parted do not describe a disk without a partition table.
         if is_blank {
             let disk = json!({ "dev": self.device, "table": "unknown" });
             return Ok(PartitionTable { disk, partitions: Vec::new() });

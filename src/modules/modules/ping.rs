@@ -16,7 +16,7 @@ impl Module for Ping {
 
     fn run(&self, arguments: &Arguments, _system: &mut System) -> Result<Outcome> {
         match arguments.value("data") {
-            // As in Ansible, so that playbooks can test how they handle a failure.
+            // As in Ansible, `data: crash` fails, so that playbooks can test their error handling.
             data if data == "crash" => Err(ModuleError::new("boom")),
             data => Ok(Outcome::new(false).with("ping", data)),
         }

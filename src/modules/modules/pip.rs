@@ -101,7 +101,7 @@ impl Module for Pip {
             // Versions before 23.0.1 refuse the option `--break-system-packages`, but ignore the variable.
             command = command.env("PIP_BREAK_SYSTEM_PACKAGES", "1");
         }
-        // The result has null for a task with a requirement file.
+        // For a task with a requirements file, `name` in the result is null.
         let result_names = arguments.has("name").then(|| names.clone());
         if system.check {
             // Only pip can compare versions and requirement files. Check mode assumes that they change something.
@@ -149,7 +149,7 @@ fn with_version(name: &str, version: &str) -> String {
     format!("{name}{}{version}", if has_operator { "" } else { "==" })
 }
 
-/// Whether a package is installed. One with a version, or from a URL, counts as missing.
+/// Whether a package is installed. A name with a version, or a URL, always counts as missing.
 fn is_installed(pip: &str, name: &str, system: &System) -> Result<bool> {
     let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
     Ok(is_plain && system.query(&Command::new(pip).args(["show", name]))?.is_success())
@@ -179,8 +179,8 @@ mod tests {
 
     #[test]
     fn versions_and_extras_belong_to_their_package() {
-        let given = ["flask>1", "<3", "celery[redis", "sqs]", "requests"].map(str::to_owned);
+        let parts = ["flask>1", "<3", "celery[redis", "sqs]", "requests"].map(str::to_owned);
         let expected = ["flask>1,<3", "celery[redis,sqs]", "requests"];
-        assert_eq!(packages(given.to_vec()), expected);
+        assert_eq!(packages(parts.to_vec()), expected);
     }
 }

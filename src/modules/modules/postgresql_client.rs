@@ -44,16 +44,16 @@ pub struct Client {
 impl Client {
     /// `database` defaults to the name of the login user.
     pub fn new(arguments: &Arguments, database: Option<&str>, system: &System) -> Result<Self> {
-        let given = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
+        let non_empty = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
         let path = |name: &str| arguments.path(name).map(|path| path.display().to_string());
-        let host = given("login_host");
-        let socket = given("login_unix_socket")
+        let host = non_empty("login_host");
+        let socket = non_empty("login_unix_socket")
             .filter(|_| host.as_deref().is_none_or(|host| host == "localhost"));
         let has_user = system.environment.iter().any(|(name, _)| name == "PGUSER");
-        let user = given("login_user").or_else(|| (!has_user).then(|| "postgres".to_owned()));
+        let user = non_empty("login_user").or_else(|| (!has_user).then(|| "postgres".to_owned()));
         let mut folder = None;
         let mut password_file = None;
-        if let Some(password) = given("login_password") {
+        if let Some(password) = non_empty("login_password") {
             let private = private_folder()?;
             let path = private.path().join("password");
             let password = password.replace('\\', "\\\\").replace(':', "\\:");
@@ -64,11 +64,11 @@ impl Client {
         }
         let variables = [
             ("PGHOST", socket.or(host)),
-            ("PGPORT", given("login_port")),
+            ("PGPORT", non_empty("login_port")),
             ("PGUSER", user),
             ("PGDATABASE", database.map(str::to_owned)),
             ("PGPASSFILE", password_file),
-            ("PGSSLMODE", given("ssl_mode")),
+            ("PGSSLMODE", non_empty("ssl_mode")),
             ("PGSSLROOTCERT", path("ca_cert")),
             ("PGSSLCERT", path("ssl_cert")),
             ("PGSSLKEY", path("ssl_key")),
@@ -77,7 +77,7 @@ impl Client {
             .into_iter()
             .filter_map(|(name, value)| Some((name.to_owned(), value?)))
             .collect();
-        let role = given("session_role");
+        let role = non_empty("session_role");
         let setup = role.map(|role| format!("SET ROLE {};\n", identifier(&role)));
         Ok(Self { environment, _folder: folder, setup: setup.unwrap_or_default() })
     }

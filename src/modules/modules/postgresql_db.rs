@@ -117,19 +117,19 @@ fn creation_statements(name: &str, arguments: &Arguments) -> Result<Vec<String>>
     Ok([statement].into_iter().chain(comment).collect())
 }
 
-/// The statements that change an existing database. `current`: its values in [`COLUMNS`], followed by the canonical
-/// name of the requested encoding.
+/// The statements that change an existing database. `current` has its values for
+/// [`COLUMNS`], followed by the canonical name of the requested encoding.
 fn change_statements(name: &str, current: &[String], arguments: &Arguments) -> Result<Vec<String>> {
     let [owner, limit, tablespace, comment, encoding, collation, character_type, wanted_encoding] =
         current
     else {
         return Err(ModuleError::new("PostgreSQL has returned an unexpected number of columns"));
     };
-    let given = |argument: &str| Some(arguments.value(argument)).filter(|text| !text.is_empty());
+    let non_empty = |argument: &str| Some(arguments.value(argument)).filter(|text| !text.is_empty());
     for (argument, wanted, current) in [
-        ("encoding", given("encoding").map(|_| wanted_encoding.clone()), encoding),
-        ("lc_collate", given("lc_collate"), collation),
-        ("lc_ctype", given("lc_ctype"), character_type),
+        ("encoding", non_empty("encoding").map(|_| wanted_encoding.clone()), encoding),
+        ("lc_collate", non_empty("lc_collate"), collation),
+        ("lc_ctype", non_empty("lc_ctype"), character_type),
     ] {
         if wanted.is_some_and(|wanted| wanted != *current) {
             return Err(ModuleError::new(format!(
@@ -139,13 +139,13 @@ fn change_statements(name: &str, current: &[String], arguments: &Arguments) -> R
     }
     let mut statements = Vec::new();
     let alter = format!("ALTER DATABASE {}", identifier(name));
-    if let Some(new) = given("owner").filter(|new| new != owner) {
+    if let Some(new) = non_empty("owner").filter(|new| new != owner) {
         statements.push(format!("{alter} OWNER TO {}", identifier(&new)));
     }
     if let Some(new) = connection_limit(arguments)?.filter(|new| new.to_string() != *limit) {
         statements.push(format!("{alter} CONNECTION LIMIT {new}"));
     }
-    if let Some(new) = given("tablespace").filter(|new| new != tablespace) {
+    if let Some(new) = non_empty("tablespace").filter(|new| new != tablespace) {
         statements.push(format!("{alter} SET TABLESPACE {}", identifier(&new)));
     }
     if let Some(new) = arguments.text("comment").filter(|new| new != comment) {

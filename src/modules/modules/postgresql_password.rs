@@ -10,7 +10,7 @@ use ring::{hmac, pbkdf2};
 use std::num::NonZeroU32;
 
 const SCRAM: &str = "SCRAM-SHA-256$";
-/// The default of PostgreSQL.
+/// PostgreSQL's default number of SCRAM iterations.
 const ROUNDS: u32 = 4096;
 
 /// Whether a role has this password, which can be a hash. `method` is the server's setting `password_encryption`: with
@@ -26,7 +26,8 @@ pub fn is_stored(password: &str, stored: &str, role: &str, method: &str) -> bool
         || (method != "scram-sha-256" && stored == md5_hash(password, role))
 }
 
-/// The hash to store, so that the password does not appear in the log of the server. A hash stays as it is.
+/// Hashes a password, so that it does not appear in the server's log. A password that is a hash
+/// already is returned unchanged.
 pub fn hashed(password: &str, role: &str, method: &str) -> Result<String> {
     let is_md5 = password.starts_with("md5") && password.len() == 35;
     // Non-ASCII passwords are sent unhashed, since the server must normalize them (SASLprep) first.
@@ -46,7 +47,7 @@ fn md5_hash(password: &str, role: &str) -> String {
     format!("md5{}", md5_hex(format!("{password}{role}").as_bytes()))
 }
 
-/// As in RFC 5803.
+/// The SCRAM-SHA-256 hash of a password, in the format of RFC 5803.
 fn scram_hash(password: &str, salt: &[u8], rounds: u32) -> String {
     let (mut salted, password) = ([0; 32], password.as_bytes());
     let count = NonZeroU32::new(rounds).unwrap_or(NonZeroU32::MIN);

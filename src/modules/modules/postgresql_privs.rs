@@ -130,20 +130,20 @@ struct Grant {
 impl Grant {
     fn new(arguments: &Arguments) -> Result<Self> {
         let kind = arguments.value("type");
-        let given = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
-        let (objects, privileges) = (given("objs"), given("privs"));
+        let non_empty = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
+        let (objects, privileges) = (non_empty("objs"), non_empty("privs"));
         let has_schema = matches!(
             kind.as_str(),
             "default_privs" | "function" | "procedure" | "sequence" | "table" | "type"
         );
-        let schema = match given("schema") {
+        let schema = match non_empty("schema") {
             Some(_) if !has_schema => {
                 let message = format!("Argument \"schema\" is not allowed for type \"{kind}\".");
                 return Err(ModuleError::new(message));
             }
             // Ansible's placeholder for no schema.
             Some(schema) if schema == "not-specified" => None,
-            // Default privileges for new schemas.
+            // Default privileges for new schemas do not belong to a schema.
             _ if objects.as_deref().is_some_and(|name| name.eq_ignore_ascii_case("schemas")) => {
                 None
             }
@@ -169,7 +169,7 @@ impl Grant {
         }
         Ok(Self {
             objects: parse_objects(&kind, &objects, schema.as_deref())?,
-            // `ALTER_SYSTEM`
+            // Tasks write `ALTER SYSTEM` as `ALTER_SYSTEM`.
             privileges: privileges.join(", ").replace('_', " "),
             kind,
             schema,
@@ -283,18 +283,18 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn statements(mut given: Value) -> Vec<String> {
-        given["login_db"] = json!("shop");
-        given["roles"] = json!("amy,public");
-        let given = given.as_object().cloned().unwrap();
-        let arguments = Arguments::new(&PostgresqlPrivs, given, "/").unwrap();
+    fn statements(mut raw_arguments: Value) -> Vec<String> {
+        raw_arguments["login_db"] = json!("shop");
+        raw_arguments["roles"] = json!("amy,public");
+        let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+        let arguments = Arguments::new(&PostgresqlPrivs, raw_arguments, "/").unwrap();
         let grant = Grant::new(&arguments).unwrap();
         grant.statements("\"amy\", PUBLIC", &arguments)
     }
 
     #[test]
     fn statements_name_the_objects_of_each_type() {
-        for (given, expected) in [
+        for (raw_arguments, expected) in [
             (
                 json!({ "objs": "a,b\"c", "privs": "select,INSERT", "grant_option": false }),
                 vec![
@@ -330,7 +330,7 @@ mod tests {
                 ],
             ),
         ] {
-            assert_eq!(statements(given.clone()), expected, "{given}");
+            assert_eq!(statements(raw_arguments.clone()), expected, "{raw_arguments}");
         }
     }
 }

@@ -32,8 +32,8 @@ impl Module for Replace {
             let message = format!("Path {} does not exist !", arguments.value("path"));
             return Err(ModuleError::new(message).with("rc", 257));
         };
-        let given = |name: &str| arguments.text(name).filter(|pattern| !pattern.is_empty());
-        let range = match (given("after"), given("before")) {
+        let non_empty = |name: &str| arguments.text(name).filter(|pattern| !pattern.is_empty());
+        let range = match (non_empty("after"), non_empty("before")) {
             (None, None) => 0..old.len(),
             (after, before) => {
                 // With both arguments, the section between their matches is the shortest one; with one, the longest.
@@ -61,7 +61,7 @@ impl Module for Replace {
         let is_edited = count > 0 && replaced != section;
         let new = format!("{}{replaced}{}", &old[..range.start], &old[range.end..]);
         let message = if is_edited { format!("{count} replacements made") } else { String::new() };
-        let written = text_file::save(&path, Some(&old), &new, arguments, system)?;
-        Ok(text_file::outcome(written, &message).with("rc", 0))
+        let write_result = text_file::save(&path, Some(&old), &new, arguments, system)?;
+        Ok(text_file::outcome(write_result, &message).with("rc", 0))
     }
 }

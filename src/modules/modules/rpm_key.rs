@@ -25,8 +25,8 @@ impl Module for RpmKey {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let given = arguments.value("key");
-        let digits = given.trim_start_matches("0x");
+        let key_argument = arguments.value("key");
+        let digits = key_argument.trim_start_matches("0x");
         let is_id = digits.len() >= 8 && digits.chars().all(|c| c.is_ascii_hexdigit());
         let is_wanted = arguments.value("state") == "present";
         let mut content = None;
@@ -34,14 +34,14 @@ impl Module for RpmKey {
         let found = match is_id {
             true => vec![digits.to_uppercase()],
             false => {
-                let key = load_key(&given, arguments, system)?;
+                let key = load_key(&key_argument, arguments, system)?;
                 let found = fingerprints(&key);
                 content = Some(key);
                 found
             }
         };
         let Some(first) = found.first() else {
-            return Err(ModuleError::new(format!("Not a valid key {given}")));
+            return Err(ModuleError::new(format!("Not a valid key {key_argument}")));
         };
         let plain = |text: &String| text.replace(' ', "").to_uppercase();
         let expected: Vec<String> = arguments.list("fingerprint").iter().map(plain).collect();
@@ -54,8 +54,8 @@ impl Module for RpmKey {
         }
         // rpm lists keys as packages that are named after the last digits of their ids.
         let id = first[first.len().saturating_sub(8)..].to_lowercase();
-        let listed = system.query(&Command::new("rpm").args(["-q", "gpg-pubkey"]))?.text();
-        let exists = listed.lines().any(|line| line.starts_with(&format!("gpg-pubkey-{id}-")));
+        let installed_keys = system.query(&Command::new("rpm").args(["-q", "gpg-pubkey"]))?.text();
+        let exists = installed_keys.lines().any(|line| line.starts_with(&format!("gpg-pubkey-{id}-")));
         if exists == is_wanted {
             return Ok(Outcome::new(false));
         }

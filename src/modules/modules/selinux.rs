@@ -60,8 +60,8 @@ impl Module for Selinux {
                 let mode = if state == "enforcing" { "1" } else { "0" };
                 if state != "disabled" || current == "enforcing" {
                     system.run_change(&Command::new("setenforce").args([mode]))?;
-                    let shown = if state == "enforcing" { "enforcing" } else { "permissive" };
-                    messages.push(format!("SELinux state changed from '{current}' to '{shown}'"));
+                    let new_mode = if state == "enforcing" { "enforcing" } else { "permissive" };
+                    messages.push(format!("SELinux state changed from '{current}' to '{new_mode}'"));
                 }
             }
             needs_reboot = !system.has_selinux || state == "disabled";
@@ -77,8 +77,8 @@ impl Module for Selinux {
         }
         let new = with_setting(&old, "SELINUX", &state);
         let new = if policy.is_empty() { new } else { with_setting(&new, "SELINUXTYPE", &policy) };
-        let written = system.write(&path, new.as_bytes(), &Attributes::default())?;
-        let mut changed = written.changed || !messages.is_empty();
+        let write_result = system.write(&path, new.as_bytes(), &Attributes::default())?;
+        let mut changed = write_result.changed || !messages.is_empty();
         if arguments.flag("update_kernel_param") {
             changed |= set_kernel_parameter(state != "disabled", system)?;
         }
@@ -88,7 +88,7 @@ impl Module for Selinux {
             .with("policy", policy)
             .with("state", state)
             .with("reboot_required", needs_reboot)
-            .with_diff(written.diff))
+            .with_diff(write_result.diff))
     }
 }
 
@@ -108,9 +108,9 @@ fn with_setting(text: &str, name: &str, value: &str) -> String {
 
 /// Sets `selinux=0` or `selinux=1` on the command line of all installed kernels.
 fn set_kernel_parameter(is_on: bool, system: &System) -> Result<bool> {
-    let shown = system.query(&Command::new("grubby").args(["--info=ALL"]))?.text();
+    let kernel_info = system.query(&Command::new("grubby").args(["--info=ALL"]))?.text();
     let wanted = if is_on { "selinux=1" } else { "selinux=0" };
-    let lines = shown.lines().filter(|line| line.starts_with("args="));
+    let lines = kernel_info.lines().filter(|line| line.starts_with("args="));
     let mut lines =
         lines.map(|line| line.trim_end_matches('"').split([' ', '"']).any(|arg| arg == wanted));
     let changed = !lines.all(|is_set| is_set);
@@ -287,8 +287,8 @@ impl Module for Sefcontext {
 fn context_of(line: &str, target: &str, kind: &str) -> Option<Vec<String>> {
     let rest = line.strip_prefix(target)?;
     let rest = rest.strip_prefix(char::is_whitespace)?.trim();
-    let (_, shown) = TYPES.iter().find(|(name, _)| *name == kind)?;
-    let context = rest.strip_prefix(shown)?.trim();
+    let (_, type_name) = TYPES.iter().find(|(name, _)| *name == kind)?;
+    let context = rest.strip_prefix(type_name)?.trim();
     Some(context.splitn(4, ':').map(|part| part.trim().to_owned()).collect())
 }
 

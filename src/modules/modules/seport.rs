@@ -31,7 +31,7 @@ impl Module for Seport {
         let list = Command::new("semanage").args(["port", "-l"]);
         let listed = system.query(&list)?.text();
         let all = assigned_ports(&listed, &protocol);
-        // With `local`, the assignments of the policy itself do not count.
+        // With `local`, only local customizations (`-C`) count, not the ports of the base policy.
         let compared_list = match arguments.flag("local") {
             true => system.query(&list.args(["-C"]))?.text(),
             false => listed.clone(),

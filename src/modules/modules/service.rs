@@ -24,7 +24,7 @@ impl Module for Service {
             // Ignored: the host determines the service manager, and init scripts start daemons.
             Argument::text("use"),
             Argument::flag("daemonize"),
-            // These have an effect only on hosts with systemd.
+            // The following arguments have an effect only on hosts with systemd.
             Argument::flag("masked"),
             Argument::flag("force"),
             Argument::flag("daemon_reload").aliases(&["daemon-reload"]),
@@ -119,7 +119,7 @@ fn is_running(pattern: &str) -> bool {
     })
 }
 
-/// Sets whether a service starts at boot. `runlevel`: only on hosts with OpenRC.
+/// Sets whether a service starts at boot. `runlevel` is set only on hosts with OpenRC.
 fn set_enabled(
     name: &str,
     enabled: bool,
@@ -178,9 +178,9 @@ mod tests {
     use crate::modules::package::Package;
     use serde_json::json;
 
-    fn passed_on(from: &dyn Module, to: &dyn Module, given: serde_json::Value) -> Arguments {
-        let given = given.as_object().unwrap().clone();
-        Arguments::new(from, given, "/root").unwrap().for_module(to).unwrap()
+    fn passed_on(from: &dyn Module, to: &dyn Module, raw_arguments: serde_json::Value) -> Arguments {
+        let raw_arguments = raw_arguments.as_object().unwrap().clone();
+        Arguments::new(from, raw_arguments, "/root").unwrap().for_module(to).unwrap()
     }
 
     #[test]
@@ -204,13 +204,13 @@ mod tests {
 
     #[test]
     fn arguments_for_systemd_and_apt_are_passed_on() {
-        let given =
+        let raw_arguments =
             json!({ "name": "web", "state": "restarted", "daemon_reload": "yes", "sleep": 1 });
-        let arguments = passed_on(&Service, &Systemd, given);
+        let arguments = passed_on(&Service, &Systemd, raw_arguments);
         assert!(arguments.flag("daemon_reload"));
         assert_eq!(arguments.value("state"), "restarted");
-        let given = json!({ "name": "curl", "update_cache": true, "cache_valid_time": 3600 });
-        let arguments = passed_on(&Package, &Apt, given);
+        let raw_arguments = json!({ "name": "curl", "update_cache": true, "cache_valid_time": 3600 });
+        let arguments = passed_on(&Package, &Apt, raw_arguments);
         assert_eq!(arguments.integer("cache_valid_time"), Some(3600));
     }
 }

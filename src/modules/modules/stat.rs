@@ -37,34 +37,34 @@ impl Module for Stat {
         let Some(path) = arguments.path("path") else {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
-        let real = if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
-        let Some(file) = system.lstat(&real)? else {
+        let resolved_path = if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
+        let Some(file) = system.lstat(&resolved_path)? else {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
-        let mut stat = file_fields(&real, &file)?;
+        let mut stat = file_fields(&resolved_path, &file)?;
         stat.insert("path".into(), arguments.display_path("path").into());
         if arguments.flag("get_mime") && !file.is_predicted {
-            stat.extend(content_type(&real, system)?);
+            stat.extend(content_type(&resolved_path, system)?);
         }
         if arguments.flag("get_attributes") && !file.is_predicted {
-            stat.extend(file_flags(&real, system)?);
+            stat.extend(file_flags(&resolved_path, system)?);
         }
         if let FileKind::Link(target) = &file.kind {
             // As in Ansible, `lnk_source` of a symlink loop is the symlink itself.
-            let source = system.real_path(&real).unwrap_or_else(|_| real.clone());
+            let source = system.real_path(&resolved_path).unwrap_or_else(|_| resolved_path.clone());
             stat.insert("lnk_target".into(), target.display().to_string().into());
             stat.insert("lnk_source".into(), source.display().to_string().into());
         }
         if arguments.flag("get_checksum") && file.kind == FileKind::File {
-            let sum = file_checksum(&arguments.value("checksum_algorithm"), &real, &file, system)?;
+            let sum = file_checksum(&arguments.value("checksum_algorithm"), &resolved_path, &file, system)?;
             stat.extend(sum.map(|sum| ("checksum".to_owned(), sum.into())));
         }
         if arguments.flag("get_md5") && file.kind == FileKind::File {
-            let sum = file_checksum("md5", &real, &file, system)?;
+            let sum = file_checksum("md5", &resolved_path, &file, system)?;
             stat.extend(sum.map(|sum| ("md5".to_owned(), sum.into())));
         }
         if arguments.flag("get_selinux_context") {
-            let context = if file.is_predicted { None } else { system.context(&real)? };
+            let context = if file.is_predicted { None } else { system.context(&resolved_path)? };
             stat.insert("selinux_context".into(), context_parts(context.as_deref()));
         }
         Ok(Outcome::new(false).with("stat", stat))
@@ -143,7 +143,8 @@ fn fields(path: &Path, file: &FileState) -> Map<String, Value> {
     fields
 }
 
-/// The fields that only an existing file has. They replace those of [`fields`] with the same names.
+/// The fields that only a file on disk has, unlike a file that check mode predicts. They replace
+/// the fields of the same name from [`fields`].
 fn inode_fields(path: &Path) -> Result<Map<String, Value>> {
     use std::os::unix::fs::FileTypeExt as _;
     let found = fs::symlink_metadata(path).map_err(ModuleError::io("cannot look at", path))?;
@@ -235,14 +236,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn results_have_the_fields_that_a_task_asks_for() {
+    fn md5_and_selinux_context_are_returned_only_on_request() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("file").display().to_string();
         fs::write(&path, "x").unwrap();
-        let stat = |mut given: Value| {
-            given["path"] = json!(path);
-            let given = given.as_object().cloned().unwrap();
-            let arguments = Arguments::new(&Stat, given, "/").unwrap();
+        let stat = |mut raw_arguments: Value| {
+            raw_arguments["path"] = json!(path);
+            let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+            let arguments = Arguments::new(&Stat, raw_arguments, "/").unwrap();
             Stat.run(&arguments, &mut System::new().unwrap()).unwrap().fields["stat"].clone()
         };
         let fields = stat(json!({ "get_md5": true, "get_selinux_context": true }));
@@ -253,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn levels_of_contexts_can_have_colons() {
+    fn selinux_level_can_contain_colons() {
         let parts = context_parts(Some("system_u:object_r:tmp_t:s0:c1,c2"));
         assert_eq!(parts, json!(["system_u", "object_r", "tmp_t", "s0:c1,c2"]));
     }

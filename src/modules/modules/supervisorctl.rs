@@ -30,10 +30,10 @@ impl Module for Supervisorctl {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let given = arguments.value("name");
+        let name_argument = arguments.value("name");
         // `group:` and `group:*` stand for all programs of a group.
-        let name = given.trim_end_matches('*').trim_end_matches(':').to_owned();
-        let is_group = given.len() > name.len();
+        let name = name_argument.trim_end_matches('*').trim_end_matches(':').to_owned();
+        let is_group = name_argument.len() > name.len();
         let state = arguments.value("state");
         let client = Client { arguments };
         let outcome = Outcome::new(false).with("name", name.clone()).with("state", state.clone());
@@ -58,7 +58,7 @@ impl Module for Supervisorctl {
             })
             .filter(|(process, _)| belongs(process))
             .collect();
-        // These two states also accept the name of a group without its colon.
+        // `present` and `absent` also accept the name of a group without its colon.
         let is_listed = !processes.is_empty()
             || status.lines().any(|line| line.split([':', ' ']).next() == Some(&name[..]));
         if matches!(state.as_str(), "present" | "absent") {

@@ -187,7 +187,7 @@ impl Filter {
         let slashes = path.match_indices('/').map(|(at, _)| at);
         let mut folders_and_path = slashes.chain([path.len()]).map(|end| &path[..end]);
         folders_and_path.any(|path| {
-            // `a/b/c` ends with `b/c` and `c`.
+            // The suffixes of `a/b/c` are `b/c` and `c`.
             let suffixes: Vec<&str> =
                 path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
             self.0.iter().any(|ExcludePattern { glob, is_anchored }| {

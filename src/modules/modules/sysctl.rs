@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_setting_is_in_the_file_once() {
+    fn setting_is_replaced_added_or_removed() {
         assert_eq!(edited("# a=1\na = 2\na=3\nb=1\n", "a", Some("4")), "# a=1\na=4\nb=1\n");
         assert_eq!(edited("a = 4\n", "a", Some("4")), "a = 4\n");
         assert_eq!(edited("a=3\na = 4", "a", Some("4")), "a=3\na = 4");

@@ -102,7 +102,7 @@ impl Systemctl {
         // While an image is built, systemd does not run. Units can be enabled and masked nevertheless.
         let is_offline = status.is_empty();
         let reply = show_output.text() + &show_output.error_text();
-        // `Running in chroot, ignoring command 'show'`
+        // In a chroot, systemctl prints `Running in chroot, ignoring command 'show'`.
         let is_in_chroot = is_offline && reply.contains("ignoring");
         if is_offline && !is_in_chroot && wanted.state.is_some() {
             let message = format!("Error: systemctl show failed: {}", reply.trim());
@@ -169,8 +169,8 @@ impl Systemctl {
                 let mut args = vec![verb];
                 args.extend(wanted.no_block.then_some("--no-block"));
                 args.extend(["--", &unit]);
-                let done = system.run_change(&self.command(&args));
-                done.map_err(|error| {
+                let result = system.run_change(&self.command(&args));
+                result.map_err(|error| {
                     ModuleError::new(format!("Unable to {verb} service {name}: {error}"))
                 })?;
                 changed = true;

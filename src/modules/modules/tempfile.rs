@@ -38,7 +38,7 @@ impl Module for TempFile {
             let name =
                 format!("{}{random}{}", arguments.value("prefix"), arguments.value("suffix"));
             let path = folder.join(name);
-            match make(&path, state == "directory") {
+            match create_private(&path, state == "directory") {
                 Ok(()) => {
                     let path = path.display().to_string();
                     let fields = system.result_fields(Path::new(&path));
@@ -52,7 +52,7 @@ impl Module for TempFile {
     }
 }
 
-fn make(path: &Path, is_folder: bool) -> std::io::Result<()> {
+fn create_private(path: &Path, is_folder: bool) -> std::io::Result<()> {
     match is_folder {
         true => DirBuilder::new().mode(0o700).create(path),
         false => OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).map(drop),

@@ -1,7 +1,7 @@
 //! Shared code of the modules that edit lines of a file.
 
 use crate::error::Result;
-use crate::system::{FileKind, System, Written, validate};
+use crate::system::{FileKind, System, WriteResult, validate};
 use crate::{Argument, Arguments, ModuleError, Outcome};
 use std::path::{Path, PathBuf};
 
@@ -17,10 +17,10 @@ pub const EDIT_ARGUMENTS: &[Argument] = &[
 
 /// Reads the file that a module edits. Returns its path with symlinks resolved, and its text if it exists.
 pub fn read(arguments: &Arguments, system: &System) -> Result<(PathBuf, Option<String>)> {
-    let given = arguments.required_path("path")?;
-    let path = system.real_path(&given)?;
+    let task_path = arguments.required_path("path")?;
+    let path = system.real_path(&task_path)?;
     if system.lstat(&path)?.is_some_and(|file| file.kind == FileKind::Folder) {
-        let message = format!("Path {} is a directory !", given.display());
+        let message = format!("Path {} is a directory !", task_path.display());
         return Err(ModuleError::new(message).with("rc", 256));
     }
     let text = system.read_text(&path)?;
@@ -34,7 +34,7 @@ pub fn save(
     new: &str,
     arguments: &Arguments,
     system: &mut System,
-) -> Result<Written> {
+) -> Result<WriteResult> {
     if old != Some(new)
         && let Some(command) = arguments.text("validate")
     {
@@ -45,15 +45,15 @@ pub fn save(
 }
 
 /// The result of an edit. Its `msg` also mentions changed attributes.
-pub fn outcome(written: Written, message: &str) -> Outcome {
+pub fn outcome(write_result: WriteResult, message: &str) -> Outcome {
     const ATTRIBUTES: &str = "ownership, perms or SE linux context changed";
-    let message = match (written.has_new_attributes, message) {
+    let message = match (write_result.has_new_attributes, message) {
         (true, "") => ATTRIBUTES.to_owned(),
         (true, message) => format!("{message} and {ATTRIBUTES}"),
         (false, message) => message.to_owned(),
     };
-    let outcome = Outcome::new(written.changed).with("msg", message).with_diff(written.diff);
-    match written.backup {
+    let outcome = Outcome::new(write_result.changed).with("msg", message).with_diff(write_result.diff);
+    match write_result.backup {
         Some(path) => outcome.with("backup_file", path.display().to_string()),
         None => outcome,
     }

@@ -46,9 +46,9 @@ impl Module for Timezone {
             }
         }
         if let Some(clock) = arguments.text("hwclock") {
-            let shown =
+            let output =
                 system.query(&Command::new("timedatectl").args(["show", "-p", "LocalRTC"]))?;
-            let is_local = shown.text().contains("=yes");
+            let is_local = output.text().contains("=yes");
             if is_local != (clock == "local") {
                 let word = if is_local { "0" } else { "1" };
                 system.run_change(&Command::new("timedatectl").args(["set-local-rtc", word]))?;

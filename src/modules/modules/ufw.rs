@@ -194,16 +194,16 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn rule(given: Value) -> Result<String> {
-        let given = given.as_object().cloned().unwrap();
-        let arguments = Arguments::new(&Ufw, given, "/").unwrap();
+    fn rule(raw_arguments: Value) -> Result<String> {
+        let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+        let arguments = Arguments::new(&Ufw, raw_arguments, "/").unwrap();
         Ok(rule_words("allow", &arguments)?.join(" "))
     }
 
     /// The order is that of ufw's manual, and of Ansible.
     #[test]
     fn rules_have_the_words_in_the_order_of_ufw() {
-        for (mut given, words) in [
+        for (mut raw_arguments, words) in [
             (json!({ "direction": "out", "to_port": 53 }), "allow out from any to any port 53"),
             (
                 json!({ "direction": "in", "interface": "eth0", "log": true }),
@@ -215,13 +215,13 @@ mod tests {
                 "route insert 2 allow in on a out on b from any to any",
             ),
         ] {
-            given["rule"] = "allow".into();
-            assert_eq!(rule(given).unwrap(), words);
+            raw_arguments["rule"] = "allow".into();
+            assert_eq!(rule(raw_arguments).unwrap(), words);
         }
     }
 
     #[test]
-    fn rules_refuse_the_directions_of_policies() {
+    fn rule_with_direction_outgoing_is_rejected() {
         let error = rule(json!({ "rule": "allow", "direction": "outgoing" })).unwrap_err();
         assert!(error.to_string().contains("direction must be one of"), "{error}");
     }

@@ -154,7 +154,7 @@ struct Unpacker<'a> {
     links: BTreeSet<PathBuf>,
     /// The ids on this host for the users and groups that the archive names.
     ids: BTreeMap<(OwnerKind, String), String>,
-    /// Attributes that folders get at the end, since no file can be created in a read-only folder.
+    /// Folder attributes, which are set last, since no file can be created in a read-only folder.
     folders: BTreeMap<PathBuf, Attributes>,
     changed: bool,
     files: Vec<String>,
@@ -213,7 +213,7 @@ impl<'a> Unpacker<'a> {
         if let (true, Content::File(_), Some(time)) = (changed, &entry.content, entry.modified)
             && !self.system.check
         {
-            // Build tools compare the modification times of files.
+            // Keep the modification time from the archive, since build tools compare these times.
             set_file_times(&path, TimeSpec::UTIME_OMIT, time_spec(time))?;
         }
         self.changed |= changed;
@@ -267,7 +267,7 @@ impl<'a> Unpacker<'a> {
         let names = path.ancestors().map(|path| path.display().to_string());
         let names: Vec<String> = names.filter(|name| !name.is_empty()).collect();
         let is_included = |glob: &Glob| names.iter().any(|name| glob.is_match(name));
-        // As in tar, these patterns can begin to match after any slash.
+        // As in tar, an exclude pattern can also match the part of the path after any slash.
         let is_excluded = |glob: &Glob| {
             names.iter().any(|name| {
                 let ends = name.match_indices('/').map(|(at, _)| &name[at + 1..]);
@@ -333,7 +333,7 @@ struct TarOptions {
     exclude: Vec<String>,
     /// Whether the files belong to root, and not to the owners in the archive.
     ignores_owners: bool,
-    /// The permissions that are removed from those in the archive.
+    /// The permission bits that are cleared in the modes from the archive.
     umask: u32,
 }
 

@@ -107,9 +107,9 @@ impl Module for Uri {
         // A response with status 304 has no body, since the file has not changed.
         if let Some(path) = arguments.path("dest").filter(|_| response.status != 304) {
             let path = target_file(path, &response, system)?;
-            let written = system.write(&path, &response.body, &arguments.attributes()?)?;
-            outcome.changed = written.changed;
-            outcome = outcome.with("path", path.display().to_string()).with_diff(written.diff);
+            let write_result = system.write(&path, &response.body, &arguments.attributes()?)?;
+            outcome.changed = write_result.changed;
+            outcome = outcome.with("path", path.display().to_string()).with_diff(write_result.diff);
         }
         Ok(outcome)
     }
@@ -138,7 +138,7 @@ fn body_text(response: &HttpResponse) -> String {
     }
 }
 
-/// The headers, with names such as `content_type`, and the cookies. `url`: the URL of the request.
+/// The headers, with names such as `content_type`, and the cookies. `url` is the request's URL.
 fn headers(response: &HttpResponse, url: &str) -> Map<String, Value> {
     let mut fields = Map::new();
     let mut cookies = Map::new();
@@ -188,7 +188,7 @@ fn request(arguments: &Arguments, system: &mut System) -> Result<Request> {
     };
     let (content_type, body) = body(arguments, system)?;
     let mut request = Request::new(arguments, system);
-    let old_headers = arguments.given().iter().filter_map(|(name, value)| {
+    let old_headers = arguments.explicit_values().iter().filter_map(|(name, value)| {
         Some((name.strip_prefix(HEADER_PREFIX)?.to_owned(), text_of(value)))
     });
     request.headers.extend(old_headers);
@@ -319,7 +319,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn the_server_names_the_encoding_of_its_text() {
+    fn body_is_decoded_with_the_charset_in_content_type() {
         for (kind, text) in [("text/html; charset=ISO-8859-1", "é"), ("text/html", "\u{fffd}")] {
             let headers = vec![("Content-Type".to_owned(), kind.to_owned())];
             let response = HttpResponse { headers, body: vec![0xe9], ..HttpResponse::default() };

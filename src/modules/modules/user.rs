@@ -9,7 +9,7 @@ use crate::system::{Account, Attributes};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::path::Path;
 
-/// A user account. The tools of the shadow package change it, or those of BusyBox.
+/// Manages a user account with the tools of the shadow package or of BusyBox.
 pub struct User;
 
 /// Arguments for other operating systems than Linux. They have no effect.
@@ -235,7 +235,7 @@ fn add_with_libuser(
         .args(option("-s", arguments.text("shell")))
         .args([name]);
     system.run_change(&command).map_err(|error| error.with_package("libuser"))?;
-    // `luseradd` has no options for these.
+    // `luseradd` has no options for supplementary groups, the expiry date and the SELinux user.
     let mut args = option("-G", Some(groups.join(",")).filter(|groups| !groups.is_empty()));
     args.extend(option("-e", arguments.text("expires").and_then(|seconds| expiry(&seconds))));
     args.extend(option("-Z", arguments.text("seuser")));
@@ -355,9 +355,9 @@ mod tests {
 
     #[test]
     fn users_are_deleted_with_the_tool_of_the_host() {
-        let given = serde_json::json!({ "name": "joe", "state": "absent", "remove": true });
-        let given = given.as_object().cloned().unwrap();
-        let arguments = Arguments::new(&User, given, "/").unwrap();
+        let raw_arguments = serde_json::json!({ "name": "joe", "state": "absent", "remove": true });
+        let raw_arguments = raw_arguments.as_object().cloned().unwrap();
+        let arguments = Arguments::new(&User, raw_arguments, "/").unwrap();
         let line = |has_userdel: bool| delete_command("joe", &arguments, has_userdel).line();
         assert_eq!(line(true), "userdel -r joe");
         assert_eq!(line(false), "deluser --remove-home joe");

@@ -22,7 +22,8 @@ pub fn is_password_hash(text: &str) -> bool {
     hash.len() == length && hash.chars().all(is_allowed)
 }
 
-/// Changes an account with options of `usermod`. BusyBox has no such program: there, this edits `/etc/passwd`.
+/// Changes an account with options of `usermod`. On hosts without `usermod`, such as those with
+/// BusyBox, edits `/etc/passwd` directly if the options change only its fields.
 pub fn change_account(name: &str, options: &[String], system: &mut System) -> Result<()> {
     if system.which("usermod").is_none()
         && let Some(fields) = passwd_fields(options)
@@ -148,10 +149,10 @@ mod tests {
     #[test]
     fn fields_of_passwd_change_without_usermod() {
         let options = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let given = options("-c Joe -d /srv/joe -s /bin/ash");
+        let usermod_options = options("-c Joe -d /srv/joe -s /bin/ash");
         let passwd = "root:x:0:0:root:/root:/bin/sh\njoe:x:7:7::/home/joe:/bin/sh\njoey:x:8:8:::\n";
         assert_eq!(
-            with_fields(passwd, "joe", &passwd_fields(&given).unwrap()).unwrap(),
+            with_fields(passwd, "joe", &passwd_fields(&usermod_options).unwrap()).unwrap(),
             passwd.replace("7::/home/joe:/bin/sh", "7:Joe:/srv/joe:/bin/ash")
         );
         assert_eq!(with_fields(passwd, "ann", &[(4, "Ann")]), None);

@@ -59,7 +59,7 @@ pub fn with_passphrase(
         .env("MESOFORM_PASSPHRASE", phrase)
         .env("SSH_ASKPASS", &program)
         .env("SSH_ASKPASS_REQUIRE", "force")
-        // OpenSSH before 8.4 needs this instead.
+        // OpenSSH before 8.4 needs `DISPLAY` instead of `SSH_ASKPASS_REQUIRE`.
         .env("DISPLAY", ":0"))
 }
 

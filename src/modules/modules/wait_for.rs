@@ -62,8 +62,8 @@ impl Module for WaitFor {
         }
         let begin = Instant::now();
         let seconds = |name: &str| {
-            let given = arguments.seconds(name);
-            system.remaining_time(Some(given)).unwrap_or(given)
+            let duration = arguments.seconds(name);
+            system.remaining_time(Some(duration)).unwrap_or(duration)
         };
         let limit = seconds("timeout");
         sleep(seconds("delay"));

@@ -65,8 +65,8 @@ impl Document {
     }
 }
 
-/// Whether a request in PEM is signed with its own key. `openssl` knows more algorithms for this than
-/// [`Document::is_signed_by`], and the request may come from any program.
+/// Whether a request in PEM is signed with its own key. Uses `openssl req`, which supports more
+/// algorithms than [`Document::is_signed_by`], since the request may come from any program.
 pub fn is_signed_by_its_key(request: &[u8], system: &System) -> Result<bool> {
     let command = Command::new("openssl").args(["req", "-verify", "-noout"]).stdin(request);
     // `openssl` exits with 0 even if the signature is wrong.
@@ -85,7 +85,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// `None` if it is invalid.
+    /// Parses a certificate in DER. `None` if it is invalid.
     pub fn read(der: &[u8]) -> Option<Self> {
         let (_, found) = X509Certificate::from_der(der).ok()?;
         let body: &[u8] = found.tbs_certificate.as_ref();

@@ -142,7 +142,7 @@ struct WantedCertificate {
     digest: String,
     not_before: Timestamp,
     not_after: Timestamp,
-    /// Whether existing certificates must have these times, too.
+    /// Whether an existing certificate must have exactly `not_before` and `not_after` to be kept.
     has_fixed_times: bool,
 }
 
@@ -175,7 +175,7 @@ impl WantedCertificate {
             Some(request) => (request.subject, Some(request.public_key), request.extensions),
             None => (DistinguishedName::new(Vec::new())?, None, Vec::new()),
         };
-        // A self-signed certificate is for the key that signs it.
+        // A self-signed certificate contains the signing key's public key, not that of the request.
         let public_key = requested_key.filter(|_| ca.is_some());
         let public_key = public_key.unwrap_or_else(|| issuer_key.public_key.clone());
 
@@ -262,7 +262,7 @@ fn read_ca(key: &PrivateKey, arguments: &Arguments, system: &System) -> Result<D
     Ok(ca)
 }
 
-/// The identifier of a CA's key: the one in its certificate, if there is one.
+/// The subject key identifier in the CA's certificate or else one computed from the CA's key.
 fn key_identifier(ca: &Document) -> Vec<u8> {
     let own = ca.extensions.iter().find(|found| found.identifier == SUBJECT_KEY_IDENTIFIER);
     let value = own.and_then(|extension| {

@@ -59,8 +59,8 @@ impl Module for X509CertificateInfo {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let content = match arguments.path("path") {
             Some(path) => system.read(&path)?.ok_or_else(|| {
-                let shown = path.display();
-                ModuleError::new(format!("The certificate file {shown} does not exist"))
+                let path_text = path.display();
+                ModuleError::new(format!("The certificate file {path_text} does not exist"))
             })?,
             None => arguments.value("content").into_bytes(),
         };
@@ -128,8 +128,8 @@ fn extension_fields(certificate: &Certificate) -> Map<String, Value> {
     }
     let all = extensions.iter().map(|extension| {
         let value = STANDARD.encode(&extension.value);
-        let shown = json!({ "critical": extension.is_critical, "value": value });
-        (extension.identifier.clone(), shown)
+        let entry = json!({ "critical": extension.is_critical, "value": value });
+        (extension.identifier.clone(), entry)
     });
     fields.insert("extensions_by_oid".to_owned(), Value::Object(all.collect()));
 

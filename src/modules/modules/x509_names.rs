@@ -12,7 +12,8 @@ const COMMON_NAME: &str = "2.5.4.3";
 const COUNTRY: &str = "2.5.4.6";
 const JURISDICTION_COUNTRY: &str = "1.3.6.1.4.1.311.60.2.1.3";
 
-/// Object identifiers, each with its name in results, and others that tasks can use. The last name is the shortest.
+/// Object identifiers with their names. Results show the first name, and tasks can use any of them.
+/// The last name is the shortest.
 const NAMES: &[(&str, &[&str])] = &[
     // Attributes of subjects.
     ("0.9.2342.19200300.100.1.1", &["userId", "userID", "UID"]),
@@ -178,14 +179,14 @@ fn ascii_host(name: &str) -> Option<String> {
     if name.is_ascii() {
         return Some(name.to_owned());
     }
-    // These would end the host in the URL.
+    // These characters would end the host part of the URL below.
     if name.contains(['/', '\\', '?', '#', '@', ':']) {
         return None;
     }
     Url::parse(&format!("http://{name}/")).ok()?.host_str().map(str::to_owned)
 }
 
-/// An IP address, or a network such as `10.0.0.0/8`: the address and its mask.
+/// The bytes of an IP address or, for a network such as `10.0.0.0/8`, of its address and mask.
 fn address_bytes(text: &str) -> Option<Vec<u8>> {
     let (address, prefix) = match text.split_once('/') {
         Some((address, prefix)) => (address, Some(prefix.parse::<usize>().ok()?)),
@@ -206,7 +207,8 @@ fn address_bytes(text: &str) -> Option<Vec<u8>> {
     Some(bytes)
 }
 
-/// `<object identifier>;UTF8:<text>`, or with DER bytes in hex such as `0c:01:61` instead of the text.
+/// Encodes an `otherName`: `<object identifier>;UTF8:<text>`, or `<object identifier>;` followed by
+/// DER bytes in hex, such as `0c:01:61`.
 fn other_name(text: &str) -> Option<Vec<u8>> {
     let (identifier, value) = text.split_once(';')?;
     let bytes = value.split(':').map(|byte| u8::from_str_radix(byte, 16).ok());

@@ -94,7 +94,8 @@ impl Module for YumRepository {
         let old = system.read_text(&path)?;
         let mut section = String::new();
         if arguments.value("state") == "present" {
-            // In the file, `name` is the description, and the header of the section is the name.
+            // The task's `description` becomes the setting `name`. The task's `name` becomes the
+            // section header.
             let mut settings = vec![("name", arguments.value("description"))];
             for argument in SETTINGS {
                 let value = arguments.any(argument.name).map(|value| match value {
@@ -128,9 +129,9 @@ impl Module for YumRepository {
             }
             exists
         } else {
-            let written = system.write(&path, new.as_bytes(), &arguments.attributes()?)?;
-            diff = written.diff;
-            written.changed
+            let write_result = system.write(&path, new.as_bytes(), &arguments.attributes()?)?;
+            diff = write_result.diff;
+            write_result.changed
         };
         let outcome = Outcome::new(changed).with("repo", name).with_diff(diff);
         Ok(outcome.with("state", arguments.value("state")))
@@ -167,7 +168,7 @@ mod tests {
     use super::with_section;
 
     #[test]
-    fn sections_keep_their_order() {
+    fn sections_are_replaced_in_place_removed_or_appended() {
         let text = "[a]\nx = 1\n\n[b]\nx = 2\n\n";
         assert_eq!(with_section(text, "a", "[a]\nx = 1\n\n"), text);
         assert_eq!(with_section(text, "a", ""), "[b]\nx = 2\n\n");

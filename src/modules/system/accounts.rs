@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_current_user_can_come_from_a_directory_service() {
+    fn getent_and_local_files_return_the_same_account() {
         let root = directory_entry("passwd", 0).unwrap();
         assert_eq!(parse_account(&root), local_user("root"));
         assert_eq!(parse_account("joe:x:7:8\n"), None);
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn owners_of_files_can_come_from_a_directory_service() {
+    fn getent_resolves_ids_to_names() {
         for (database, name) in [("passwd", user_name(0)), ("group", group_name(0))] {
             assert_eq!(directory_name(database, 0), name);
             assert_eq!(directory_name(database, 4_000_000_000), None);

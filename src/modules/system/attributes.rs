@@ -19,7 +19,7 @@ pub struct Attributes {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Mode {
     Exact(u32),
-    /// `u=rwX,g-w`
+    /// A symbolic mode such as `u=rwX,g-w`.
     Symbolic(String),
     /// `preserve`: `copy` replaces this by the mode of the source. Other modules keep the current mode.
     Preserve,
@@ -113,7 +113,7 @@ fn apply_symbolic(text: &str, current: u32, is_folder: bool, umask: u32) -> Opti
                         _ => return None,
                     };
                 }
-                // As in `chmod`, the umask limits only clauses such as `+w`.
+                // As in `chmod`, the umask applies only to clauses without a class, such as `+w`.
                 if who.is_empty() {
                     bits &= !umask;
                 }

@@ -180,13 +180,13 @@ impl System {
             child.feed(input.clone());
         }
         let timeout = self.remaining_time(command.timeout);
-        let Some(done) = child.output(timeout, MAX_OUTPUT) else {
+        let Some(output) = child.output(timeout, MAX_OUTPUT) else {
             // Reports the module's time limit, unless the command's own timeout was shorter.
             let limit = command.timeout.filter(|own| timeout == Some(*own)).or(self.time_limit);
             let seconds = limit.unwrap_or_default().as_secs();
             return Err(ModuleError::Timeout { command: command.program.clone(), seconds });
         };
-        Ok(Output { code: exit_code(done.status), stdout: done.stdout, stderr: done.stderr })
+        Ok(Output { code: exit_code(output.status), stdout: output.stdout, stderr: output.stderr })
     }
 
     /// The smaller of `timeout` and the rest of the module's time limit. `None` means unlimited.
@@ -257,7 +257,8 @@ mod tests {
     use std::fs::Permissions;
     use std::os::unix::fs::PermissionsExt as _;
 
-    /// Tasks with `script` do this for several hosts with a local connection.
+    /// `script` tasks write and run scripts in several threads if several hosts use the local
+    /// connection. This can fail with `ETXTBSY`.
     #[test]
     fn several_threads_write_and_run_scripts() {
         let work = || {

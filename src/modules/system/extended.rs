@@ -29,7 +29,8 @@ impl Context {
         self.parts().iter().all(Option::is_none)
     }
 
-    /// The context `user:role:type:level` after the task. `policy`: the context that the policy has for the path.
+    /// The context `user:role:type:level` after the task. `policy` is the policy's default context
+    /// for the path.
     fn applied(&self, current: &str, policy: &str) -> String {
         let defaults = policy.splitn(4, ':').chain(std::iter::repeat(""));
         let parts = current.splitn(4, ':').zip(self.parts()).zip(defaults);
@@ -78,8 +79,8 @@ impl System {
         if !self.has_selinux {
             return Ok(None);
         }
-        let shown = self.first_word(&Command::new("stat").args(["-c", "%C"]), path)?;
-        Ok(shown.filter(|context| context.contains(':')))
+        let word = self.first_word(&Command::new("stat").args(["-c", "%C"]), path)?;
+        Ok(word.filter(|context| context.contains(':')))
     }
 
     /// Gives a file that was written the context of the file that it replaces, or the context of the policy.
@@ -87,12 +88,12 @@ impl System {
         if !self.has_selinux {
             return;
         }
-        let shown = path.display().to_string();
+        let path_text = path.display().to_string();
         let command = match old {
-            Some(old) => Command::new("chcon").args([old, &shown]),
-            None => Command::new("restorecon").args([&shown]),
+            Some(old) => Command::new("chcon").args([old, &path_text]),
+            None => Command::new("restorecon").args([&path_text]),
         };
-        // Some file systems have no contexts.
+        // Errors are ignored, since some file systems have no contexts.
         drop(self.run(&command));
     }
 
@@ -108,8 +109,8 @@ impl System {
         };
         let options = flag_options(&current, wanted);
         if !options.is_empty() {
-            let shown = path.display().to_string();
-            self.run_change(&Command::new("chattr").args(&options).args([&shown]))?;
+            let path_text = path.display().to_string();
+            self.run_change(&Command::new("chattr").args(&options).args([&path_text]))?;
         }
         Ok(!options.is_empty())
     }
@@ -123,8 +124,8 @@ impl System {
     }
 }
 
-/// The options with which `chattr` changes the current flags. `wanted`: flags to add (`+i`), to remove (`-i`), or all
-/// that the file should have (`i`).
+/// The options with which `chattr` changes the current flags. `wanted` has the flags to add (`+i`),
+/// the flags to remove (`-i`), or all flags that the file should have (`i`).
 fn flag_options(current: &str, wanted: &str) -> Vec<String> {
     let (operator, letters) = match wanted.chars().next() {
         Some(operator @ ('+' | '-' | '=')) => (operator, &wanted[1..]),

@@ -19,7 +19,7 @@ use tempfile::NamedTempFile;
 
 /// The result of a write.
 #[derive(Debug, Default)]
-pub struct Written {
+pub struct WriteResult {
     pub changed: bool,
     /// Whether owner, group, mode or context differ from the previous ones or, for a new file, from the defaults.
     pub has_new_attributes: bool,
@@ -37,7 +37,7 @@ impl System {
         path: &Path,
         content: &[u8],
         attributes: &Attributes,
-    ) -> Result<Written> {
+    ) -> Result<WriteResult> {
         self.write_with_backup(path, content, attributes, false)
     }
 
@@ -51,22 +51,22 @@ impl System {
         content: &[u8],
         attributes: &Attributes,
         backup: bool,
-    ) -> Result<Written> {
+    ) -> Result<WriteResult> {
         let old = self.read(path)?;
         let is_same = old.as_deref() == Some(content);
-        let mut written = Written { changed: !is_same, ..Written::default() };
+        let mut write_result = WriteResult { changed: !is_same, ..WriteResult::default() };
         if !is_same {
             if self.diff {
-                written.diff = Some(diff(path, old.as_deref(), content));
+                write_result.diff = Some(diff(path, old.as_deref(), content));
             }
             if backup && old.is_some() {
-                written.backup = self.back_up(path)?;
+                write_result.backup = self.back_up(path)?;
             }
-            written.has_new_attributes = self.write_file(path, content, attributes)?;
+            write_result.has_new_attributes = self.write_file(path, content, attributes)?;
         }
-        written.has_new_attributes |= self.set_attributes(path, attributes)?;
-        written.changed |= written.has_new_attributes;
-        Ok(written)
+        write_result.has_new_attributes |= self.set_attributes(path, attributes)?;
+        write_result.changed |= write_result.has_new_attributes;
+        Ok(write_result)
     }
 
     /// Writes the content unconditionally. A symlink at `path` is replaced by a regular file. Returns whether the mode
@@ -100,7 +100,7 @@ impl System {
             return Ok(mode != default_mode);
         }
         let context = if existing.is_some() { self.context(path)? } else { None };
-        // The new file keeps the owner of the old one. If this is another user, the write fails without root.
+        // The new file keeps the owner of the old one. If another user owns it, this requires root.
         let owner = match existing {
             Some(file) if (file.uid, file.gid) != (own_uid(), own_gid()) => {
                 OwnerIds { uid: Some(file.uid), gid: Some(file.gid) }
@@ -113,7 +113,7 @@ impl System {
             {
                 fs::write(path, content).map_err(ModuleError::io("cannot write", path))?;
             }
-            written => written?,
+            write_result => write_result?,
         }
         self.restore_context(path, context.as_deref());
         self.unflushed.insert(path.to_owned());
@@ -123,7 +123,7 @@ impl System {
     /// Sets the attributes of a path. Returns whether they have changed.
     ///
     /// # Errors
-    /// There is no such user or group, or they may not be changed.
+    /// The user or group does not exist, or the attributes cannot be changed.
     pub fn set_attributes(&mut self, path: &Path, attributes: &Attributes) -> Result<bool> {
         let Some(file) = self.lstat(path)? else { return Ok(false) };
         let mut changed = self.set_owner_and_mode(path, &file, attributes)?;
@@ -246,7 +246,7 @@ impl System {
     /// Removes a file, or a folder with its contents.
     ///
     /// # Errors
-    /// It cannot be removed.
+    /// The file or folder cannot be removed.
     pub fn remove(&mut self, path: &Path) -> Result<()> {
         if self.check {
             self.predicted.remove(path);
@@ -258,7 +258,7 @@ impl System {
     /// Replaces a file by a temporary one in the same folder, such as a download. Must not be called in check mode.
     ///
     /// # Errors
-    /// It cannot be renamed.
+    /// The temporary file cannot be renamed.
     pub fn replace(&mut self, temp_file: NamedTempFile, path: &Path) -> Result<()> {
         let existing = self.lstat(path)?.filter(|file| file.kind == FileKind::File);
         let mode = existing.as_ref().map_or(0o666 & !umask(), |file| file.mode);

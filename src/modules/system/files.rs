@@ -35,8 +35,8 @@ pub struct FileState {
     pub uid: u32,
     pub gid: u32,
     pub size: u64,
-    /// Check mode: an earlier task would have created or rewritten the file, so that the disk does not have this
-    /// content.
+    /// Whether the file exists in this state only in the prediction of check mode: an earlier task
+    /// would have created or rewritten it.
     pub is_predicted: bool,
 }
 
@@ -156,7 +156,7 @@ impl System {
             Err(_) if self.predicted.lstat(folder).flatten().is_some() => BTreeSet::new(),
             Err(error) => return Err(ModuleError::io("cannot read", folder)(error)),
         };
-        // `Some(None)`: an earlier task would have removed it.
+        // `Some(None)` means that an earlier task would have removed the file.
         paths.retain(|path| self.predicted.lstat(path) != Some(None));
         paths.extend(self.predicted.paths(folder).cloned());
         Ok(paths.into_iter().collect())

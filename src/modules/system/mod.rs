@@ -1,5 +1,5 @@
-//! The machine that a module changes. Modules read and change it only through [`System`]. In check mode, it keeps changes
-//! of files in memory, where later modules see them.
+//! Modules read and change the machine through [`System`]. In check mode, `System` records file
+//! changes in memory instead of making them, and later modules see the recorded changes.
 
 mod accounts;
 mod attributes;
@@ -16,7 +16,7 @@ pub use accounts::{Account, current_user, group_name, user_name};
 pub use attributes::{Attributes, Mode};
 pub use command::{CHANGE_TIMEOUT, Command, MAX_OUTPUT, Output};
 pub use extended::Context;
-pub use file_changes::{Written, set_file_times, time_spec, umask};
+pub use file_changes::{WriteResult, set_file_times, time_spec, umask};
 pub use files::{FileKind, FileState, file_id};
 pub use predicted::Predicted;
 pub use private::private_folder;
@@ -129,8 +129,8 @@ pub fn expand_text(text: &str, home: &str, environment: &[(String, String)]) -> 
 /// Replaces `$NAME` and `${NAME}` by the values of variables. Names of unknown variables stay as they are.
 fn expand_variables(text: &str, home: &str, environment: &[(String, String)]) -> String {
     let value = |name: &str| {
-        let given = environment.iter().rev().find(|(given, _)| given == name);
-        match (given, name) {
+        let variable = environment.iter().rev().find(|(key, _)| key == name);
+        match (variable, name) {
             (Some((_, value)), _) => Some(value.clone()),
             (None, "HOME") => Some(home.to_owned()),
             (None, name) => std::env::var(name).ok(),

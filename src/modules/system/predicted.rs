@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 /// The files as earlier tasks would have left them, for check mode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Predicted {
+    /// `None` marks a path that a task would have removed.
     #[serde(serialize_with = "serialize_files")]
     files: BTreeMap<PathBuf, Option<Entry>>,
     /// Whether an earlier task would make unknown changes, such as the installation of a package.
@@ -16,7 +17,7 @@ pub struct Predicted {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Entry {
     state: FileState,
-    /// `None` if it is not a file, if it is too large, or if only the attributes change.
+    /// `None` for folders and links, if the file is too large, or if only the attributes change.
     #[serde(with = "super::content")]
     content: Option<Vec<u8>>,
 }

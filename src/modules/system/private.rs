@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn programs_run_in_the_folder_of_this_test() {
+    fn allows_exec_is_true_for_the_folder_of_the_test_binary() {
         let program = std::env::current_exe().unwrap();
         assert!(allows_exec(program.parent().unwrap()));
     }

@@ -56,7 +56,7 @@ impl System {
 }
 
 impl TerminalProcess {
-    /// Writes to the terminal during the next calls of [`Self::next_event`].
+    /// Queues input. The next calls of [`Self::next_event`] write it to the terminal.
     pub fn send(&mut self, input: &str) {
         self.input.extend_from_slice(input.as_bytes());
     }

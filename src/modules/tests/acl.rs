@@ -14,7 +14,7 @@ fn run(home: &Path, path: &str, mut arguments: Value) -> Map<String, Value> {
 }
 
 #[test]
-fn entries_are_set_and_removed_once() {
+fn setting_and_removing_entries_is_idempotent() {
     let home = tempfile::tempdir().unwrap();
     fakes::write(PROGRAMS, home.path());
     let path = format!("{}:/usr/bin:/bin", home.path().display());

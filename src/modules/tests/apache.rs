@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::fs;
 
 #[test]
-fn modules_of_apache_are_enabled_and_disabled_once() {
+fn enabling_and_disabling_modules_is_idempotent() {
     let home = tempfile::tempdir().unwrap();
     fakes::write(APACHE, home.path());
     fs::write(home.path().join("modules"), "core_module\n").unwrap();

@@ -74,7 +74,8 @@ fn a_hard_link_to_a_symlink_is_a_symlink() {
     assert!(!folder.path().join("etc/new").exists());
 }
 
-/// In the second run, the link is newer than the archive.
+/// In the second run, `keep_newer` skips the link, since it is newer than its entry in the archive.
+/// Paths below the link must still be refused.
 #[test]
 fn files_below_a_newer_link_are_refused() {
     let folder = folder();

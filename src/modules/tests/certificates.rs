@@ -90,7 +90,7 @@ fn files_that_ansible_has_created_stay_unchanged() {
 }
 
 #[test]
-fn a_ca_signs_a_certificate_once() {
+fn creating_a_ca_and_signing_a_certificate_is_idempotent() {
     let folder = tempfile::tempdir().unwrap();
     for (module, arguments) in tasks(folder.path()) {
         let first = run(module, arguments.clone());
@@ -206,7 +206,7 @@ fn write_logging_wrappers(folder: &Path) {
 }
 
 #[test]
-fn passphrases_are_not_arguments() {
+fn passphrases_do_not_appear_on_command_lines() {
     let home = tempfile::tempdir().unwrap();
     write_logging_wrappers(home.path());
     let location = home.path().display().to_string();
@@ -289,7 +289,7 @@ fn public_keys_have_the_format_of_the_task() {
 }
 
 #[test]
-fn an_ssh_key_keeps_its_comment_and_gets_new_ones() {
+fn ssh_key_comment_changes_only_if_the_task_sets_another() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("id");
     let create = |options: Value| {
@@ -316,7 +316,7 @@ fn an_ssh_key_keeps_its_comment_and_gets_new_ones() {
 }
 
 #[test]
-fn dh_parameters_are_created_once() {
+fn creating_dh_parameters_is_idempotent() {
     let folder = tempfile::tempdir().unwrap();
     let arguments = json!({ "path": folder.path().join("dh.pem"), "size": 512 });
     let first = run("openssl_dhparam", arguments.clone());
@@ -325,7 +325,7 @@ fn dh_parameters_are_created_once() {
 }
 
 #[test]
-fn options_without_support_are_refused_by_name() {
+fn errors_name_unsupported_arguments_and_values() {
     for (module, arguments, name) in [
         ("community.crypto.x509_certificate", json!({ "path": "/x", "provider": "acme" }), "acme"),
         ("x509_certificate", json!({ "path": "/x", "acme_chain": true }), "acme_chain"),

@@ -23,7 +23,7 @@ fn check_mode_sees_the_files_that_earlier_tasks_would_have_made() {
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 0);
 }
 
-/// A task can have `check_mode: no` in check mode.
+/// A single task can have `check_mode: no` while the playbook runs in check mode.
 #[test]
 fn tasks_without_check_mode_see_the_real_files() {
     let folder = tempfile::tempdir().unwrap();

@@ -35,7 +35,7 @@ fn text(home: &Path, name: &str) -> String {
 }
 
 #[test]
-fn mysql_is_changed_once() {
+fn mysql_modules_are_idempotent() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     fakes::write(DATABASES, home);
@@ -81,7 +81,7 @@ fn a_mistake_in_privileges_revokes_nothing() {
     let before = text(home, "grants");
     let mistake = user("blog.*:SELECT/shop.*:SELEKT");
     assert!(mistake["msg"].as_str().unwrap().starts_with("ERROR 1064"), "{mistake:?}");
-    // The module grants privileges before it revokes others, so new ones can follow.
+    // The module grants privileges before it revokes others, so the file may have more lines.
     assert!(text(home, "grants").starts_with(&before));
 }
 
@@ -139,7 +139,7 @@ fn a_missing_dump_creates_no_database() {
 }
 
 #[test]
-fn postgresql_is_changed_once() {
+fn postgresql_modules_are_idempotent() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     fakes::write(DATABASES, home);

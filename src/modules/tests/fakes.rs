@@ -70,7 +70,8 @@ pub const RED_HAT: &[Script] = &[
     ("stat", include_str!("redhat/stat")),
 ];
 
-/// Programs, and the links to them with other names. `programs/` has its links also as files, for `ask_ansible.py`.
+/// Each fake with the names of its symlinks. The symlinks of the fakes in `programs/` also exist in
+/// that folder, for `ask_ansible.py`.
 const LINKS: &[(&str, &[&str])] = &[
     ("apache2", &["apache2ctl", "a2enmod", "a2dismod"]),
     (

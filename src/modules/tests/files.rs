@@ -180,7 +180,7 @@ fn each_change_creates_a_backup() {
 
 /// Even with `force`, a symlink replaces only an empty folder. A file with a non-UTF-8 name makes it non-empty.
 #[test]
-fn files_whose_names_are_not_utf8_change_with_their_folder() {
+fn files_with_non_utf8_names_count_in_recursive_changes() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &[u8]| folder.path().join(OsStr::from_bytes(name));
     fs::create_dir(path(b"docs")).unwrap();

@@ -71,8 +71,8 @@ fn call(case: &Case, folder: &Path, programs: &str, check: bool) -> Value {
     Worker::default().run(call, None).0.into()
 }
 
-/// Adds the files in `below` to `found`, with modes and contents, and with owners other than root. Their names are paths
-/// in `folder`.
+/// Adds the files in `below` to `found`, recursively. The keys are paths relative to `folder`. The
+/// values have the mode, the owner unless it is root, and the content.
 fn tree(folder: &Path, below: &Path, found: &mut Map<String, Value>) {
     for entry in fs::read_dir(below).unwrap() {
         let path = entry.unwrap().path();
@@ -150,7 +150,7 @@ fn recorded() -> BTreeMap<String, Value> {
 }
 
 #[test]
-fn modules_answer_as_those_of_ansible() {
+fn results_match_the_recorded_results_of_ansible() {
     if !nix::unistd::geteuid().is_root() {
         eprintln!("NOT RUN: the recorded owners of files are root");
         return;

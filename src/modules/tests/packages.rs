@@ -191,7 +191,7 @@ fn package_accepts_all_arguments_of_the_package_managers() {
 }
 
 #[test]
-fn all_packages_are_updated_but_never_installed() {
+fn wildcard_name_upgrades_packages_but_never_installs_all() {
     for (module, name, state, commands) in [
         ("dnf", json!("*"), "present", ""),
         ("dnf", json!("*"), "absent", ""),

@@ -111,7 +111,7 @@ fn the_size_of_a_snapshot_can_be_a_percentage_of_its_origin() {
 }
 
 #[test]
-fn a_mounted_file_system_gets_other_options() {
+fn new_options_are_applied_by_remount_or_else_by_umount_and_mount() {
     let refused = "mount -T DIR/fstab -o remount /proc\n";
     let files = [("fstab", "none /proc proc defaults 0 0\n"), ("refused", refused)];
     let changed = json!({
@@ -125,7 +125,7 @@ fn a_mounted_file_system_gets_other_options() {
     assert_eq!(run("mount", &[], named).1, "mount -o remount,ro /proc\n");
 }
 
-/// If such a rule counted as absent, the module would not remove it.
+/// If an unreadable rule counted as absent, the module would report success without removing it.
 #[test]
 fn firewall_rules_that_cannot_be_read_are_errors() {
     for state in ["absent", "present"] {
@@ -146,7 +146,7 @@ fn removing_a_program_fails_if_supervisor_is_not_running() {
 }
 
 #[test]
-fn answers_for_packages_are_written_as_debconf_reads_them() {
+fn debconf_booleans_are_written_in_lower_case() {
     let answer = json!({ "name": "a", "question": "a/b", "vtype": "boolean", "value": "True" });
     let (_, commands) = run("debconf", &[], answer);
     assert_eq!(commands, "debconf-set-selections : a a/b boolean true\n");

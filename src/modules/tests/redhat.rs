@@ -39,7 +39,7 @@ fn stat_returns_the_context_of_a_file() {
 }
 
 #[test]
-fn hosts_with_selinux_and_firewalld_are_configured_once() {
+fn selinux_and_firewalld_modules_are_idempotent() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     fakes::write(RED_HAT, home);

@@ -15,12 +15,12 @@ esac
 ";
 
 /// Runs the module for the unit `web`. Returns its result, and the commands that change something.
-fn run(shown: &str, mut arguments: Value) -> (Map<String, Value>, String) {
+fn run(show_output: &str, mut arguments: Value) -> (Map<String, Value>, String) {
     let home = tempfile::tempdir().unwrap();
     let program = home.path().join("systemctl");
     fs::write(&program, SYSTEMCTL).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    fs::write(home.path().join("shown"), shown).unwrap();
+    fs::write(home.path().join("shown"), show_output).unwrap();
     let location = home.path().display().to_string();
     let path = format!("{location}:/usr/bin:/bin");
     let environment = vec![("PATH".to_owned(), path), ("HOME".to_owned(), location)];
@@ -52,8 +52,8 @@ fn units_can_be_enabled_while_an_image_is_built() {
 
 #[test]
 fn mistakes_in_unit_files_are_reported() {
-    let shown = "LoadState=bad-setting\nLoadError=BadUnitSetting \"Unit web has a bad setting.\"\n";
-    let message = run(shown, json!({ "state": "started" })).0["msg"].to_string();
+    let show_output = "LoadState=bad-setting\nLoadError=BadUnitSetting \"Unit web has a bad setting.\"\n";
+    let message = run(show_output, json!({ "state": "started" })).0["msg"].to_string();
     assert!(message.contains("has a bad setting"), "{message}");
     let missing = run("LoadState=not-found\n", json!({ "state": "started" })).0;
     assert_eq!(missing["msg"], "Could not find the requested service web: host");

@@ -228,7 +228,7 @@ fn bodies_have_a_type_and_a_length() {
 }
 
 #[test]
-fn redirects_and_unchanged_files_are_results() {
+fn uri_accepts_302_and_304_if_status_code_lists_them() {
     let address = serve(|request| match request.split(' ').nth(1) {
         Some("/moved") => response("302 Found", "Location: /new\r\n", ""),
         Some("/away") => response("302 Found", "Location: https://example.com\r\n", ""),
