@@ -49,8 +49,9 @@ pub struct Response {
     pub location: Option<String>,
 }
 
-/// Sends the request and reads the status, and with `with_location` also the `Location` header of a
-/// redirect. Reads and discards the rest of the response, until `deadline` at the latest.
+/// Sends the request and reads the status, and the `Location` header of a redirect if
+/// `with_location` is set. Reads and discards the rest of the response, until `deadline` at the
+/// latest.
 pub async fn exchange(
     mut stream: impl AsyncRead + AsyncWrite + Unpin,
     request: &str,
@@ -59,16 +60,16 @@ pub async fn exchange(
 ) -> io::Result<Response> {
     stream.write_all(request.as_bytes()).await?;
     stream.flush().await?;
-    let mut read = Vec::with_capacity(1024);
+    let mut received = Vec::with_capacity(1024);
     let line = loop {
-        if let Some(length) = read.iter().position(|byte| *byte == b'\n') {
-            break read.get(..length).unwrap_or_default();
+        if let Some(length) = received.iter().position(|byte| *byte == b'\n') {
+            break received.get(..length).unwrap_or_default();
         }
-        if read.len() >= MAX_STATUS_LINE {
+        if received.len() >= MAX_STATUS_LINE {
             return Err(invalid("the response is not HTTP: its first line is too long"));
         }
-        if stream.read_buf(&mut read).await? == 0 {
-            return Err(invalid(if read.is_empty() {
+        if stream.read_buf(&mut received).await? == 0 {
+            return Err(invalid(if received.is_empty() {
                 "the connection was closed without a response"
             } else {
                 "the connection was closed within the status line"
@@ -77,19 +78,19 @@ pub async fn exchange(
     };
     let status = parse_status(line).ok_or_else(|| invalid("the response is not HTTP"))?;
     if with_location && (300..=399).contains(&status) {
-        read_headers(&mut stream, &mut read).await?;
+        read_headers(&mut stream, &mut received).await?;
     }
     let drain_deadline = (Instant::now() + DRAIN_TIMEOUT).min(deadline);
     let _ = timeout_at(drain_deadline, drain(&mut stream)).await;
-    Ok(Response { status, location: location(&read) })
+    Ok(Response { status, location: location(&received) })
 }
 
 /// Reads until the end of the headers, and possibly a part of the body.
-async fn read_headers(stream: &mut (impl AsyncRead + Unpin), read: &mut Vec<u8>) -> io::Result<()> {
-    let ended = |read: &[u8]| {
-        read.windows(4).any(|end| end == b"\r\n\r\n") || read.windows(2).any(|end| end == b"\n\n")
+async fn read_headers(stream: &mut (impl AsyncRead + Unpin), received: &mut Vec<u8>) -> io::Result<()> {
+    let has_all_headers = |bytes: &[u8]| {
+        bytes.windows(4).any(|end| end == b"\r\n\r\n") || bytes.windows(2).any(|end| end == b"\n\n")
     };
-    while !ended(read) && read.len() < MAX_DRAIN_BYTES && stream.read_buf(read).await? > 0 {}
+    while !has_all_headers(received) && received.len() < MAX_DRAIN_BYTES && stream.read_buf(received).await? > 0 {}
     Ok(())
 }
 

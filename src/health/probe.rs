@@ -110,7 +110,7 @@ mod tests {
     use tokio::net::{TcpListener, TcpSocket};
 
     #[tokio::test]
-    async fn a_server_may_listen_on_the_second_address_of_its_name() {
+    async fn the_second_address_is_tried_if_the_first_refuses() {
         // Bound but not listening: connections are refused, and no other process can take the port.
         let closed = TcpSocket::new_v4().unwrap();
         closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();

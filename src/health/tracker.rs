@@ -8,7 +8,8 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 pub struct Timing {
     /// From the start of the task to the first probe.
     pub delay: Duration,
-    /// The grace period after the start of the task. Until the first success, failures in it do not count.
+    /// The grace period after the start of the task. Until the first success, failures during this
+    /// period do not count.
     pub grace: Duration,
     /// From the start of one probe to the start of the next. Probes never overlap.
     pub interval: Duration,
@@ -88,7 +89,7 @@ impl Tracker {
         self.next_probe = regular.max(now.saturating_add(MIN_PAUSE));
     }
 
-    /// `None` if unknown, also after failures in the grace period before the first success.
+    /// `None` until the first success or the first failure after the grace period.
     pub fn healthy(&self) -> Option<bool> {
         self.healthy
     }

@@ -16,8 +16,8 @@ use mesoform_mesos::agent_protocol::{
 };
 use std::time::Duration;
 
-/// How long a subscription waits for the election of a leader. Agents register sooner this way than after a rejection,
-/// which increases their backoff.
+/// How long a subscription waits for the election of a leader. Rejecting the agent at once would
+/// increase its backoff and delay its registration.
 const MAX_LEADER_WAIT: Duration = Duration::from_secs(1);
 /// Maximum total size of the messages that are buffered for one agent, in bytes.
 const MAX_BUFFERED: usize = 16 << 20;
@@ -93,7 +93,7 @@ fn leader_engine(lookup: &LeaderLookup, path: &str) -> HandlerResult<EngineHandl
     match lookup.route() {
         Route::Local(engine) => Ok(engine),
         Route::Remote(leader) => {
-            Err(redirect(&format!("{}{path}", ApiPort::Internal.of(&leader.candidate))).into())
+            Err(redirect(&format!("{}{path}", ApiPort::Internal.base_url(&leader.candidate))).into())
         }
         Route::NoLeader => {
             Err(text(StatusCode::SERVICE_UNAVAILABLE, "no master leads at the moment").into())

@@ -16,7 +16,7 @@ impl Clock {
         Now { since_start: self.start.elapsed(), unix: unix_now() }
     }
 
-    /// The time until `at`, which is relative to the start of the clock; zero if it has passed.
+    /// The time until `at`, or zero if `at` has passed. `at` is measured from [`Self::start`].
     pub fn until(&self, at: Duration) -> Duration {
         at.saturating_sub(self.start.elapsed())
     }

@@ -32,8 +32,8 @@ pub enum ApiPort {
 }
 
 impl ApiPort {
-    /// The same port of `master`, as a URL. The public one has no scheme, as in Mesos.
-    pub fn of(self, master: &Candidate) -> String {
+    /// The URL of this port on `master`. The URL of the public port has no scheme, as in Mesos.
+    pub fn base_url(self, master: &Candidate) -> String {
         match self {
             Self::Public => format!("//{}", master.http),
             Self::Internal => format!("https://{}", master.agents),
@@ -66,8 +66,8 @@ impl LeaderLookup {
         self.leader.borrow().clone()
     }
 
-    /// Waits until the leader or the engine changes. Returns false if one of them cannot change any more, since this
-    /// master stops.
+    /// Waits until the leader or the engine changes. Returns false if one of the two channels is
+    /// closed, which means that this master is stopping.
     pub async fn changed(&mut self) -> bool {
         tokio::select! {
             changed = self.leader.changed() => changed.is_ok(),

@@ -37,9 +37,9 @@ impl<C: Consensus> LeaderLoop<C> {
         loop {
             let (leaders, mut former) = (self.consensus.leader(), None);
             let elected = async {
-                // A candidacy may remain from an earlier process, or from this one if the quorum did not answer
-                // when this master resigned.
-                self.consensus.end_predecessor(&self.own_candidate).await;
+                // A candidacy may remain from an earlier process, or from this process if the
+                // key-value store did not answer when this master resigned.
+                self.consensus.revoke_earlier_candidacies(&self.own_candidate).await;
                 self.consensus.campaign(&self.own_candidate, self.ttl).await
             };
             let elected = tokio::select! {
@@ -144,8 +144,8 @@ impl<C: Consensus> LeaderLoop<C> {
     }
 }
 
-/// Replaces the name in `host:port` by its IP address. PIDs of Mesos contain no names, and clients such as mesos-dns
-/// crash if they find one. Keeps the name if it does not resolve.
+/// Replaces the name in `host:port` by its IP address. PIDs of Mesos contain no names, and clients
+/// such as mesos-dns crash if they find a name. Keeps the name if it does not resolve.
 async fn with_ip_address(advertised: &str) -> String {
     let lookup = tokio::time::timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host(advertised)).await;
     let found: Vec<SocketAddr> = lookup.ok().and_then(Result::ok).into_iter().flatten().collect();

@@ -3,7 +3,8 @@
 //!
 //! `core` is the state machine, without IO. `engine` runs it for one term as leader; `leader_loop`
 //! takes part in elections and starts engines. `api` (port 5050), `internal_api` (5055) and
-//! `enrolment` (5056) are the HTTP servers, and `consensus` is the interface to the quorum.
+//! `enrolment` (5056) are the HTTP servers, and `consensus` is the interface to the quorum (the
+//! key-value store).
 
 mod agents_api;
 mod api;

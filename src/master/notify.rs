@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Interval between two checks whether the registry can be written.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Pause between two checks whether the quorum has consensus.
+/// Pause between two checks whether the quorum (the key-value store) has consensus.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 
 /// Reports to the service manager: READY when the quorum has consensus, and then which master

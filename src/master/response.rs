@@ -24,7 +24,7 @@ pub fn redirect_to_leader(route: &Route, port: ApiPort, uri: &Uri) -> Response {
     match route {
         Route::Remote(leader) => {
             let path = uri.path_and_query().map_or("", |path| path.as_str());
-            redirect(&format!("{}{path}", port.of(&leader.candidate)))
+            redirect(&format!("{}{path}", port.base_url(&leader.candidate)))
         }
         _ => text(StatusCode::SERVICE_UNAVAILABLE, "No leader elected"),
     }

@@ -16,9 +16,10 @@ use tokio_util::sync::CancellationToken;
 const AGENT_CONNECTIONS: usize = 65_536;
 /// Maximum size of a request from an agent, in bytes. A reconnecting agent sends all its tasks at
 /// once.
-const AGENT_BODY: usize = 64 << 20;
+const MAX_AGENT_BODY_BYTES: usize = 64 << 20;
 
-/// Runs a master until `shutdown`. It is READY when the quorum has consensus.
+/// Runs a master until `shutdown`. It reports READY to the service manager when the quorum (the
+/// key-value store) has consensus.
 /// # Errors
 /// The identity is unusable or belongs to another cluster, or an address cannot be bound.
 pub async fn run(settings: MasterSettings, shutdown: CancellationToken) -> Result<(), MasterError> {
@@ -65,7 +66,7 @@ async fn bind_http_servers(
         public.with_limits(HttpLimits { max_connections: public_connections, ..defaults.clone() });
     let limits = HttpLimits {
         max_connections: internal_connections,
-        max_body_bytes: AGENT_BODY,
+        max_body_bytes: MAX_AGENT_BODY_BYTES,
         ..defaults
     };
     Ok(HttpServers { public, internal: internal.with_limits(limits), enrolment })
@@ -90,7 +91,7 @@ async fn serve<C: Consensus>(
         http_servers.internal.serve(internal_api::router(lookup), service.clone()),
         async {
             if let Some(enrolment) = http_servers.enrolment {
-                enrolment.serve(tokens, JoinFiles::of(settings), service.clone()).await;
+                enrolment.serve(tokens, JoinFiles::from_settings(settings), service.clone()).await;
             }
         },
     );

@@ -35,14 +35,14 @@ impl ContainerInfo {
         }
     }
 
-    /// The image of the container, for both types.
+    /// The name of the container's image, whether its type is DOCKER or MESOS.
     pub fn image(&self) -> Option<&str> {
         let docker = self.docker.as_ref().map(|docker| docker.image.as_str());
         let image = || self.mesos.as_ref()?.image.as_ref()?.docker.as_ref();
         docker.or_else(|| Some(image()?.name.as_str()))
     }
 
-    /// A copy without the values of secrets, for APIs.
+    /// A copy without the values of secrets, for API responses.
     #[must_use]
     pub fn without_secrets(&self) -> Self {
         let mut redacted = self.clone();

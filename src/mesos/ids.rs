@@ -54,6 +54,6 @@ id!(
     OfferId
 );
 id!(
-    /// `TaskID`, chosen by the framework, unique within it.
+    /// `TaskID`, chosen by the framework, and unique among its tasks.
     TaskId
 );

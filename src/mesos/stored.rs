@@ -4,7 +4,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-/// Why stored JSON cannot be read. The messages continue a sentence about the file or record.
+/// Why stored JSON cannot be read. The messages have no subject: the caller puts the name of the
+/// file or record before them.
 #[derive(Debug, Error)]
 pub enum StoredError {
     #[error(
@@ -40,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_later_format_is_found_although_fields_are_missing() {
+    fn a_later_format_is_reported_instead_of_its_missing_fields() {
         #[derive(Debug, PartialEq, Deserialize)]
         struct Record {
             format: u32,

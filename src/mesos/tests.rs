@@ -127,7 +127,7 @@ fn unknown_messages_for_agents_are_accepted() {
 }
 
 #[test]
-fn agents_refuse_messages_without_a_quorum() {
+fn agents_refuse_messages_without_a_quorum_id() {
     use crate::agent_protocol::MasterMessage;
     let message = json!({"leadership": 7, "kind": {"type": "ping"}});
     let error = serde_json::from_value::<MasterMessage>(message).unwrap_err().to_string();

@@ -1,8 +1,9 @@
 //! The scheduler: Marathon's REST API, implemented as a framework of the Mesos v1 scheduler API.
 //!
-//! `core` makes the decisions, without IO. `engine` commits them to the quorum before they take
-//! effect. `mesos` is the subscription at the leading master. `api` is Marathon's HTTP API: every
-//! scheduler serves it, and forwards requests to the leader. `service` starts all of them.
+//! `core` makes the decisions, without IO. `engine` commits them to the quorum (the key-value
+//! store) before they take effect. `mesos` is the subscription at the leading master. `api` is
+//! Marathon's HTTP API: every scheduler serves it, and forwards requests to the leader. `service`
+//! starts all these parts.
 
 mod api;
 mod core;

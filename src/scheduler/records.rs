@@ -1,5 +1,5 @@
-//! The records in the quorum, below `/mesoform/scheduler/`: JSON objects with the version of their
-//! format.
+//! The records in the quorum (the key-value store), below `/mesoform/scheduler/`: JSON objects with
+//! the version of their format.
 //!
 //! Earlier versions of mesoform ignore unknown keys and fields, and drop those fields when they
 //! write the record again. A record with a field that must not be ignored therefore has a newer
@@ -40,7 +40,8 @@ pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 /// Changes that are too large for a transaction, while they are written (`engine::journal`).
 pub const JOURNAL: &str = "/mesoform/scheduler/journal/";
 
-/// App paths do not contain this character, so that no key is the prefix of another.
+/// Separates the app's path from the version in a key. Paths do not contain this character, so the
+/// prefix of one app's versions never matches those of another app.
 const SEPARATOR: char = '#';
 
 pub fn app_key(app: &AppId) -> String {
@@ -98,8 +99,8 @@ impl Record for AppDefinition {
 
 impl Record for Deployment {
     fn format(&self) -> u32 {
-        // Without `version`, the app would seem not to have existed, and a rollback would delete
-        // it.
+        // Earlier versions of mesoform ignore `Original::version`. They would conclude that the app
+        // did not exist before the deployment, and a rollback would delete the app.
         let by_version = self.originals.iter().any(|original| original.version.is_some());
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
         let oldest = if by_version { 2 } else { 1 };
@@ -122,8 +123,8 @@ pub fn encode<T: Record>(record: &T) -> String {
 
 /// Parses a record.
 /// # Errors
-/// The record is invalid, or has a newer format. The message continues a sentence about the record:
-/// `is invalid: …`.
+/// The record is invalid, or has a newer format. The message has no subject, such as
+/// `is invalid: …`, so that the caller can put the record's key before it.
 pub fn decode<T: DeserializeOwned>(text: &[u8]) -> Result<T, String> {
     let envelope: Envelope<T> = parse_stored(text, FORMAT).map_err(|error| error.to_string())?;
     Ok(envelope.record)

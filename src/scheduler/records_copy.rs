@@ -10,7 +10,8 @@ use std::time::Duration;
 /// Delay after a failed attempt to read the records.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// A copy of the records in the quorum, for a scheduler that does not lead. Clones share the copy.
+/// A copy of the records in the key-value store, for a scheduler that does not lead. Clones share
+/// the copy.
 #[derive(Debug, Clone, Default)]
 pub struct RecordsCopy(Arc<Mutex<Records>>);
 
@@ -54,7 +55,7 @@ impl RecordsCopy {
         *self.records() = Records::default();
     }
 
-    /// The view of the records. `None`: not all were read, or one is invalid.
+    /// The view of the records. `None` if the copy is incomplete or a record is invalid.
     pub fn view(&self) -> Option<Arc<View>> {
         let mut records = self.records();
         if !records.is_complete {

@@ -57,7 +57,7 @@ fn failures_in_the_grace_period_do_not_count_before_the_first_success() {
 }
 
 #[test]
-fn without_a_maximum_no_failure_ends_the_task() {
+fn a_task_is_never_killed_if_max_failures_is_zero() {
     let mut tracker = Tracker::new(Timing { max_failures: 0, ..timing() }, Duration::ZERO);
     assert!(!run(&mut tracker, &"-".repeat(100)).contains("kill"));
 }

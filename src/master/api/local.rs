@@ -26,7 +26,7 @@ pub async fn redirect(State(lookup): State<LeaderLookup>) -> Response {
         Route::Remote(leader) => leader.candidate,
         Route::NoLeader => return text(StatusCode::SERVICE_UNAVAILABLE, "No leader elected"),
     };
-    redirect_to(&ApiPort::Public.of(&leader))
+    redirect_to(&ApiPort::Public.base_url(&leader))
 }
 
 pub async fn metrics(State(lookup): State<LeaderLookup>) -> Response {
@@ -40,7 +40,8 @@ pub async fn metrics(State(lookup): State<LeaderLookup>) -> Response {
     };
     match route {
         Route::Local(engine) => {
-            // `()`: the response is not reused, since the uptime changes even if the engine's state does not.
+            // The data source `()` disables caching, since the uptime changes even if the engine's
+            // state does not.
             engine
                 .respond("metrics", (), move |core| render(core.ok().map(|core| core.metrics())))
                 .await

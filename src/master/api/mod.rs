@@ -28,7 +28,8 @@ const VIEWS: [(&str, View); 6] = [
 /// The routes of the public port 5050.
 pub fn router(lookup: LeaderLookup) -> Router {
     let mut router = Router::new().route("/mesoform/status", get(status::status));
-    // Datadog's check takes mesoform's version for that of an old Mesos, which has its metrics at `/stats.json`.
+    // Datadog's check mistakes mesoform's version number for an old Mesos, which serves its metrics
+    // at `/stats.json`.
     for path in ["/metrics/snapshot", "/stats.json", "/master/stats.json"] {
         router = router.route(path, get(local::metrics));
     }

@@ -23,7 +23,7 @@ const JSON: &str = "application/json";
 /// Maximum total size of the events that are buffered for one framework, in bytes.
 const MAX_BUFFERED: usize = 64 << 20;
 
-/// The scheduler API on `port`: redirects lead to the same port of the leading master.
+/// The scheduler API on `port`: redirects point to the same port of the leading master.
 pub fn router(lookup: LeaderLookup, port: ApiPort) -> Router {
     let call = post(scheduler).with_state((lookup, port));
     let router = Router::new().route(SCHEDULER_PATH, call.clone());

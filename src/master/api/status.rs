@@ -13,7 +13,8 @@ use serde_json::{Value, json};
 #[derive(Debug, Default, Serialize)]
 pub struct Status {
     leading: bool,
-    /// The quorum's revision at which this master was elected.
+    /// The revision of the quorum (the key-value store) at which this master was elected.
+    /// `leadership` is its name in the JSON.
     #[serde(rename = "leadership")]
     revision: Option<i64>,
     /// The id of the quorum in which this master was elected.

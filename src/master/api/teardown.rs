@@ -39,7 +39,8 @@ pub async fn teardown(
     }
 }
 
-/// Frameworks may choose their ids, so they may contain any characters.
+/// Reads the id from a form body. Frameworks may choose their own ids, so an id may contain any
+/// characters.
 fn framework_id(form: &str) -> Option<FrameworkId> {
     let pairs = form.trim().split('&').filter_map(|pair| pair.split_once('='));
     let mut ids = pairs.filter(|(name, value)| *name == "frameworkId" && !value.is_empty());

@@ -56,11 +56,11 @@ pub enum RegistryError {
 pub trait Consensus: Clone + Send + Sync + 'static {
     type Leadership: Leadership;
 
-    /// Checks that the quorum has consensus.
+    /// Checks that a majority of the quorum's voters is available.
     fn check_consensus(&self) -> impl Future<Output = Result<(), ConsensusError>> + Send;
 
     /// Revokes earlier candidacies of this master that still exist, for example after its process was killed.
-    fn end_predecessor(&self, _own_candidate: &Candidate) -> impl Future<Output = ()> + Send {
+    fn revoke_earlier_candidacies(&self, _own_candidate: &Candidate) -> impl Future<Output = ()> + Send {
         async {}
     }
 
@@ -71,7 +71,7 @@ pub trait Consensus: Clone + Send + Sync + 'static {
         ttl: Duration,
     ) -> impl Future<Output = Result<Self::Leadership, ConsensusError>> + Send;
 
-    /// The leading master; changes are sent to the receiver.
+    /// Watches which master leads.
     fn leader(&self) -> watch::Receiver<Option<Leader>>;
 
     /// All agents in the registry.

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 const ELECTION: &str = "master";
 const AGENTS_PREFIX: &str = "/mesoform/master/agents/";
 
-/// The cluster's quorum. Cheap to clone.
+/// A client of the quorum (the cluster's key-value store). Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct Quorum {
     coordination: Coordination,
@@ -57,7 +57,7 @@ impl Consensus for Quorum {
         self.coordination.check_consensus().await.map_err(consensus_error)
     }
 
-    async fn end_predecessor(&self, own_candidate: &Candidate) {
+    async fn revoke_earlier_candidacies(&self, own_candidate: &Candidate) {
         let is_ours = |value: &[u8]| {
             serde_json::from_slice(value)
                 .is_ok_and(|found: Candidate| found.agents == own_candidate.agents)

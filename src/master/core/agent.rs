@@ -14,13 +14,14 @@ pub struct Agent {
     pub offered: Resources,
     pub offers: BTreeSet<OfferId>,
     pub tasks: BTreeSet<TaskKey>,
-    /// When the agent last responded, relative to the start of the clock.
+    /// When the agent last responded, on the master's monotonic clock.
     pub last_heard: Duration,
-    /// When the last ping was sent, relative to the start of the clock.
+    /// When the last ping was sent, on the master's monotonic clock.
     pub last_ping: Duration,
     /// The agent has not answered the last ping in time, or its stream has ended. It may still return.
     pub is_unresponsive: bool,
-    /// The agent is being removed as lost. It is stored as unreachable first.
+    /// The agent has timed out. The master removes it once the registry has stored it as
+    /// unreachable.
     pub being_removed: bool,
     /// When the agent registered, in seconds since the Unix epoch.
     pub registered_at: f64,

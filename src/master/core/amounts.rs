@@ -1,7 +1,8 @@
 use mesoform_mesos::Resources;
 use std::collections::BTreeMap;
 
-/// Sums of amounts over many agents, in thousandths, to compute shares.
+/// The sum of each scalar resource over many agents, in thousandths of its unit. Used to compute
+/// dominant shares.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Amounts(BTreeMap<String, u64>);
 

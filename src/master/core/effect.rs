@@ -17,7 +17,7 @@ pub enum Effect {
     Event { stream_id: StreamId, event: Box<Event> },
     /// Close the stream after everything that was sent before.
     Close { stream_id: StreamId },
-    /// Change the registry, and call [`super::Core::handle_written`] when that is done.
+    /// Change the registry, and call [`super::Core::handle_write_done`] when that is done.
     Write(RegistryWrite),
 }
 

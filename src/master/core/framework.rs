@@ -41,7 +41,7 @@ pub struct Suppressed(pub BTreeSet<String>);
 #[derive(Debug, Clone)]
 pub struct OfferFilter {
     pub resources: Resources,
-    /// When the filter expires, relative to the start of the master's clock.
+    /// When the filter expires, on the master's monotonic clock.
     pub until: Duration,
 }
 
@@ -82,7 +82,7 @@ impl Framework {
     }
 
     /// Returns `state`, such as UNREACHABLE or GONE, if the framework is `PARTITION_AWARE`, and LOST otherwise.
-    pub fn partition_state(&self, state: TaskState) -> TaskState {
+    pub fn partition_aware_state(&self, state: TaskState) -> TaskState {
         if self.info.has_capability(capability::PARTITION_AWARE) { state } else { TaskState::Lost }
     }
 

@@ -1,9 +1,10 @@
-//! The state machine of a leading master, without IO. Each input contains its time
-//! and returns the effects to carry out. [`Core::tick`] must be called at [`Core::next_deadline`].
+//! The state machine of a leading master, without IO. Each method that handles an input takes the
+//! current time and returns the effects to carry out. [`Core::tick`] must be called at
+//! [`Core::next_deadline`].
 //!
-//! A `Core` exists for one term, from this master's election until it loses the leadership. The next
-//! leader starts from the registry of the cluster's agents, and gets the rest from the agents and
-//! frameworks when they reconnect.
+//! A `Core` exists for one term, from this master's election until it loses the leadership. The
+//! next leader starts from the registry of the cluster's agents, and gets the rest of the state
+//! from the agents and frameworks when they reconnect.
 //!
 //! Tasks belong to their framework; an agent only lists them. Of an agent's `total` resources,
 //! `used` belong to its tasks and `offered` are in open offers. The rest is free.
@@ -87,7 +88,7 @@ pub struct Core {
     /// The number of removed tasks by their final state.
     ended_tasks: BTreeMap<TaskState, u64>,
     offers: BTreeMap<OfferId, OpenOffer>,
-    /// When `allocate` ran last, relative to the start of the clock.
+    /// When `allocate` ran last, on the master's monotonic clock.
     last_offer_time: Duration,
     /// The resources of all registered agents.
     total: Amounts,
@@ -112,7 +113,7 @@ struct IdCounters {
 }
 
 impl Core {
-    /// The state after an election. `agents` are those in the registry.
+    /// The state after an election. `agents` are the records in the registry.
     pub fn new(term: Term, limits: Limits, agents: Vec<AgentRecord>, now: Now) -> Self {
         let mut core = Self {
             term,
@@ -148,7 +149,7 @@ impl Core {
         self.term.fence
     }
 
-    /// When to call [`Self::tick`] next, relative to [`Now::since_start`].
+    /// When to call [`Self::tick`] next, on the same clock as [`Now::since_start`].
     pub fn next_deadline(&self) -> Option<Duration> {
         self.timers.next()
     }
@@ -156,7 +157,7 @@ impl Core {
     /// Whether [`Self::tick`] has something to do.
     pub fn needs_tick(&self, now: Now) -> bool {
         let is_due = |deadline: Duration| deadline <= now.since_start;
-        // `new` leaves effects if it removes old records.
+        // Effects are pending after `new` if it has removed old records.
         !self.effects.is_empty() || self.next_deadline().is_some_and(is_due)
     }
 
@@ -177,8 +178,8 @@ impl Core {
         self.take_effects()
     }
 
-    /// Continues after the registry was changed as in [`Effect::Write`].
-    pub fn handle_written(&mut self, write: &RegistryWrite, now: Now) -> Vec<Effect> {
+    /// Handles the completion of an [`Effect::Write`].
+    pub fn handle_write_done(&mut self, write: &RegistryWrite, now: Now) -> Vec<Effect> {
         self.now = now;
         match write {
             RegistryWrite::Put(record) if record.unreachable_since.is_some() => {

@@ -40,7 +40,8 @@ pub enum Refusal {
         "the agent's certificate is for host {certificate_host}, but it registers as the agent of {agent_host}"
     )]
     OtherHost { certificate_host: String, agent_host: String },
-    /// The agent has accepted messages from another quorum or a later leader, and would refuse this master's.
+    /// The agent has accepted messages from a master that was elected later, or in another quorum
+    /// (the key-value store). It would refuse this master's messages.
     #[error("{}", fenced_message(*.accepted, *.master))]
     Fenced { accepted: FencingToken, master: FencingToken },
     #[error("the agent has unsupported resources: {0}")]

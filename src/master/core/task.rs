@@ -45,8 +45,9 @@ impl Task {
         !self.state.is_terminal() && !self.unreachable
     }
 
-    /// The state that the framework knows, or gets next. An unacknowledged update may be older than the agent's state,
-    /// and the framework must get the updates in order.
+    /// The state in the unacknowledged update, if there is one, and otherwise the agent's state.
+    /// That update may be older than the agent's state, but the framework must get the updates in
+    /// order.
     pub fn known_state(&self) -> TaskState {
         self.pending.as_ref().map_or(self.state, |update| update.status.state)
     }

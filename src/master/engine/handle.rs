@@ -43,7 +43,8 @@ impl EngineHandle {
         write_error: watch::Receiver<Option<String>>,
     ) -> (Self, Inbox) {
         let (commands, command_queue) = mpsc::channel(COMMAND_CAPACITY);
-        // Bounded: each stream sends one message, and the HTTP server limits the number of streams.
+        // The queue cannot grow without limit: each stream sends one message, and the HTTP server
+        // limits the number of streams.
         let (closed_streams, receiver) = mpsc::unbounded_channel();
         let responses = SharedResponses::default();
         let handle =
@@ -96,8 +97,8 @@ impl EngineHandle {
     }
 
     /// Builds a response from a snapshot of the core, so that the engine is not blocked. Requests
-    /// with the same `key` share one response until `source` changes: [`Self::changes`], or `()` if
-    /// the response also depends on the time.
+    /// with the same `key` share one response until `source` changes. Pass [`Self::changes`] as
+    /// `source`, or `()` to disable caching if the response also depends on the time.
     pub async fn respond<F>(&self, key: &str, source: impl DataSource, build: F) -> Response
     where
         F: FnOnce(Result<Box<Core>, EngineError>) -> Response + Send + 'static,

@@ -53,7 +53,7 @@ pub(super) fn channel(
     closed_streams: mpsc::UnboundedSender<StreamId>,
     ended: CancellationToken,
 ) -> (Outbox, OutboxStream) {
-    // Bounded by `limit`, in bytes.
+    // `Outbox::push` limits the queue to `limit` bytes.
     let (sender, records) = mpsc::unbounded_channel();
     let buffer = Arc::new(BufferState {
         buffered: AtomicUsize::new(0),

@@ -27,8 +27,8 @@ struct Engine<L> {
     ended: CancellationToken,
 }
 
-/// Starts an engine. It stops when `ended` is cancelled, and cancels it when the leadership has
-/// ended.
+/// Starts an engine. The engine stops when `ended` is cancelled, and cancels `ended` itself when
+/// the leadership has ended.
 pub fn start<L: Leadership>(
     core: Core,
     clock: Clock,
@@ -39,16 +39,16 @@ pub fn start<L: Leadership>(
     let (write_errors, write_error) = watch::channel(None);
     let (handle, inbox) =
         EngineHandle::new(core.fence(), core.changes(), ended.clone(), write_error);
-    // Bounded by the core, which requests one write for each change of an agent.
+    // The queue cannot grow without limit: the core requests one write for each change of an agent.
     let (writes, requests) = mpsc::unbounded_channel();
-    let (written_sender, written) = mpsc::unbounded_channel();
+    let (completed_sender, completed_writes) = mpsc::unbounded_channel();
     let writer =
-        writer::run(leadership.clone(), requests, written_sender, ended.clone(), write_errors);
+        writer::run(leadership.clone(), requests, completed_sender, ended.clone(), write_errors);
     let writer = tokio::spawn(writer);
     let streams = HashMap::new();
     let engine = Engine { core, clock, leadership, streams, writes, ended };
     let task = async move {
-        engine.run(inbox, written).await;
+        engine.run(inbox, completed_writes).await;
         // The writer also has a reference to the leadership. The leader loop must hold the last reference to resign.
         let _ = writer.await;
     };
@@ -56,7 +56,7 @@ pub fn start<L: Leadership>(
 }
 
 impl<L: Leadership> Engine<L> {
-    async fn run(mut self, mut inbox: Inbox, mut written: mpsc::UnboundedReceiver<RegistryWrite>) {
+    async fn run(mut self, mut inbox: Inbox, mut completed_writes: mpsc::UnboundedReceiver<RegistryWrite>) {
         let ended = self.ended.clone();
         loop {
             let sleep = self.core.next_deadline().map_or(MAX_SLEEP, |at| self.clock.until(at));
@@ -64,8 +64,8 @@ impl<L: Leadership> Engine<L> {
                 biased;
                 () = ended.cancelled() => break,
                 Some(stream_id) = inbox.closed_streams.recv() => self.handle_closed_stream(stream_id),
-                Some(write) = written.recv() => {
-                    let effects = self.core.handle_written(&write, self.clock.now());
+                Some(write) = completed_writes.recv() => {
+                    let effects = self.core.handle_write_done(&write, self.clock.now());
                     self.perform(effects);
                 }
                 Some(command) = inbox.commands.recv() => self.handle_command(command),
@@ -114,8 +114,9 @@ impl<L: Leadership> Engine<L> {
 
     /// Carries out the effects. Returns false if the leadership has ended before all were carried out.
     fn perform(&mut self, effects: Vec<Effect>) -> bool {
-        // If the whole process was paused, the leadership may have expired without notice. Without effects nothing is
-        // lost, and a lease renewal may be in flight.
+        // If the whole process was paused, the leadership may have expired without notice. If there
+        // are no effects, the check is skipped: no harm can be done, and a lease renewal may be in
+        // flight.
         if !effects.is_empty() && !self.leadership.is_current() {
             self.ended.cancel();
             return false;

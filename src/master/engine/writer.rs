@@ -10,13 +10,13 @@ use tokio_util::sync::CancellationToken;
 /// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
-/// Writes changes to the registry in order and in batches, and sends each finished one to
-/// `written`. A failed batch is retried, which is safe since puts and deletes are idempotent.
-/// Until it succeeds, `write_error` contains the cause.
+/// Writes changes to the registry in order and in batches, and sends each completed change to
+/// `completed_writes`. A failed batch is retried, which is safe since puts and deletes are
+/// idempotent. Until it succeeds, `write_error` contains the cause.
 pub(super) async fn run<L: Leadership>(
     leadership: Arc<L>,
     mut requests: mpsc::UnboundedReceiver<RegistryWrite>,
-    written: mpsc::UnboundedSender<RegistryWrite>,
+    completed_writes: mpsc::UnboundedSender<RegistryWrite>,
     ended: CancellationToken,
     write_error: watch::Sender<Option<String>>,
 ) {
@@ -34,7 +34,7 @@ pub(super) async fn run<L: Leadership>(
             return;
         }
         for write in batch {
-            let _ = written.send(write);
+            let _ = completed_writes.send(write);
         }
     }
 }
@@ -79,7 +79,8 @@ async fn write<L: Leadership>(
                 return false;
             }
             Err(RegistryError::Refused(cause)) => {
-                // The quorum may accept the write from another master, for example if a certificate is the cause.
+                // The key-value store may accept the same write from another master, for example if
+                // this master's certificate is the cause.
                 tracing::error!(%cause, "the registry cannot be written; giving up the leadership");
                 ended.cancel();
                 return false;

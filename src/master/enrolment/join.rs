@@ -30,7 +30,7 @@ pub struct JoinFiles {
 const REGISTRIES: &str = "master-registries.json";
 
 impl JoinFiles {
-    pub fn of(settings: &MasterSettings) -> Self {
+    pub fn from_settings(settings: &MasterSettings) -> Self {
         let tls = settings.quorum.etcd.as_ref().and_then(|etcd| etcd.tls.as_ref());
         let client = tls.and_then(|tls| tls.client.as_ref());
         let etcd_key = client.map(|client| client.key.clone());
@@ -39,7 +39,7 @@ impl JoinFiles {
     }
 
     #[cfg(test)]
-    pub fn at(credentials: &Path) -> Self {
+    pub fn with_credentials(credentials: &Path) -> Self {
         Self { credentials: Some(credentials.to_owned()), ..Self::default() }
     }
 
@@ -106,7 +106,7 @@ impl<T: TokenStore> JoinHandler<T> {
         Router::new().route(JOIN_PATH, post(join::<T>)).with_state(Arc::new(self))
     }
 
-    /// Checks the request before it accesses the quorum, and signs certificates only after the
+    /// Checks the request before accessing the token store, and signs certificates only after the
     /// token is marked as used.
     async fn join_host(
         self: &Arc<Self>,
@@ -130,7 +130,7 @@ impl<T: TokenStore> JoinHandler<T> {
         let ca = read(&self.issuer.ca)?;
         let verifier = TokenVerifier::new(JoinServer::Masters, &ca).map_err(unavailable)?;
         let verified_join = verifier.verify(request, now)?;
-        // The other roles are those of a master: `Master`, and `Issuer` for its CA.
+        // Rejects the roles that a master needs: `Master`, and `Issuer` for its CA.
         if !verified_join
             .approved
             .keys()

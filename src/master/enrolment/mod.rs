@@ -1,10 +1,11 @@
 //! The enrolment port 5056: services renew their certificates here, and new hosts join.
 //!
-//! Any master renews certificates, leading or not. That works without consensus, since it only
-//! depends on the present certificate; [`mesoform_identity::approve_renewal`] decides what may be signed.
+//! Any master renews certificates, leading or not. Renewal works even if the quorum (the key-value
+//! store) is unavailable, since it only depends on the client's current certificate;
+//! [`mesoform_identity::approve_renewal`] decides what may be signed.
 //!
 //! Hosts join with a token instead of a certificate (`join`). Used tokens are stored in the quorum,
-//! so joining needs consensus.
+//! so hosts can only join while it is available.
 
 mod join;
 #[cfg(test)]
@@ -37,7 +38,7 @@ pub const CONNECTIONS: usize = 512;
 /// less than 4 KiB.
 const MAX_BODY: usize = 32 << 10;
 /// Maximum total size of the requests that are read at the same time, in bytes.
-const MAX_BODIES: usize = 4 << 20;
+const MAX_TOTAL_BODY_BYTES: usize = 4 << 20;
 /// The rate limit for the renewals of a service: a burst, and then one more per interval.
 const RENEWAL_BURST: u32 = 8;
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(60);
@@ -77,7 +78,7 @@ impl EnrolmentServer {
         let limits = Limits {
             max_connections: connections,
             max_body_bytes: MAX_BODY,
-            max_total_body_bytes: MAX_BODIES,
+            max_total_body_bytes: MAX_TOTAL_BODY_BYTES,
             ..Limits::default()
         };
         let limiter = Mutex::new(RateLimiter::new(RENEWAL_BURST, RENEWAL_INTERVAL, MAX_SERVICES));

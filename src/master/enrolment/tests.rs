@@ -30,7 +30,7 @@ impl Harness {
         let (address, shutdown) = (enrolment.local_addr(), CancellationToken::new());
         let credentials = dir.path().join("master.credentials");
         std::fs::write(&credentials, CREDENTIALS_LINE).unwrap();
-        let files = JoinFiles::at(&credentials);
+        let files = JoinFiles::with_credentials(&credentials);
         tokio::spawn(enrolment.serve(MemoryTokenStore::default(), files, shutdown.clone()));
         Self { root, dir, address, _shutdown: shutdown.drop_guard() }
     }
@@ -174,7 +174,7 @@ async fn renewals_are_limited_per_certificate() {
 }
 
 #[tokio::test]
-async fn a_master_without_a_ca_refuses_with_the_cause() {
+async fn a_master_without_its_ca_key_refuses_renewals_and_names_the_file() {
     let harness = Harness::new().await;
     std::fs::remove_file(harness.dir.path().join("issuer.key")).unwrap();
     let (status, message) = harness.renew(&grant(Role::Agent, "h1", 10 * DAY)).await;
@@ -275,7 +275,7 @@ async fn a_master_with_an_expired_ca_signs_nothing() {
 }
 
 #[tokio::test]
-async fn rejected_join_requests_get_the_cause() {
+async fn the_response_to_a_rejected_join_request_names_the_cause() {
     let harness = Harness::new().await;
     let good = harness.claims();
     let agent = [Role::Agent];

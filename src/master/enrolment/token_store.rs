@@ -16,7 +16,7 @@ const ATTEMPTS: usize = 8;
 pub enum ClaimError {
     #[error(transparent)]
     Refused(#[from] JoinRefusal),
-    /// The quorum did not answer. The request can be retried.
+    /// The quorum (the key-value store) did not answer. The request can be retried.
     #[error("{0}")]
     Unknown(String),
 }
@@ -47,8 +47,9 @@ trait ClaimStore: Sync {
     ) -> Result<ClaimResult>;
 }
 
-/// Checks the present record of the host, and replaces it only if it has not changed. So if two masters handle requests
-/// for the same host at the same time, one of them sees the record of the other.
+/// Checks the current record of the host, and replaces it only if it has not changed. So if two
+/// masters handle requests for the same host at the same time, one of them sees the record of the
+/// other.
 async fn mark_used(
     store: &impl ClaimStore,
     verified_join: &VerifiedJoin,
@@ -65,8 +66,8 @@ async fn mark_used(
             let previous: TokenUse =
                 serde_json::from_slice(&entry.value).map_err(|e| unknown(&e))?;
             if !previous.can_be_forgotten(now) && !previous.is_replaced_by(verified_join)? {
-                // The record is this request's own: an earlier attempt has written it, but its response was lost on the
-                // way from the quorum or to the host.
+                // An earlier attempt of the same request has written the record, but the quorum's
+                // response to the master, or the master's response to the host, was lost.
                 return Ok(());
             }
         }

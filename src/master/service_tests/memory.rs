@@ -8,7 +8,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
-/// An in-memory quorum, shared by the masters of a test.
+/// An in-memory quorum (key-value store), shared by the masters of a test.
 #[derive(Clone)]
 pub struct MemoryQuorum {
     state: Arc<Mutex<State>>,
@@ -22,7 +22,7 @@ struct State {
     id: QuorumId,
     revision: i64,
     records: BTreeMap<AgentId, AgentRecord>,
-    /// Cancelling it ends the present leadership.
+    /// Cancelling it ends the current leadership.
     leadership_lost: Option<CancellationToken>,
 }
 
@@ -37,10 +37,10 @@ pub struct MemoryLeadership {
 
 impl MemoryQuorum {
     pub fn new() -> Self {
-        Self::of(QuorumId(7))
+        Self::with_id(QuorumId(7))
     }
 
-    pub fn of(id: QuorumId) -> Self {
+    pub fn with_id(id: QuorumId) -> Self {
         let state = State { id, revision: 0, records: BTreeMap::new(), leadership_lost: None };
         Self {
             state: Arc::new(Mutex::new(state)),
@@ -50,7 +50,7 @@ impl MemoryQuorum {
         }
     }
 
-    /// Ends the present leadership.
+    /// Ends the current leadership.
     pub fn depose(&self) {
         if let Some(lost) = &self.state.lock().unwrap().leadership_lost {
             lost.cancel();

@@ -1,4 +1,4 @@
-//! Tests of a whole master with real sockets and certificates, and an in-memory quorum.
+//! Tests of a whole master with real sockets and certificates, and an in-memory key-value store.
 
 mod agent;
 mod leadership;

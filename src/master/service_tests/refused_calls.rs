@@ -105,7 +105,7 @@ async fn teardown_accepts_a_form_body() {
 
 #[tokio::test]
 async fn an_agent_of_another_quorum_gets_the_cause_and_the_remedy() {
-    let (quorum, pki) = (MemoryQuorum::of(QuorumId(0xa1)), Pki::new());
+    let (quorum, pki) = (MemoryQuorum::with_id(QuorumId(0xa1)), Pki::new());
     let master = TestMaster::start("m1", &quorum, &pki).await;
     master.await_leadership().await;
     let mut body = subscribe_body("h1", None);

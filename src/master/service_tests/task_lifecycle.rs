@@ -34,7 +34,7 @@ async fn acknowledge(subscription: &Subscription, status: TaskStatus) {
 }
 
 #[tokio::test]
-async fn a_task_goes_from_offer_to_its_end() {
+async fn a_task_is_launched_on_an_offer_reported_and_killed() {
     let (quorum, pki) = (MemoryQuorum::new(), Pki::new());
     let master = TestMaster::start("m1", &quorum, &pki).await;
     master.await_leadership().await;

@@ -2,8 +2,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::fmt;
 use std::str::FromStr;
 
-/// The id of the quorum (etcd's cluster id), in hexadecimal as etcd writes it. A quorum that is
-/// created again after a loss of data has another id.
+/// The id of the quorum (the key-value store), which etcd calls the cluster id. It is written in
+/// hexadecimal, as in etcd. A quorum that is created again after a loss of data has another id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct QuorumId(pub u64);
 
@@ -55,9 +55,9 @@ impl FencingToken {
     }
 
     /// Whether an agent that has accepted messages with the token `self` may accept messages with
-    /// `other`: not from an earlier leader, and not from one of another quorum, since their
-    /// revisions cannot be compared. Agents check messages with this, and masters check whether an
-    /// agent would refuse them.
+    /// the token `other`. It must refuse an earlier leader, and a leader of another quorum, whose
+    /// revisions cannot be compared. Agents use this to check messages, and a master uses it to
+    /// find out whether an agent would refuse its messages.
     pub fn admits(self, other: Self) -> bool {
         self.quorum == other.quorum && other.revision >= self.revision
     }
@@ -74,10 +74,11 @@ impl fmt::Display for FencingToken {
 pub struct Fenced {
     /// The cause and the remedy, for the operator.
     pub message: String,
-    /// The token of the last master whose messages the agent has accepted.
+    /// The token of the last master whose messages the agent has accepted. `seen` is its name in
+    /// the protocol.
     #[serde(rename = "seen")]
     pub accepted: FencingToken,
-    /// The token of this master.
+    /// The token of this master. `leadership` is its name in the protocol.
     #[serde(rename = "leadership")]
     pub master: FencingToken,
 }
@@ -102,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn quorums_are_named_as_etcd_names_them() {
+    fn quorum_ids_are_written_in_hexadecimal_as_in_etcd() {
         let fence = FencingToken::new(QuorumId(0xcdf8_1819_4e3a_8c32), 5);
         let json = serde_json::to_string(&fence).unwrap();
         assert_eq!(json, r#"{"quorum":"cdf818194e3a8c32","revision":5}"#);

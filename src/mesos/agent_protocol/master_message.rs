@@ -5,10 +5,11 @@ use serde::{Deserialize, Serialize};
 /// A message from the leading master to an agent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct MasterMessage {
-    /// The revision at which the master was elected.
+    /// The revision of the quorum (the key-value store) at which the master was elected.
+    /// `leadership` is its name in the protocol.
     #[serde(rename = "leadership")]
     pub revision: i64,
-    /// The quorum of that revision. Agents reject messages without it.
+    /// The id of the quorum to which `revision` belongs. Agents reject messages without this field.
     pub quorum: QuorumId,
     pub kind: MasterMessageKind,
 }

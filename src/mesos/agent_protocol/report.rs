@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Report {
     pub agent_id: AgentId,
-    /// The election revision of the master at which the agent is registered.
+    /// The election revision of the master at which the agent is registered. `leadership` is its
+    /// name in the protocol.
     #[serde(rename = "leadership")]
     pub revision: i64,
     pub updates: Vec<StatusUpdate>,

@@ -14,7 +14,8 @@ pub struct Subscribe {
     /// All tasks of the agent, including finished ones with unacknowledged updates.
     #[serde(default)]
     pub tasks: Vec<TaskReport>,
-    /// The quorum's revision at the election of the newest master that the agent has accepted; 0 if there was none.
+    /// The revision of the quorum (the key-value store) at the election of the newest master that
+    /// the agent has accepted; 0 if there was none. `seen_leadership` is its name in the protocol.
     #[serde(default, rename = "seen_leadership")]
     pub seen_revision: i64,
     /// The id of the quorum to which `seen_revision` belongs.

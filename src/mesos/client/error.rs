@@ -37,7 +37,7 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// The leading master has rejected the request, so other masters would, too.
+    /// The leading master has rejected the request, so trying other masters is useless.
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { status, .. } if (400..500).contains(status))
     }

@@ -149,7 +149,7 @@ async fn refusals_and_invalid_redirects_are_reported() {
 }
 
 #[tokio::test]
-async fn masters_that_redirect_to_each_other_are_named() {
+async fn the_error_for_a_redirect_loop_names_both_masters() {
     let one = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let other = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addresses = [&one, &other].map(|listener| listener.local_addr().unwrap().to_string());

@@ -68,7 +68,8 @@ impl Resources {
             })
     }
 
-    /// Whether both include the same port or the same item of a set. Amounts never overlap.
+    /// Whether `self` and `other` include the same port or the same item of a set. Amounts never
+    /// overlap.
     pub fn overlaps(&self, other: &Self) -> bool {
         other
             .ranges

@@ -1,7 +1,7 @@
 use super::{RangeSet, ResourceError, Resources};
 use crate::{Resource, ValueType};
 
-/// 10^15 thousandths are exact in an `f64`.
+/// The maximum amount, in thousandths. An `f64` represents all integers up to it exactly.
 const MAX_MILLI: f64 = 1e15;
 
 impl Resources {
@@ -46,7 +46,7 @@ fn read_one(resource: &Resource) -> Result<Resources, ResourceError> {
     Ok(one)
 }
 
-#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // Bounded just before.
+#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss)] // The range is checked.
 fn milli(name: &str, value: f64) -> Result<u64, ResourceError> {
     let milli = (value * 1000.0).round();
     if (0.0..=MAX_MILLI).contains(&milli) {

@@ -87,8 +87,9 @@ pub fn task_json(view: &View, instance: &Instance) -> Value {
         "version": instance.version,
         "role": "*",
     });
-    // Omit the field until the first check, such as after a leader change. marathon-lb then keeps the task's last known
-    // health, whereas an empty list would remove the task from the load balancer.
+    // Omit `healthCheckResults` until there is a first result, for example after a leader change.
+    // marathon-lb then keeps the task's last known health, whereas an empty list would remove the
+    // task from the load balancer.
     if let Some(fields) = task.as_object_mut().filter(|_| is_unchecked) {
         fields.shift_remove("healthCheckResults");
     }
@@ -111,7 +112,7 @@ pub fn address_json(address: &str) -> Value {
 }
 
 fn check_json(instance: &Instance, check: &CheckResult) -> Value {
-    let mut shown = json!({
+    let mut result = json!({
         "alive": check.alive == Some(true),
         "consecutiveFailures": check.consecutive_failures,
         "instanceId": instance.id,
@@ -124,17 +125,17 @@ fn check_json(instance: &Instance, check: &CheckResult) -> Value {
     ];
     for (name, at) in timestamps {
         if let Some(at) = at {
-            shown[name] = json!(at);
+            result[name] = json!(at);
         }
     }
     if let Some(cause) = &check.last_failure_cause {
-        shown["lastFailureCause"] = cause.as_str().into();
+        result["lastFailureCause"] = cause.as_str().into();
     }
-    shown
+    result
 }
 
-/// The version of the app that the instance was launched from, or the current version if that one has been
-/// deleted.
+/// The version of the app that the instance was launched from, or the current version if the older
+/// version has been deleted.
 fn launched_app<'a>(view: &'a View, instance: &Instance) -> Option<&'a AppDefinition> {
     let versions = view.state.versions.get(&instance.app);
     let launched = versions.and_then(|all| all.get(&instance.version));

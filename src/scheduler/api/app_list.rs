@@ -11,7 +11,7 @@ use std::fmt;
 /// Reads all apps in `body`. The error lists the validation errors of all of them.
 pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
     let (mut changes, mut problems) = (Vec::new(), Problems::default());
-    let list = List { changes: &mut changes, problems: &mut problems, may_be_response: true };
+    let list = AppListVisitor { changes: &mut changes, problems: &mut problems, may_be_response: true };
     let mut json = serde_json::Deserializer::from_slice(body);
     match list.deserialize(&mut json).and_then(|()| json.end()) {
         Ok(()) => Ok(problems.ok_if_empty(changes)?),
@@ -24,28 +24,28 @@ pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
 
 /// Converts one app at a time: a JSON value of the whole list would need many times
 /// the memory of the body.
-struct List<'a> {
+struct AppListVisitor<'a> {
     changes: &'a mut Vec<Change>,
     problems: &'a mut Problems,
     /// Whether the JSON may also be an object with the list in `apps`, like the response of `GET /v2/apps`.
     may_be_response: bool,
 }
 
-impl List<'_> {
+impl AppListVisitor<'_> {
     fn add_app(&mut self, index: usize, app: &Value) {
         let update = AppUpdate::read(app);
-        let named = update.and_then(|update| match update.id.clone() {
+        let change = update.and_then(|update| match update.id.clone() {
             Some(app) => Ok(Change { app, update }),
             None => Err(Problems::single("/id", "error.path.missing")),
         });
-        match named {
+        match change {
             Ok(change) => self.changes.push(change),
             Err(problems) => self.problems.add_at(&format!("({index})"), problems),
         }
     }
 }
 
-impl<'de> DeserializeSeed<'de> for List<'_> {
+impl<'de> DeserializeSeed<'de> for AppListVisitor<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -53,7 +53,7 @@ impl<'de> DeserializeSeed<'de> for List<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for List<'_> {
+impl<'de> Visitor<'de> for AppListVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,7 +75,7 @@ impl<'de> Visitor<'de> for List<'_> {
         while let Some(name) = fields.next_key::<String>()? {
             if name == "apps" && may_be_response {
                 has_apps = true;
-                let list = List {
+                let list = AppListVisitor {
                     changes: &mut *changes,
                     problems: &mut *problems,
                     may_be_response: false,
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn arrays_and_responses_are_lists() {
+    fn an_array_or_a_get_response_is_accepted_as_a_list_of_apps() {
         assert_eq!(ids(r#"[{ "id": "/a" }, { "id": "b/c" }]"#), ["/a", "/b/c"]);
         assert_eq!(ids(r#"{ "more": [1], "apps": [{ "id": "/a" }] }"#), ["/a"]);
         assert!(ids("[]").is_empty());

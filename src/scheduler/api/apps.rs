@@ -23,16 +23,16 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
             && request.param("id").is_none_or(|part| contains(app.id.as_str(), part))
             && selector.as_ref().is_none_or(|selector| selector.matches(&app.labels))
     };
-    Ok(reply::list("apps", show_all(&view, Embed::of(request), is_selected)))
+    Ok(reply::list("apps", selected_apps_json(&view, Embed::of(request), is_selected)))
 }
 
-/// `GET /v2/apps/<group>/*`. Marathon calls the list in the response `*`, too.
+/// `GET /v2/apps/<group>/*`. As in Marathon, the key of the list in the response is `*`.
 pub fn list_in_group(handle: &LeaderHandle, group: &[&str]) -> Response {
     let group = format!("/{}", group.join("/"));
-    reply::list("*", show_all(&handle.view(), Embed::SINGLE, |app| app.id.is_within(&group)))
+    reply::list("*", selected_apps_json(&handle.view(), Embed::SINGLE, |app| app.id.is_within(&group)))
 }
 
-fn show_all(
+fn selected_apps_json(
     view: &View,
     embed: Embed,
     is_selected: impl Fn(&AppDefinition) -> bool,
@@ -137,7 +137,8 @@ async fn change(
     Ok(reply::with_warnings(deployment_response(result)?, &warnings))
 }
 
-/// Warnings about fields without effect. With `partial`, the other fields are those of the existing apps.
+/// Warnings about fields without effect. If `partial` is set, the fields that a change omits are
+/// taken from the existing app.
 fn warnings(handle: &LeaderHandle, changes: &[Change], partial: bool) -> Vec<String> {
     let view = handle.view();
     let warnings = |Change { app, update }: &Change| {

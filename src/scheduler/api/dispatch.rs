@@ -43,11 +43,11 @@ impl ApiServer {
         if matches!(self.role(), Role::Leading(_)) || !Standby::can_answer(&api_request) {
             return self.dispatch_to_leader(api_request).await;
         }
-        let copied = api_request.clone();
+        let standby_request = api_request.clone();
         tokio::select! {
             biased;
             response = self.dispatch_to_leader(api_request) => response,
-            handle = self.standby.wait_until_leaderless() => respond(&handle, copied).await,
+            handle = self.standby.wait_until_leaderless() => respond(&handle, standby_request).await,
         }
     }
 
@@ -64,7 +64,7 @@ impl ApiServer {
                     // watch the election as well.
                     let forwarded = tokio::select! {
                         forwarded = self.proxy.forward(&self.own_candidate, &leader, &api_request) => forwarded,
-                        () = self.wait_until_finished(&leader) => match api_request.is_read() {
+                        () = self.wait_for_end_of_grace_period(&leader) => match api_request.is_read() {
                             true => continue,
                             false => Ok(Proxy::unknown_outcome(&leader)),
                         },
@@ -87,7 +87,7 @@ impl ApiServer {
     }
 
     /// Waits until `leader` has lost the leadership and had time to finish its responses.
-    async fn wait_until_finished(&self, leader: &Candidate) {
+    async fn wait_for_end_of_grace_period(&self, leader: &Candidate) {
         self.wait_until_deposed(leader).await;
         tokio::time::sleep(DEPOSED_GRACE_PERIOD).await;
     }
@@ -158,8 +158,9 @@ impl ApiServer {
         }
     }
 
-    /// Returns a more specific error if the quorum has lost consensus, and `error` otherwise. That error says that
-    /// nothing was changed, so call this only for requests that had no effect.
+    /// Returns a more specific error if the quorum (the key-value store) has lost consensus, and
+    /// `error` otherwise. The specific error says that nothing was changed, so call this only for
+    /// requests that had no effect.
     async fn explain_missing_leader(&self, error: ErrorResponse) -> ErrorResponse {
         let Err(cause) = (self.check_consensus)().await else { return error };
         let advice = match self.uses_external_etcd {

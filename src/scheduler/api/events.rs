@@ -41,7 +41,7 @@ struct Subscription {
 
 /// Sends events until this scheduler loses the leadership.
 pub fn open(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
-    // While this scheduler rejects all changes, there are no events. The client should try again later.
+    // A read-only scheduler produces no events, so the client must try again later.
     if let Some(cause) = &handle.read_only_reason {
         return Err(ErrorResponse::unavailable(cause));
     }

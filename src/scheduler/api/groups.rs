@@ -30,7 +30,8 @@ struct Tree {
 /// `GET /v2/groups/<path>`. `path` may end with `apps`, `versions` or `versions/<version>`.
 pub fn show(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -> HandlerResult {
     let view = handle.view();
-    // A group may be called `apps`. `versions` is reserved.
+    // First try the whole path as a group, since a group may be called `apps`. The name `versions`
+    // is reserved.
     if let Ok(id) = group_id(path)
         && view.state.has_group(&id)
     {
@@ -104,12 +105,12 @@ impl<'a> GroupEmbed<'a> {
     }
 
     fn group_json(&self, tree: &Tree, id: &GroupId) -> Value {
-        let direct = tree.state.apps_in(id).filter(|app| GroupId::of_app(&app.id) == *id);
+        let direct_apps = tree.state.apps_in(id).filter(|app| GroupId::of_app(&app.id) == *id);
         let app = |app: &Arc<AppDefinition>| match self.details {
             Some(embed) => app_json(self.view, app, embed),
             None => app.to_json(),
         };
-        let shown: Vec<Value> = direct.filter(|_| self.apps).map(app).collect();
+        let apps_json: Vec<Value> = direct_apps.filter(|_| self.apps).map(app).collect();
         let children: Vec<Value> = match self.groups {
             true => {
                 let subgroups = tree.state.subgroups(id);
@@ -120,7 +121,7 @@ impl<'a> GroupEmbed<'a> {
         let dependencies = tree.state.groups.get(id).map(|group| group.dependencies.clone());
         let mut group = json!({
             "id": id,
-            "apps": shown,
+            "apps": apps_json,
             "groups": children,
             "pods": [],
             "dependencies": dependencies.unwrap_or_default(),
@@ -134,7 +135,7 @@ impl<'a> GroupEmbed<'a> {
     }
 }
 
-/// `POST /v2/groups/<group>` with `create`, otherwise `PUT`.
+/// `POST /v2/groups/<group>` if `create` is set, otherwise `PUT`.
 pub async fn change(
     handle: &LeaderHandle,
     request: ApiRequest,

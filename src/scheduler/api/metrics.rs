@@ -30,7 +30,7 @@ pub fn show(api: &ApiServer) -> Response {
     }))
 }
 
-/// `GET /metrics/prometheus`: the same in the text format of Prometheus.
+/// `GET /metrics/prometheus`: the same metrics in the text format of Prometheus.
 pub fn show_as_text(api: &ApiServer) -> Response {
     let (gauges, counters) = metrics(api);
     let mut text = String::new();

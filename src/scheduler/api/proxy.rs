@@ -23,7 +23,8 @@ const HOP_BY_HOP: [&str; 7] = [
     "upgrade",
 ];
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for the leader's response headers. The leader's own timeout for the quorum is shorter.
+/// Timeout for the leader's response headers. The leader's own timeout for the key-value store is
+/// shorter.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(45);
 /// The leader answers pings within milliseconds, even under load.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
@@ -56,7 +57,7 @@ impl Outage {
 
     /// Ends the outage. Returns the number of failures, if there were any.
     fn end(&self) -> Option<u64> {
-        // Successes are frequent, so nothing is written without an outage.
+        // This runs for each forwarded request, so avoid the atomic write if there is no outage.
         if self.0.load(Ordering::Relaxed) == 0 {
             return None;
         }
@@ -200,8 +201,8 @@ fn forwarded_headers(headers: &HeaderMap, own_candidate: &Candidate) -> HeaderMa
 /// Removes the hop-by-hop headers.
 fn end_to_end(headers: &HeaderMap) -> HeaderMap {
     let mut kept = headers.clone();
-    let named = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
-    for name in named.flat_map(|value| value.split(',')).chain(HOP_BY_HOP) {
+    let connection_options = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
+    for name in connection_options.flat_map(|value| value.split(',')).chain(HOP_BY_HOP) {
         kept.remove(name.trim());
     }
     kept.remove(CONNECTION);

@@ -18,7 +18,7 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> Response {
 /// The Python client rejects unknown fields in an item, so the reason is part of the summary.
 fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -> Value {
     let remaining = item.delayed_until.map_or(0.0, |until| now.seconds_until(until));
-    let mut shown = json!({
+    let mut rendered = json!({
         "app": item.app.to_json(),
         "count": item.count,
         "delay": { "timeLeftSeconds": remaining.ceil() as u64, "overdue": remaining <= 0.0 },
@@ -33,9 +33,9 @@ fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -
                 "timestamp": unused.at,
             })
         });
-        shown["lastUnusedOffers"] = offers.collect();
+        rendered["lastUnusedOffers"] = offers.collect();
     }
-    shown
+    rendered
 }
 
 fn summary(offers: &OfferStats, reason: &str) -> Value {

@@ -68,8 +68,8 @@ impl ApiRequest {
     /// Whether a query parameter is `true` in any case (Python clients send `True`), or has no
     /// value; `default` without the parameter.
     pub fn flag_or(&self, name: &str, default: bool) -> bool {
-        let set = |value: &str| value.is_empty() || value.eq_ignore_ascii_case("true");
-        self.param(name).map_or(default, set)
+        let is_true = |value: &str| value.is_empty() || value.eq_ignore_ascii_case("true");
+        self.param(name).map_or(default, is_true)
     }
 
     /// Whether the client prefers plain text to JSON.
@@ -83,7 +83,7 @@ impl ApiRequest {
     }
 }
 
-/// The app id in some segments of a path.
+/// Parses path segments as an app id.
 pub fn app_id(parts: &[&str]) -> Result<AppId, ErrorResponse> {
     // No app can have an invalid id, so the response is the one for an unknown app.
     let path = parts.join("/");

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Longer than the timeouts for requests to the quorum.
+/// Longer than the timeouts for requests to the key-value store.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The addresses of a scheduler, as stored in the election.
@@ -30,7 +30,7 @@ pub struct Candidate {
 pub enum Role {
     /// The state of the election is not known yet.
     Starting,
-    /// Another scheduler leads, or none.
+    /// Another scheduler leads, or there is no leader.
     Standby {
         leader: Option<Candidate>,
     },
@@ -43,7 +43,7 @@ pub enum Role {
 pub struct LeaderHandle {
     pub view: watch::Receiver<Arc<View>>,
     pub commands: mpsc::Sender<CommandRequest>,
-    /// Ends this leadership.
+    /// Cancelling it ends this leadership.
     pub abdicate: CancellationToken,
     /// Lets concurrent requests share one large response.
     pub responses: SharedResponses,

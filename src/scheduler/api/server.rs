@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// Checks that the quorum has consensus; the error is the cause.
+/// Checks that the quorum (the key-value store) has consensus; the error is the cause.
 pub type ConsensusCheck = Arc<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
 /// The API of this scheduler, leading or not.
@@ -19,7 +19,7 @@ pub struct ApiServer {
     pub check_consensus: ConsensusCheck,
     /// Whether the quorum is an etcd that mesoform does not run.
     pub uses_external_etcd: bool,
-    /// Seconds; for `/v2/info`.
+    /// The framework's failover timeout in seconds, which `/v2/info` shows.
     pub failover_timeout: u64,
     /// How long requests wait for a new leader.
     pub leader_wait: Duration,
@@ -38,8 +38,8 @@ impl ApiServer {
         self.own_candidate.scheme.as_deref().unwrap_or("http")
     }
 
-    /// The leading scheduler, if it is known. A record that names this scheduler is outdated while it
-    /// does not lead.
+    /// The leading scheduler, if it is known. If the election names this scheduler although it does
+    /// not lead, the record is outdated and is ignored.
     pub fn leader(&self) -> Option<Candidate> {
         match self.role() {
             Role::Leading(_) => Some(self.own_candidate.clone()),

@@ -10,12 +10,13 @@ use tokio_util::sync::CancellationToken;
 
 /// Interval between pings of the leader.
 const PING_INTERVAL: Duration = Duration::from_millis(300);
-/// Maximum time without a leader for which the copy is used. After that, this scheduler has
-/// probably lost its connection to the quorum, and its copy may be outdated.
+/// Maximum time without a leader for which the copy of the records is used. After that, this
+/// scheduler has probably lost its connection to the key-value store, and its copy may be outdated.
 const MAX_LEADERLESS_TIME: Duration = Duration::from_secs(15);
 
-/// Answers reads from a copy of the committed records while no leader answers. As after an election, the responses
-/// contain no results of health checks, since these are not recorded. Clones share their state.
+/// Answers reads from a copy of the committed records while no leader answers. As after an
+/// election, the responses contain no results of health checks, since the results are not stored.
+/// Clones of this type share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Standby {
     pub records: RecordsCopy,
@@ -39,7 +40,8 @@ impl Standby {
                 Role::Standby { leader: Some(leader) } if leader.http != own_candidate.http => {
                     proxy.ping(leader).await
                 }
-                // A record that names this scheduler is outdated while it does not lead.
+                // If the election names this scheduler although it does not lead, the record is
+                // outdated.
                 Role::Standby { .. } | Role::Starting => false,
             };
             self.record_ping(answered);

@@ -54,7 +54,7 @@ fn waiting(view: &View) -> Value {
     waiting.collect()
 }
 
-/// Drained hosts, and how many instances are left there.
+/// Drained hosts, and how many instances are left on each.
 fn drained(view: &View) -> Value {
     let drained = view.state.drained.values().map(|drained| {
         let instances = view.state.instances_on(&drained.host).count();

@@ -32,7 +32,8 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     Ok(reply::list("tasks", instances.filter(|i| is_selected(i)).map(|i| task_json(&view, i))))
 }
 
-/// `GET /v2/apps/<path>/tasks`: the tasks of an app, or with `*` as the last part of `path`, of all apps in a group.
+/// `GET /v2/apps/<path>/tasks`: the tasks of an app, or of all apps in a group if `path` ends with
+/// `*`.
 pub fn list_of_app(handle: &LeaderHandle, request: &ApiRequest, path: &[&str]) -> HandlerResult {
     let view = handle.view();
     let apps: Vec<&Arc<AppDefinition>> = match path {
@@ -136,8 +137,8 @@ async fn kill(handle: &LeaderHandle, request: &ApiRequest, scope: KillScope) -> 
     let command = Command::Kill { scope, scale, force: request.flag_or("force", false) };
     match handle.execute(request, command).await? {
         CommandResult::Killing(instances) => {
-            let shown: Vec<Value> = instances.iter().map(|i| task_json(&view, i)).collect();
-            Ok(reply::ok(json!({ "tasks": shown })))
+            let tasks: Vec<Value> = instances.iter().map(|i| task_json(&view, i)).collect();
+            Ok(reply::ok(json!({ "tasks": tasks })))
         }
         result @ CommandResult::Deploying { .. } => deployment_response(result),
         _ => Err(internal_error()),

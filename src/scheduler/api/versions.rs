@@ -30,7 +30,7 @@ fn versions_of<'a>(
     view: &'a View,
     app: &AppId,
 ) -> Result<&'a BTreeMap<Timestamp, Arc<AppDefinition>>, ErrorResponse> {
-    // Versions of a deleted app may remain for the versions of its group.
+    // Versions of a deleted app may still be stored, since versions of its group refer to them.
     let versions = view.state.versions.get(app).filter(|_| view.state.apps.contains_key(app));
     versions.map(|versions| &**versions).ok_or_else(|| ErrorResponse::no_such_app(app))
 }

@@ -116,7 +116,7 @@ impl Core {
         }
         // Skip instances that are already being killed: their replacements keep running.
         let found: Vec<_> = found.into_iter().filter(|i| i.goal == Goal::Running).collect();
-        let planned = self.scaled_down(&found, now);
+        let planned = self.plan_scale_down(&found, now);
         let draft = Draft::of_apps(planned);
         let (deployment, version) = self.deploy(draft, force, now, output)?;
         for instance in &found {
@@ -144,8 +144,8 @@ impl Core {
         Ok(found.into_iter().filter(|i| i.goal != Goal::Decommissioned).collect())
     }
 
-    /// The apps of `instances`, scaled down by the number of these instances.
-    fn scaled_down(&self, instances: &[Arc<Instance>], now: Now) -> Vec<PlannedChange> {
+    /// Plans to scale down each app by the number of its instances in `instances`.
+    fn plan_scale_down(&self, instances: &[Arc<Instance>], now: Now) -> Vec<PlannedChange> {
         let mut counts: BTreeMap<&AppId, u32> = BTreeMap::new();
         for instance in instances {
             *counts.entry(&instance.app).or_default() += 1;

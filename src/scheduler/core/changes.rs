@@ -15,8 +15,8 @@ type Groups = BTreeMap<GroupId, Arc<Group>>;
 /// The maximum number of apps in one change, which is about the number of service ports that can be
 /// assigned.
 const MAX_APPS: usize = 10_000;
-/// The maximum size of all definitions in one change, in bytes: they are held in
-/// memory and written twice.
+/// The maximum size of all definitions in one change, in bytes: the definitions are held in memory
+/// and written twice.
 const MAX_BYTES: usize = 16 << 20;
 
 /// The planned change of one app.
@@ -35,8 +35,8 @@ pub struct Draft {
     pub apps: Vec<PlannedChange>,
     /// `None`: the group's record is deleted.
     pub groups: BTreeMap<GroupId, Option<Group>>,
-    /// Whether the request changes a group. The version before and after it is stored then, so that
-    /// clients can revert the group.
+    /// Whether the request changes a group. If so, the versions of the root group before and after
+    /// the change are stored, so that clients can revert the group.
     pub changes_groups: bool,
 }
 
@@ -62,7 +62,7 @@ impl Core {
         let (mut definitions, mut problems) = (Vec::new(), Problems::default());
         let is_list = changes.len() > 1;
         for (number, Change { app, update }) in changes.into_iter().enumerate() {
-            match self.define(&app, update, partial, may_create) {
+            match self.updated_definition(&app, update, partial, may_create) {
                 Ok(definition) => definitions.push((app, Some(definition))),
                 Err(Refusal::Invalid(app_problems)) if is_list => {
                     problems.add_at(&format!("({number})"), app_problems);
@@ -104,7 +104,7 @@ impl Core {
             let current_ports = self.state.apps.get(&app).map(|app| app.service_ports());
             current_ports.into_iter().flatten().for_each(|port| ports.remove(port));
             self.assign_service_ports(&mut definition, &mut ports).map_err(Refusal::Invalid)?;
-            apps.extend(self.compare(app, definition, version));
+            apps.extend(self.plan_app_change(app, definition, version));
         }
         let draft = Draft { apps, groups, changes_groups: false };
         self.check_paths(&draft)?;
@@ -113,7 +113,7 @@ impl Core {
     }
 
     /// The definition of `app` after `update`.
-    fn define(
+    fn updated_definition(
         &self,
         app: &AppId,
         update: AppUpdate,
@@ -153,7 +153,7 @@ impl Core {
     }
 
     /// The change from the current app to `definition`; `None` if they are the same.
-    fn compare(
+    fn plan_app_change(
         &self,
         app: AppId,
         definition: AppDefinition,
@@ -174,9 +174,9 @@ impl Core {
         Some(PlannedChange { app, definition, action })
     }
 
-    /// An app and a group cannot have the same path. Only what the draft changes is checked:
-    /// an earlier version of mesoform ignores the records of groups, and may have created an
-    /// app with the path of one.
+    /// An app and a group cannot have the same path. Only what the draft changes is checked: an
+    /// earlier version of mesoform ignores the records of groups, and may have created an app with
+    /// the path of a group.
     fn check_paths(&self, draft: &Draft) -> Result<(), Refusal> {
         let (new, deleted): (Vec<_>, Vec<_>) =
             draft.apps.iter().partition(|p| p.definition.is_some());
@@ -207,7 +207,7 @@ impl Core {
     }
 
     /// The deployment step in which each app of `draft` changes, starting at 1; 0 for apps that are deleted.
-    pub(super) fn orders(&self, draft: &Draft) -> Result<Vec<u32>, Refusal> {
+    pub(super) fn step_numbers(&self, draft: &Draft) -> Result<Vec<u32>, Refusal> {
         let levels = self.levels_after(draft)?;
         let level = |planned: &PlannedChange| match planned.definition {
             Some(_) => levels.get(&planned.app).copied().unwrap_or(1),
@@ -273,7 +273,7 @@ impl<'a> StateAfter<'a> {
 
     /// The apps that change or are in a group that changes, everything that they depend on, and the
     /// groups with dependencies that contain any of these. That is enough to find new dependency
-    /// cycles, since each contains an app that changes or is in a group that changes.
+    /// cycles, since each new cycle contains an app that changes or is in a group that changes.
     fn reachable(&self) -> (Apps, Groups) {
         let (mut apps, mut groups) = (Apps::new(), Groups::new());
         let mut visited = BTreeSet::new();

@@ -45,7 +45,7 @@ pub enum Command {
         force: bool,
     },
     /// `PUT`: fields that are missing keep their value if `partial`, and otherwise get their
-    /// default. With `may_create`, missing apps are created.
+    /// default. If `may_create` is set, missing apps are created.
     Update {
         changes: Vec<Change>,
         partial: bool,
@@ -76,7 +76,7 @@ pub enum Command {
         scale: bool,
         force: bool,
     },
-    /// Roll a deployment back, or with `force` only remove it.
+    /// Roll a deployment back, or only remove it if `force` is set.
     Cancel {
         deployment: String,
         force: bool,

@@ -60,7 +60,8 @@ fn normalized_value(constraint: &Constraint) -> String {
     }
 }
 
-/// CLUSTER: all instances have the given value, or the same as the first instance.
+/// CLUSTER: all instances have the given value, or, without a given value, the same value as the
+/// first instance.
 fn cluster(constraint: &Constraint, value: &str, placed: &[Arc<Instance>]) -> bool {
     match &constraint.value {
         Some(wanted) => wanted == value,
@@ -91,7 +92,8 @@ fn group_by(
     };
     let Some(count) = count else { return counts.len() < groups };
     let (share, rest) = (instances / groups, instances % groups);
-    // `rest` groups may have one instance more than their share; `used` of them already do.
+    // `rest` is the number of groups that may have one instance more than their share, and `used`
+    // is the number of groups that already have one more.
     let used: usize = counts.values().map(|count| count.saturating_sub(share)).sum();
     count < share || (count == share && used < rest)
 }

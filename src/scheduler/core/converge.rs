@@ -78,8 +78,8 @@ impl Core {
     }
 }
 
-/// Compares the instances of `app` with its definition. `ready` are those that run and are healthy.
-/// Instances on drained hosts are replaced like outdated ones.
+/// Compares the instances of `app` with its definition. `ready` are the instances that run and are
+/// healthy. Instances on drained hosts are replaced like outdated ones.
 fn diff_instances(
     app: &AppDefinition,
     all: &[Arc<Instance>],
@@ -100,9 +100,9 @@ fn diff_instances(
     let ready_count =
         new.iter().filter(|i| ready.contains(&i.id) && !to_kill.contains(&i.id)).count();
     let (running, not_running): (Vec<_>, Vec<_>) = old.into_iter().partition(|i| i.is_running());
-    // Unhealthy old instances count, too: a new leader does not know any health yet, and an app
-    // that was never healthy could not be repaired otherwise. They are killed before the healthy
-    // ones.
+    // Unhealthy old instances also count towards the minimum health capacity: a new leader has no
+    // health check results yet, and an app that was never healthy could not be repaired otherwise.
+    // They are killed before the healthy ones.
     let removable = (ready_count + running.len()).saturating_sub(strategy.min_healthy(wanted));
     to_kill.extend(not_running.iter().map(|i| i.id.clone()));
     let removed = kill_order(app, running, ready).into_iter().take(removable);

@@ -11,8 +11,8 @@ use std::sync::Arc;
 /// The maximum size of all definitions in a deployment's record, in bytes. Larger deployments refer
 /// to versions in the apps' histories instead.
 const MAX_INLINE_BYTES: usize = 256 * 1024;
-/// The maximum size of a deployment's record, in bytes. The quorum accepts 1.5 MiB, and the
-/// journal escapes quotes.
+/// The maximum size of a deployment's record, in bytes. The key-value store accepts 1.5 MiB, and
+/// the record grows when the journal escapes its quotes.
 const MAX_RECORD_BYTES: usize = 1 << 20;
 /// Deployments with at most this many apps always fit into a record, so their size is not checked.
 const MAX_UNCHECKED_APPS: usize = 1000;
@@ -44,7 +44,7 @@ impl Core {
         let stores_group_version =
             draft.changes_groups && !(draft.apps.is_empty() && draft.groups.is_empty());
         if stores_group_version {
-            // The version before the change, if it is not stored yet.
+            // Store the version before the change, if it is not stored yet.
             self.store_group_version(None, output);
         }
         // As in Marathon, only a change of a single app causes an `Event::App`.
@@ -85,7 +85,7 @@ impl Core {
 
     /// Builds the deployment for `draft`.
     pub(super) fn deployment(&mut self, draft: &Draft, now: Now) -> Result<Deployment, Refusal> {
-        let orders = self.orders(draft)?;
+        let orders = self.step_numbers(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
         let version = version.unwrap_or_else(|| self.next_version(now));
         let current = |planned: &PlannedChange| self.state.apps.get(&planned.app).cloned();
@@ -177,7 +177,7 @@ impl Core {
         self.events.add(now, Event::DeploymentEnded { deployment, succeeded });
     }
 
-    /// Rolls a deployment back with a new one, or with `force` only removes it.
+    /// Rolls a deployment back with a new one, or only removes it if `force` is set.
     pub(super) fn cancel(
         &mut self,
         id: &str,
@@ -193,7 +193,7 @@ impl Core {
         }
         let version = self.next_version(now);
         let originals = deployment.originals.iter();
-        let apps = originals.filter_map(|o| self.restored(o, version)).collect();
+        let apps = originals.filter_map(|o| self.plan_rollback(o, version)).collect();
         let groups = deployment.groups.iter().map(|o| (o.id.clone(), o.group.clone())).collect();
         // The rollback changes the same apps, so it must replace this deployment by force.
         let force = true;
@@ -204,9 +204,10 @@ impl Core {
         Ok(CommandResult::Deploying { deployment, version, created: false })
     }
 
-    /// The app as it was before the deployment, as a new version. The version of its configuration
-    /// stays the same, so that instances that were launched from it may continue to run.
-    fn restored(&self, original: &Original, version: Timestamp) -> Option<PlannedChange> {
+    /// Plans to restore the app's definition from before the deployment, as a new version. The
+    /// version of its configuration stays the same, so that instances that were launched from it
+    /// may continue to run.
+    fn plan_rollback(&self, original: &Original, version: Timestamp) -> Option<PlannedChange> {
         let app = original.app.clone();
         let current = self.state.apps.get(&app);
         let Some(before) = self.state.definition_of(original) else {

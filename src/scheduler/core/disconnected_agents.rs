@@ -5,8 +5,8 @@ use crate::model::{Instance, InstanceId};
 use mesoform_mesos::{TaskState, reason};
 
 impl Core {
-    /// Records whether the agent of a running task answers the master, which the `reason` of the
-    /// status shows. Returns whether this has changed.
+    /// Records whether the agent of a running task is disconnected from the master, according to
+    /// the `reason` of the task's status. Returns whether the recorded value has changed.
     pub(super) fn set_agent_disconnected(&mut self, id: &InstanceId, reason: Option<&str>) -> bool {
         let is_disconnected = reason == Some(reason::AGENT_DISCONNECTED);
         if is_disconnected == self.on_disconnected_agents.contains_key(id) {

@@ -81,11 +81,11 @@ impl Core {
     fn group_draft(&self, edits: Edits, now: Now) -> Result<Draft, Refusal> {
         let draft = self.draft(edits.apps.into_iter().collect(), edits.groups, now)?;
         let before = |id: &GroupId| self.state.groups.get(id).map(|group| &group.dependencies);
-        let same = |(id, group): (&GroupId, &Option<Group>)| {
+        let has_same_dependencies = |(id, group): (&GroupId, &Option<Group>)| {
             before(id) == group.as_ref().map(|group| &group.dependencies)
         };
         // A request that changes nothing creates no new version.
-        let groups = if draft.apps.is_empty() && draft.groups.iter().all(same) {
+        let groups = if draft.apps.is_empty() && draft.groups.iter().all(has_same_dependencies) {
             BTreeMap::new()
         } else {
             draft.groups
@@ -102,8 +102,8 @@ impl Core {
     fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
         let GroupUpdate { id, apps, groups, dependencies, .. } = update;
         if let Some(apps) = apps {
-            let direct = self.state.apps_in(&id).filter(|app| GroupId::of_app(&app.id) == id);
-            edits.apps.extend(direct.map(|app| (app.id.clone(), None)));
+            let direct_apps = self.state.apps_in(&id).filter(|app| GroupId::of_app(&app.id) == id);
+            edits.apps.extend(direct_apps.map(|app| (app.id.clone(), None)));
             edits.apps.extend(apps.into_iter().map(|app| (app.id.clone(), Some(app))));
         }
         if let Some(groups) = groups {
@@ -124,7 +124,8 @@ impl Core {
         }
     }
 
-    /// Gives the changed group a new version, since a change that only deletes members would keep the old one.
+    /// Gives the changed group a new version, since a change that only deletes members would keep
+    /// the old version.
     fn bump_version(&self, id: &GroupId, version: Timestamp, edits: &mut Edits) {
         if let Some(group) = self.state.groups.get(id).filter(|_| !edits.groups.contains_key(id)) {
             edits.groups.insert(id.clone(), Some(Group { version, ..(**group).clone() }));

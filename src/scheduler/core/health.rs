@@ -15,7 +15,8 @@ pub const MAX_RUNNING: usize = 256;
 /// Interval of the checks until a task is healthy or its grace period ends, so that deployments
 /// continue without delay.
 const INITIAL_INTERVAL: Duration = Duration::from_secs(1);
-/// The first checks are spread over time, at most 500 per second, even after an election.
+/// The first run of a check starts at a random time in a window that grows by this much with each
+/// scheduled check. This limits the first runs to about 500 per second, even after an election.
 const SPREAD_PER_CHECK: Duration = Duration::from_millis(2);
 /// Minimum pause between the end of a check and the next start.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
@@ -77,14 +78,14 @@ pub struct Health {
     /// Instances without checks have no entry.
     results: SharedMap<AppId, Results>,
     scheduled: BTreeMap<Key, ScheduledCheck>,
-    /// When each check runs next, except for running checks.
+    /// When each check runs next. Checks that are in progress have no entry.
     due: Deadlines<Key>,
     running: usize,
 }
 
 impl Health {
-    /// Schedules the checks of a running instance. The grace period starts now: after an election
-    /// nothing is known about the instance, which is no reason to kill it.
+    /// Schedules the checks of a running instance. The grace period starts now: a new leader has no
+    /// results for the instance yet, and must not kill it for that reason.
     pub fn start(
         &mut self,
         instance: &Instance,
@@ -261,7 +262,8 @@ fn timing(check: &HealthCheck) -> Timing {
     }
 }
 
-/// Where to send a check: to the port on the instance's host, or without a host port, to the task's own address.
+/// Where to send a check: to the port on the instance's host, or to the task's own address if there
+/// is no host port.
 fn target(check: &HealthCheck, app: &AppDefinition, instance: &Instance) -> (String, Option<u16>) {
     let index = usize::from(check.port_index.unwrap_or(0));
     let ports = app.assigned_ports(instance);

@@ -19,14 +19,14 @@ pub enum Input {
     Disconnected,
     Offers(Vec<Offer>),
     Update(StatusUpdate),
-    /// The result of a health check of the scheduler.
+    /// The result of a health check that the scheduler has run.
     Probed(ProbeResult),
     /// The master has removed this agent. A master that was elected after that does not know the
     /// agent's tasks, and only reports them as lost when it is asked.
     AgentLost(String),
     /// The masters have removed the framework and reject its id.
     FrameworkRemoved,
-    /// [`super::Core::next_wake`] has passed.
+    /// The time from [`super::Core::next_wake`] has come.
     Wake,
 }
 

@@ -61,14 +61,14 @@ impl LaunchQueue {
 
     /// Ends the back-off delays that have expired. Returns whether there were any.
     fn end_delays(&mut self, now: Now) -> bool {
-        let mut released = false;
+        let mut any_ended = false;
         while let Some((_, app)) = self.delayed.take_due(now.monotonic) {
-            released = true;
+            any_ended = true;
             if let Some(pending) = self.all.get_mut(&app) {
                 pending.delayed_until = None;
             }
         }
-        released
+        any_ended
     }
 }
 

@@ -8,13 +8,13 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use thiserror::Error;
 
-/// A record that cannot be read. The scheduler must not lead without it, since it could launch
-/// tasks twice.
+/// A record in the quorum (the key-value store) that cannot be read. The scheduler must not lead
+/// without it, since it could launch tasks twice.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("the record {key} in the quorum {cause}")]
 pub struct LoadError {
     pub key: String,
-    /// Continues the sentence: `is invalid: …`.
+    /// The end of the error message, such as `is invalid: …`.
     pub cause: String,
 }
 

@@ -1,4 +1,5 @@
-//! The decisions of the scheduler, without IO: inputs in, records and effects out.
+//! The state machine of the scheduler, without IO. It takes inputs, and returns the records to
+//! write and the effects to carry out.
 //!
 //! The engine must commit the records of an [`Output`] before it carries out the effects. That
 //! guarantees that an instance is recorded before it is launched, a status before it is
@@ -154,14 +155,14 @@ impl Core {
                 self.handle_command(id, command, now, &mut output);
             }
             Input::Connected { framework_id, master } => {
-                self.connected(framework_id, master, now, &mut output);
+                self.handle_connected(framework_id, master, now, &mut output);
             }
             Input::Disconnected => self.subscription = Subscription::default(),
             Input::Offers(offers) => self.place(offers, now, &mut output),
             Input::Update(update) => self.handle_status_update(&update, now, &mut output),
             Input::Probed(probed) => self.handle_probe_result(&probed, now, &mut output),
-            Input::AgentLost(agent) => self.agent_lost(&agent, now),
-            Input::FrameworkRemoved => self.framework_removed(&mut output),
+            Input::AgentLost(agent) => self.handle_agent_lost(&agent, now),
+            Input::FrameworkRemoved => self.handle_framework_removed(&mut output),
             Input::Wake => {}
         }
         self.converge_all(now, &mut output);
@@ -211,20 +212,21 @@ impl Core {
 
     /// The master has accepted the subscription: records the framework's id, and reconciles all
     /// tasks.
-    fn connected(&mut self, framework_id: String, master: String, now: Now, output: &mut Output) {
+    fn handle_connected(&mut self, framework_id: String, master: String, now: Now, output: &mut Output) {
         if self.state.framework_id.as_ref() != Some(&framework_id) {
             output.put_framework(&framework_id);
             self.state.framework_id = Some(framework_id);
         }
-        self.subscription = Subscription::to(master);
-        // A new master does not know the kills, and a new leader has not sent any yet.
+        self.subscription = Subscription::connected_to(master);
+        // Send all kills again: a new master has not received them, and a new leading scheduler has
+        // not sent them yet.
         self.kills.add_all(self.state.being_killed());
         self.reconciliation.reconcile_all(now);
         self.unreachable_instances.forget_reports();
     }
 
-    /// The masters have removed this framework, with its tasks. It needs a new id.
-    fn framework_removed(&mut self, output: &mut Output) {
+    /// The masters have removed this framework, with its tasks. The framework needs a new id.
+    fn handle_framework_removed(&mut self, output: &mut Output) {
         output.delete_framework();
         self.state.framework_id = None;
         self.subscription = Subscription::default();

@@ -1,7 +1,7 @@
 use crate::model::Timestamp;
 use std::time::Duration;
 
-/// The same time on two clocks.
+/// The current time on the wall clock and on the monotonic clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Now {
     /// The wall clock, for records and messages.

@@ -29,8 +29,9 @@ impl Offer {
         }
     }
 
-    /// Whether an app with `role` in its `acceptedResourceRoles` may use the agent. Each agent has the role `*`,
-    /// and the one in its attribute `role`, which takes the place of Mesos' reservations.
+    /// Whether an app with `role` in its `acceptedResourceRoles` may use the agent. Each agent has
+    /// the role `*`, and the role in its attribute `role`, which takes the place of Mesos'
+    /// reservations.
     pub fn has_role(&self, role: &str) -> bool {
         role == "*" || self.attributes.get("role").is_some_and(|agent_role| agent_role == role)
     }

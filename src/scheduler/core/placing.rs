@@ -32,7 +32,7 @@ impl Core {
         for app in self.launch_queue.launchable() {
             self.place_app(&app, &mut offer_plans, now, output);
         }
-        // This clears earlier requests to revive offers, so it comes first.
+        // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();
         if offer_plans.iter().any(OfferPlan::is_full) {
             // The rest of a full offer may suffice for further instances.
@@ -140,7 +140,8 @@ fn best_offer<'a>(
     offer_plans
         .iter_mut()
         .filter(|offer_plan| {
-            // `mismatch` also compares the resources, but only after the slower constraints.
+            // `fits` is a shortcut: `mismatch` also compares the resources, but only after the
+            // slower check of the constraints.
             !offer_plan.is_full()
                 && offer_plan.fits(app)
                 && offer_plan.mismatch(app, rules, placed).is_none()

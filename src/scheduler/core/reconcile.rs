@@ -92,7 +92,7 @@ impl Reconciliation {
 
 impl Core {
     /// Asks the master for the state of all tasks on the agent.
-    pub(super) fn agent_lost(&mut self, agent: &str, now: Now) {
+    pub(super) fn handle_agent_lost(&mut self, agent: &str, now: Now) {
         let all_instances = self.state.all_instances();
         let on_agent: Vec<_> =
             all_instances.iter().filter(|instance| instance.agent_id == agent).collect();
@@ -110,8 +110,8 @@ impl Core {
     }
 
     /// Asks the master for all tasks, so that `handle_status_update` kills those without a record.
-    /// Such tasks exist after a restore of an older backup. All records are loaded before the
-    /// subscription.
+    /// Such tasks exist after a restore of an older backup. No known task is killed, since all
+    /// records are loaded before the scheduler subscribes.
     fn request_all_tasks(&mut self, now: Now, output: &mut Output) {
         let reconciliation = &mut self.reconciliation;
         if reconciliation.implicit_at > now.monotonic {

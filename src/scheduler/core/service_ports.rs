@@ -79,7 +79,7 @@ impl ServicePorts {
 
 impl Core {
     /// Assigns a service port to each definition or mapping without one, and adds the app's ports
-    /// to `taken`. The app keeps the ports that it has, if `taken` does not contain them. With
+    /// to `taken`. An existing app keeps its current ports, unless `taken` contains them. With
     /// `requirePorts`, the port is a host port and not assigned here.
     pub(super) fn assign_service_ports(
         &self,

@@ -12,8 +12,9 @@ pub type Instances = SharedMap<InstanceId, Arc<Instance>>;
 /// group version still refers to.
 pub type Versions = BTreeMap<Timestamp, Arc<AppDefinition>>;
 
-/// The state that is stored in the quorum, and the last task failures, which are only kept in memory. Clones are
-/// cheap, and the cost of a lookup does not depend on the number of apps.
+/// The state that is stored in the quorum (the key-value store), and the last task failures, which
+/// are only kept in memory. Clones are cheap, and the cost of a lookup does not depend on the
+/// number of apps.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct State {
     pub framework_id: Option<String>,

@@ -6,7 +6,7 @@ use mesoform_mesos::{TaskState, reason};
 use std::sync::Arc;
 
 impl Core {
-    /// Handles a task's status: it is recorded, and then acknowledged.
+    /// Records a task's status, and then acknowledges it.
     pub(super) fn handle_status_update(
         &mut self,
         update: &StatusUpdate,
@@ -19,7 +19,7 @@ impl Core {
             let connection_changed = task_exists(update.state)
                 && self.set_agent_disconnected(&instance.id, update.reason.as_deref());
             if connection_changed || instance.state != update.state {
-                self.report_status(instance, update, now);
+                self.add_status_event(instance, update, now);
             }
         }
         match tracked {
@@ -32,8 +32,8 @@ impl Core {
                     self.task_ended(&instance, update, now, output);
                 }
             }
-            // The instance was removed while its agent was unreachable, and is replaced; or it was
-            // launched after a backup that was restored.
+            // The task has no record. Either its instance was removed and replaced while its agent
+            // was unreachable, or a backup from before its launch was restored.
             None if task_exists(update.state) => output.add_effect(Effect::Kill(task_of(update))),
             None => {}
         }
@@ -43,7 +43,7 @@ impl Core {
     }
 
     /// Adds an event with the state that the API shows.
-    fn report_status(&mut self, instance: &Arc<Instance>, update: &StatusUpdate, now: Now) {
+    fn add_status_event(&mut self, instance: &Arc<Instance>, update: &StatusUpdate, now: Now) {
         let mut update = update.clone();
         let is_disconnected = self.on_disconnected_agents.contains_key(&instance.id);
         if update.state == TaskState::Running && is_disconnected {
@@ -88,7 +88,8 @@ impl Core {
         self.update_health(&changed, update, now);
     }
 
-    /// Health is not stored in the quorum, since the master knows it and reports it to a new leader.
+    /// The health is not written to the key-value store, since the master knows it and reports it
+    /// to a new leader.
     fn update_health(&mut self, instance: &Instance, update: &StatusUpdate, now: Now) {
         if let Some(healthy) = update.healthy.filter(|_| instance.is_running()) {
             self.handle_reported_health(instance, healthy, &update.message, now);

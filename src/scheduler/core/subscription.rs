@@ -7,15 +7,16 @@ pub struct Subscription {
     master: Option<String>,
     /// The master was asked to send no offers.
     suppressed: bool,
-    /// Offers were answered, so the master does not offer their unused resources for a while.
+    /// The scheduler has accepted or declined offers, so the master filters their unused resources
+    /// for a while.
     filtered: bool,
-    /// Declined resources may fit by now, since an instance became launchable after the last offers, or a host is no
-    /// longer drained.
+    /// Declined resources may be needed again, for example because an instance became launchable
+    /// after the last offers, or a host is no longer drained.
     revive_requested: bool,
 }
 
 impl Subscription {
-    pub fn to(master: String) -> Self {
+    pub fn connected_to(master: String) -> Self {
         Self { master: Some(master), ..Self::default() }
     }
 

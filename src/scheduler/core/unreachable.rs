@@ -31,9 +31,10 @@ struct UnreachableInstance {
 pub struct UnreachableInstances {
     all: BTreeMap<InstanceId, UnreachableInstance>,
     due: Deadlines<InstanceId>,
-    /// The instances that the master has reported as unreachable in the current subscription. The agents of all others
-    /// may have returned in the meantime, or may still register with a new master. So these instances are neither
-    /// replaced nor removed before the master answers the reconciliation.
+    /// The instances that the master has reported as unreachable in the current subscription. The
+    /// agents of unreported instances may have returned in the meantime, or may still register with
+    /// a new master. So unreported instances are neither replaced nor removed before the master
+    /// answers the reconciliation.
     reported: BTreeSet<InstanceId>,
 }
 
@@ -43,7 +44,8 @@ impl UnreachableInstances {
         self.due.next()
     }
 
-    /// A new subscription has begun, so the master reports again which instances are unreachable.
+    /// A new subscription has begun, so the master must report again which instances are
+    /// unreachable.
     pub fn forget_reports(&mut self) {
         self.reported.clear();
         let all: Vec<InstanceId> = self.all.keys().cloned().collect();

@@ -26,7 +26,7 @@ impl Core {
         self.prune_versions(&id, output);
     }
 
-    /// Deletes the oldest versions of `app` if there are too many, or all after the app was
+    /// Deletes the oldest versions of `app` if there are too many, or all versions if the app was
     /// deleted. Versions that a deployment or a group version refers to are kept.
     pub(super) fn prune_versions(&mut self, app: &AppId, output: &mut Output) {
         let Some(versions) = self.state.versions.get(app) else { return };

@@ -21,7 +21,8 @@ impl View {
         queued.chain(deployments.flat_map(move |d| self.waiting_for_dependencies(d)))
     }
 
-    /// Why `app` waits for instances that cannot be launched yet, if it does.
+    /// Why the missing instances of `app` are not launched yet; `None` if the app is not in the
+    /// launch queue.
     pub fn waiting_in_queue(&self, app: &AppId, now: Timestamp) -> Option<Waiting> {
         Some(self.waiting_for_launch(&self.queue_item(app)?, now))
     }
@@ -35,7 +36,7 @@ impl View {
         }
     }
 
-    /// Why the instances that `item` wants are not launched.
+    /// Why the missing instances of `item` are not launched.
     pub fn reason(&self, item: &QueueItem, now: Timestamp) -> String {
         if let Some(until) = item.delayed_until.filter(|until| *until > now) {
             let seconds = now.seconds_until(until).ceil();

@@ -1,4 +1,5 @@
-//! Combines the core's outputs into few transactions, within the limits of the quorum.
+//! Combines the core's outputs into few transactions, within the limits of the quorum (the
+//! key-value store).
 
 use crate::core::{Effect, Op, Output};
 use indexmap::IndexMap;
@@ -130,8 +131,8 @@ fn fits(ops: &[Op]) -> bool {
             && !writes_below_deleted_prefix(ops)
 }
 
-/// Whether `ops` delete a prefix, and then change a key below it. The opposite order is fine, since [`Batch::add`]
-/// then drops the change.
+/// Whether `ops` delete a prefix, and then change a key below it. The opposite order is fine, since
+/// [`Batch::add`] then drops the earlier change of the key.
 fn writes_below_deleted_prefix(ops: &[Op]) -> bool {
     let mut later = ops;
     while let [op, rest @ ..] = later {

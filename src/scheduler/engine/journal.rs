@@ -1,10 +1,10 @@
-//! Atomic changes that are too large for a transaction.
+//! Atomic changes that are too large for a transaction of the quorum (the key-value store).
 //!
 //! All operations are first written to the journal, and then committed by writing a marker in one
-//! transaction. After that they are applied, and the journal is deleted. A new leader replays
-//! a committed journal before it reads the records, and deletes an uncommitted one. The marker is stored
-//! among the deployments, in its own format: a version of mesoform without a journal refuses to
-//! lead with an incomplete change.
+//! transaction. After that they are applied, and the journal is deleted. A new leader replays a
+//! committed journal before it reads the records, and deletes an uncommitted one. The marker is
+//! stored under the deployments' key prefix, but is not a deployment. Versions of mesoform without
+//! a journal cannot decode it, so they refuse to become leader while a change is incomplete.
 
 use super::Store;
 use super::batch::split;
@@ -77,10 +77,10 @@ pub async fn write<S: Store>(store: &S, ops: Vec<Op>) -> Result<(), WriteError> 
     entries.push(Entry(entry));
     for (number, entry) in entries.iter().enumerate() {
         let put = Op::Put { key: entry_key(number), value: records::encode(entry) };
-        let written = store.write(vec![put]).await;
+        let result = store.write(vec![put]).await;
         // Without the marker, the entries have no effect: even if the write may have succeeded,
         // nothing was changed.
-        written.map_err(|error| match error {
+        result.map_err(|error| match error {
             WriteError::Unknown { cause } => WriteError::Unavailable { cause },
             other => other,
         })?;
@@ -118,7 +118,8 @@ pub async fn recover<S: Store>(store: &S, records: &[(&str, &[u8])]) -> Result<b
         return Ok(false);
     };
     let Marker { entries: count } = records::decode(value).map_err(unreadable(&marker))?;
-    // Later entries are from a larger change that failed before its marker.
+    // Entries with higher numbers are left over from a larger change that failed before its marker
+    // was written.
     let end = entry_key(count);
     entries.retain(|(key, _)| *key < end.as_str());
     if entries.len() < count {

@@ -55,10 +55,10 @@ struct Caller {
 }
 
 impl<S: Store> Engine<S> {
-    /// `core` creates the core. Effects for the master are sent to `calls`, health checks to
-    /// `probes` (with a capacity of `MAX_PROBES`), and the data for the API to `view`.
+    /// Effects for the master are sent to `calls`, health checks to `probes` (with a capacity of
+    /// `MAX_PROBES`), and the data for the API to `view`.
     pub fn new(
-        core: impl FnOnce(Now) -> Core,
+        create_core: impl FnOnce(Now) -> Core,
         store: S,
         inbox: Inbox,
         calls: mpsc::Sender<Effect>,
@@ -66,7 +66,7 @@ impl<S: Store> Engine<S> {
         view: watch::Sender<Arc<View>>,
     ) -> Self {
         let started_at = Instant::now();
-        let core = core(now(started_at));
+        let core = create_core(now(started_at));
         view.send_replace(Arc::new(core.view(now(started_at))));
         let waiting = HashMap::new();
         Self { core, store, started_at, inbox, calls, probes, view, waiting, last_command: 0 }
@@ -138,8 +138,8 @@ impl<S: Store> Engine<S> {
         for mut batch in batches {
             let (journaled, ops) = (std::mem::take(&mut batch.journaled), batch.take_ops());
             if let Err(cause) = self.commit(journaled, ops).await {
-                // Show the changes of the answered commands. The core also contains those that
-                // were not committed.
+                // Publish the view after the last answered command. The core's current view also
+                // contains changes that were not committed.
                 let last_answered = answers.last().and_then(|(id, _)| self.waiting.get(id));
                 if let Some(caller) = last_answered {
                     self.view.send_replace(caller.view.clone());
@@ -168,8 +168,9 @@ impl<S: Store> Engine<S> {
             return journal::write(&self.store, journaled).await.map_err(StopCause::WriteFailed);
         }
         if ops.is_empty() {
-            // Nothing is written, so the quorum cannot refuse a deposed leader. The local clock
-            // shows whether this scheduler may still send calls to the master.
+            // Nothing is written, so the key-value store cannot fence off a deposed leader.
+            // Instead, the local clock decides whether this scheduler may still send calls to the
+            // master.
             return if self.store.is_current() { Ok(()) } else { Err(StopCause::Deposed) };
         }
         self.store.write(ops).await.map_err(StopCause::WriteFailed)

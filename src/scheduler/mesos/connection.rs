@@ -30,8 +30,8 @@ pub struct FrameworkConnection {
     pub inputs: mpsc::Sender<Input>,
     pub view: watch::Receiver<Arc<View>>,
     pub secrets: SecretFiles,
-    /// The leading master according to the quorum. The subscription's connection stays open when
-    /// the master's host fails, so the election is watched, too.
+    /// The leading master according to the election in the key-value store. The subscription's
+    /// connection stays open when the master's host fails, so the election is watched, too.
     pub masters: watch::Receiver<Option<Leader>>,
     pub stop: CancellationToken,
 }
@@ -51,7 +51,7 @@ struct CallQueue {
     caller: watch::Sender<Option<CallSender>>,
     /// Notified when a call has failed. Only a new subscription ensures that the master and the
     /// core have the same state.
-    broken: Notify,
+    call_failed: Notify,
 }
 
 impl FrameworkConnection {
@@ -61,7 +61,7 @@ impl FrameworkConnection {
             secrets: self.secrets.clone(),
             inputs: self.inputs.clone(),
             caller: watch::Sender::default(),
-            broken: Notify::new(),
+            call_failed: Notify::new(),
         };
         let (acks, mut ack_queue) = mpsc::channel(1024);
         let ordered = async {
@@ -130,14 +130,14 @@ impl FrameworkConnection {
     /// Passes the master's events to the core until the subscription ends. Returns `None` if the core has stopped.
     async fn follow(&self, mut subscription: Subscription, call_queue: &CallQueue) -> Option<()> {
         // Discard failures of earlier subscriptions.
-        let _ = call_queue.broken.notified().now_or_never();
+        let _ = call_queue.call_failed.notified().now_or_never();
         let master = subscription.caller().master().authority().to_owned();
         let other_leader = leader_changed(self.masters.clone(), &master);
         let mut other_leader = std::pin::pin!(other_leader);
         loop {
             let event = tokio::select! {
                 event = subscription.next() => event,
-                () = call_queue.broken.notified() => None,
+                () = call_queue.call_failed.notified() => None,
                 () = &mut other_leader => {
                     tracing::info!(master, "another master leads; subscribing there");
                     None
@@ -218,7 +218,7 @@ impl CallQueue {
             );
             // A blocking send could deadlock, since the core may be blocked on sending its next call to this queue.
             if self.inputs.try_send(Input::Update(update)).is_err() {
-                self.broken.notify_one();
+                self.call_failed.notify_one();
             }
         }
         let Some(body) = body else { return };
@@ -232,19 +232,19 @@ impl CallQueue {
         };
         if let Err(error) = sent {
             tracing::warn!(kind, %error, "a call to the master failed; subscribing again");
-            self.broken.notify_one();
+            self.call_failed.notify_one();
         }
     }
 }
 
-/// Waits until the quorum reports that a master other than `master` was elected.
+/// Waits until a master other than `master` wins the election.
 async fn leader_changed(mut masters: watch::Receiver<Option<Leader>>, master: &str) {
     let revision = |leader: &Option<Leader>| leader.as_ref().map(|leader| leader.revision);
-    let Ok(first) = masters.wait_for(Option::is_some).await.map(|leader| revision(&leader)) else {
+    let Ok(first_revision) = masters.wait_for(Option::is_some).await.map(|leader| revision(&leader)) else {
         return std::future::pending().await;
     };
     let is_other = |leader: &Option<Leader>| {
-        let Some(leader) = leader.as_ref().filter(|leader| Some(leader.revision) != first) else {
+        let Some(leader) = leader.as_ref().filter(|leader| Some(leader.revision) != first_revision) else {
             return false;
         };
         // This may be a delayed notification of the election of `master` itself.
@@ -261,7 +261,7 @@ fn is_removed(error: &ClientError) -> bool {
     matches!(error, ClientError::Refused { body, .. } if is_removed_framework(body))
 }
 
-/// The error messages of Mesos' master for a framework that was removed.
+/// Whether `message` is one of the errors with which a Mesos master rejects a removed framework.
 fn is_removed_framework(message: &str) -> bool {
     message.contains("Framework has been removed")
         || message.contains("Framework is marked as removed")

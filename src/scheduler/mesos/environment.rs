@@ -2,7 +2,8 @@ use super::secrets::AppSecrets;
 use crate::model::{AppDefinition, AssignedPort, ContainerKind, EnvValue, Instance};
 use std::collections::BTreeMap;
 
-/// Labels with longer names or values do not become variables, as in Marathon. In bytes.
+/// A label whose variable name or value has at least this many bytes does not become a variable, as
+/// in Marathon.
 const MAX_LABEL_VALUE: usize = 512;
 const LABEL_PREFIX: &str = "MARATHON_APP_LABEL_";
 
@@ -15,7 +16,7 @@ pub fn environment(
     instance: &Instance,
     secrets: AppSecrets<'_>,
 ) -> Result<BTreeMap<String, String>, String> {
-    let mut env = context(app, instance);
+    let mut env = app_variables(app, instance);
     env.extend(labels(app));
     env.extend(ports(&app.assigned_ports(instance)));
     env.insert("HOST".to_owned(), instance.host.clone());
@@ -30,7 +31,7 @@ pub fn environment(
 }
 
 /// `MESOS_TASK_ID`, and the variables of Marathon that describe the app.
-fn context(app: &AppDefinition, instance: &Instance) -> BTreeMap<String, String> {
+fn app_variables(app: &AppDefinition, instance: &Instance) -> BTreeMap<String, String> {
     // `{:?}` always prints a decimal point, as Marathon does.
     let pairs = [
         ("MESOS_TASK_ID", instance.id.task_id()),

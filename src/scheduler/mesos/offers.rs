@@ -9,7 +9,7 @@ pub fn offer(offer: mesoform_mesos::Offer) -> Offer {
         .iter()
         .filter_map(|a| Some((a.name.clone(), attribute_text(a)?)))
         .collect();
-    // Constraints refer to them as `@region` and `@zone`.
+    // Constraints refer to the parts of the fault domain as `@region` and `@zone`.
     for part in ["region", "zone"] {
         let name = &offer.extra.get("domain").unwrap_or_default()["fault_domain"][part]["name"];
         if let Some(name) = name.as_str() {

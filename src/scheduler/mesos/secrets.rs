@@ -60,7 +60,7 @@ impl AppSecrets<'_> {
         self.files.read(source).map_err(|cause| format!("the secret '{name}': {cause}"))
     }
 
-    /// The value as text, without a trailing newline, which editors add.
+    /// The value as text, without the trailing newline that editors add.
     /// # Errors
     /// As for [`AppSecrets::bytes`], or the value is not valid text.
     pub fn text(&self, name: &str) -> Result<String, String> {

@@ -84,7 +84,8 @@ fn limits(app: &AppDefinition) -> BTreeMap<String, Limit> {
         .collect()
 }
 
-/// One entry per protocol. For container networks, it also names the network of the port.
+/// The discovery info has one entry for each port and protocol. For container networks, an entry
+/// also names the port's network.
 fn discovery(app: &AppDefinition, ports: &[AssignedPort<'_>]) -> DiscoveryInfo {
     let discovery_ports = ports.iter().flat_map(|assigned| {
         let protocols = assigned.port.protocol.names();

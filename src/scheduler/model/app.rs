@@ -55,13 +55,13 @@ pub struct AppDefinition {
     /// Never empty.
     #[serde(default = "Network::default_list", skip_serializing_if = "is_default_networks")]
     pub networks: Vec<Network>,
-    /// Only with the host's network. Other networks use the container's port mappings.
+    /// Only used with the host's network. Other networks use the container's port mappings.
     pub port_definitions: Vec<PortDefinition>,
     pub require_ports: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub constraints: Vec<Constraint>,
     /// The roles of agents that may run the app; never empty. Each agent has the role `*`, and the
-    /// one in its attribute `role`.
+    /// role in its attribute `role`.
     #[serde(default = "AppDefinition::default_roles", skip_serializing_if = "is_default_roles")]
     pub accepted_resource_roles: Vec<String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -151,8 +151,8 @@ impl AppDefinition {
         self.networks.iter().all(|network| network.mode == NetworkMode::Host)
     }
 
-    /// Whether the app only uses fields of the record format 1. Versions of mesoform that know no
-    /// later format would remove all other fields.
+    /// Whether the app only uses fields of the record format 1. Versions of mesoform that only know
+    /// format 1 would drop all other fields.
     pub fn fits_format_1(&self) -> bool {
         self.container.is_none()
             && self.resource_limits.is_none()
@@ -184,11 +184,11 @@ impl AppDefinition {
             "role": "*",
             "unreachableStrategy": self.unreachable_strategy,
         });
-        if let (Some(shown), Value::Object(always_shown)) = (value.as_object_mut(), always_shown) {
+        if let (Some(fields), Value::Object(always_shown)) = (value.as_object_mut(), always_shown) {
             if !self.has_host_network() {
-                shown.shift_remove("portDefinitions");
+                fields.shift_remove("portDefinitions");
             }
-            shown.extend(always_shown);
+            fields.extend(always_shown);
         }
         value
     }

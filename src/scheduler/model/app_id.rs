@@ -6,7 +6,8 @@ use std::sync::Arc;
 /// An app's path must not end with these, since `/v2/apps/<path>/tasks` is a route of the API.
 /// `.` and `..` are resolved before the check, but Marathon's message names them, too.
 const RESERVED: [&str; 5] = ["restart", "tasks", "versions", ".", ".."];
-/// Limited because task ids contain the app's path, and are file names on the agents.
+/// Maximum length of a path. It is limited because task ids contain the app's path, and are file
+/// names on the agents.
 const MAX_LENGTH: usize = 200;
 
 /// An app's absolute path, such as `/shop/web`.

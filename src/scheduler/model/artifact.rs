@@ -34,7 +34,7 @@ impl Artifact {
             fetch.map(|items| items.iter().filter_map(|item| Self::read(item, problems)).collect());
         let Some(uris) = uris else { return fetch };
         let fetch = fetch.unwrap_or_default();
-        // The responses of Marathon 1.4 and earlier contain both.
+        // The responses of Marathon 1.4 and earlier contain both `fetch` and `uris`.
         if fetch.iter().map(|artifact| &artifact.uri).eq(&uris) {
             return Some(fetch);
         }

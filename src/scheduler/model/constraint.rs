@@ -72,7 +72,8 @@ impl Constraint {
         Some(constraints)
     }
 
-    /// Clients send numbers as values, and `null` for a missing one.
+    /// Reads one constraint. Clients may send a number as the value, or `null` if there is no
+    /// value.
     fn read(value: &Value) -> Result<Self, String> {
         let parts = value.as_array().into_iter().flatten().filter(|part| !part.is_null());
         let parts: Option<Vec<String>> = parts.map(scalar_text).collect();

@@ -4,7 +4,7 @@ use super::unknown_fields::warn_unknown;
 use super::{PortMapping, Problems, Volume};
 use serde::{Deserialize, Serialize};
 
-/// The containerizer that the app requests. In mesoform, both can run images.
+/// The containerizer that the app requests. In mesoform, both containerizers can run images.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum ContainerKind {
@@ -68,7 +68,7 @@ pub struct RequestedContainer {
     pub network: Option<DockerNetwork>,
 }
 
-/// `image` and `options` are those of Marathon 0.6 (`container_2014.rs`).
+/// The fields of a container. `image` and `options` are from Marathon 0.6 (`container_2014.rs`).
 const FIELDS: [&str; 7] =
     ["type", "docker", "volumes", "portMappings", "linuxInfo", "image", "options"];
 const DOCKER_FIELDS: [&str; 8] = [

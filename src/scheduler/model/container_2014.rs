@@ -1,14 +1,14 @@
 //! Containers of Marathon 0.6: `{"image": "docker:///NAME", "options": ["-v", "/a:/b"]}`. They use
-//! Docker's bridge, and each port of the app is mapped to one that the image exposes, unless their options select the
-//! host's network.
+//! Docker's bridge, unless their options select the host's network. With the bridge, each port of
+//! the app is mapped to a port that the image exposes.
 
 use super::container::{DockerImage, Parameter, RequestedContainer};
 use super::network::DockerNetwork;
 use super::read::Object;
 use super::{Container, ContainerKind, PortDefinition, PortMapping, Problems};
 
-/// One-letter options of `docker run`, their long names, and whether they take a value. Others are
-/// ignored.
+/// One-letter options of `docker run`, their long names, and whether they take a value. Other
+/// one-letter options are ignored.
 const SHORT_OPTIONS: [(char, &str, bool); 12] = [
     ('a', "attach", true),
     ('c', "cpu-shares", true),
@@ -50,7 +50,8 @@ pub fn read(
     Some(RequestedContainer { container, network: Some(network) })
 }
 
-/// `docker:///NAME` is an image of the default registry, and `docker://HOST/NAME` one of another.
+/// `docker:///NAME` is an image of the default registry, and `docker://HOST/NAME` is an image of
+/// the registry HOST.
 fn image_name(url: &str) -> String {
     let name = url.strip_prefix("docker:").unwrap_or(url);
     name.trim_start_matches('/').to_owned()
@@ -87,7 +88,7 @@ fn option_and_value(option: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Parses `-v`, `-v=/a:/b` and `-v/a:/b`. Returns the long name, the value if `word` contains it,
-/// and whether the option takes one, which may be the next word.
+/// and whether the option takes a value, which may be the next word.
 fn short_option(word: &str) -> Option<(&'static str, Option<&str>, bool)> {
     let word = word.strip_prefix('-')?;
     let letter = word.chars().next()?;

@@ -23,7 +23,8 @@ pub enum Action {
 pub struct Target {
     pub app: AppId,
     pub action: Action,
-    /// The step in which the app changes, which is after those of its dependencies. 0: immediately, as for deletions.
+    /// The step in which the app changes, which comes after the steps of its dependencies. 0:
+    /// immediately, as for deletions.
     #[serde(default)]
     pub order: u32,
 }
@@ -68,7 +69,7 @@ pub struct Deployment {
 type Step<'a> = Vec<(Action, &'a Target)>;
 
 impl Deployment {
-    /// The state before the deployment of the app with this index in `targets`.
+    /// The state that the app `targets[target]` had before the deployment.
     pub fn original(&self, target: usize) -> Option<&Original> {
         self.originals.get(target)
     }
@@ -77,7 +78,7 @@ impl Deployment {
     pub fn to_json(&self, unfinished: &SharedSet<AppId>) -> Value {
         let steps = self.steps();
         let apps: Vec<&AppId> = self.targets.iter().map(|t| &t.app).collect();
-        let current = self.current(&steps, unfinished);
+        let current = self.current_step(&steps, unfinished);
         let actions: Vec<Value> = steps
             .get(current)
             .into_iter()
@@ -98,7 +99,7 @@ impl Deployment {
         })
     }
 
-    /// Only the steps, for a dry run.
+    /// The JSON of a dry run, which only contains the steps.
     pub fn plan_json(&self) -> Value {
         json!({ "steps": Self::steps_json(&self.steps()) })
     }
@@ -116,10 +117,10 @@ impl Deployment {
     /// Steps as in Marathon: first the apps that are stopped, then new apps (without instances, so
     /// that this step ends at once), then all others in the order of their dependencies.
     fn steps(&self) -> Vec<Step<'_>> {
-        let of = |action: Action| -> Step<'_> {
+        let with_action = |action: Action| -> Step<'_> {
             self.targets.iter().filter(|t| t.action == action).map(|t| (action, t)).collect()
         };
-        let mut steps = vec![of(Action::Stop), of(Action::Start)];
+        let mut steps = vec![with_action(Action::Stop), with_action(Action::Start)];
         let changed = || self.targets.iter().filter(|t| t.action != Action::Stop);
         let orders: BTreeSet<u32> = changed().map(|t| t.order).collect();
         steps.extend(orders.into_iter().map(|order| {
@@ -136,7 +137,7 @@ impl Deployment {
 
     /// The index of the latest step that has started and not ended. Stopping apps does not delay
     /// others, so that step is only shown when all others have ended.
-    fn current(&self, steps: &[Step<'_>], unfinished: &SharedSet<AppId>) -> usize {
+    fn current_step(&self, steps: &[Step<'_>], unfinished: &SharedSet<AppId>) -> usize {
         let is_in_progress =
             |target: &Target| target.order <= self.reached && unfinished.contains_key(&target.app);
         let last_with = |actions: &[Action]| {

@@ -56,7 +56,7 @@ impl SecretSource {
     /// Maximum size of a secret, in bytes.
     pub const MAX_BYTES: usize = 256 * 1024;
 
-    /// The path relative to the folder for secrets; `None` if it would be outside of it.
+    /// The path relative to the folder for secrets; `None` if it would be outside of that folder.
     pub fn relative_path(&self) -> Option<PathBuf> {
         let path = Path::new(self.source.trim_start_matches('/'));
         let inside = path.components().all(|part| matches!(part, Component::Normal(_)));

@@ -200,7 +200,8 @@ impl GroupChange {
             problems.add("/scaleBy", "must be greater than or equal to 0");
         }
         let group = read_id(&object, base, &mut problems).unwrap_or_else(|| base.clone());
-        // At least one field is set. With both, Marathon reverts to the version and does not scale.
+        // At least one field is set. If both `version` and `scaleBy` are set, Marathon reverts to
+        // the version and does not scale.
         problems.ok_if_empty(match (version, factor) {
             (Some(version), _) => Self::Version { group, version },
             (None, factor) => Self::Scale { group, factor: factor.unwrap_or(1.0) },
@@ -280,7 +281,7 @@ fn not_child(parent: &GroupId) -> String {
     format!("Identifier is not child of '{parent}'. Hint: use relative paths.")
 }
 
-/// Reports unsupported fields. Those with empty values are ignored.
+/// Reports unsupported fields. Fields with empty values are ignored.
 fn check_unsupported(object: &Object<'_>, problems: &mut Problems) {
     if object.boolean("enforceRole", problems) == Some(true) {
         problems.warn(&object.path("enforceRole"), ONE_ROLE);
@@ -301,7 +302,7 @@ fn read_app(
     group: &GroupId,
     problems: &mut Problems,
 ) -> Option<AppDefinition> {
-    let read = AppUpdate::read_in(value, group.as_str()).and_then(|update| {
+    let result = AppUpdate::read_in(value, group.as_str()).and_then(|update| {
         let warnings = update.warnings_for(None);
         let id = match update.id.clone() {
             Some(id) if GroupId::of_app(&id) == *group => Ok(id),
@@ -313,7 +314,7 @@ fn read_app(
             Err(message) => Err(Problems::single("/id", message).with_warnings(warnings)),
         }
     });
-    match read {
+    match result {
         Ok((app, warnings)) => {
             problems.add_at(path, Problems::default().with_warnings(warnings));
             Some(app)

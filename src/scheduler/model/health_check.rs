@@ -66,7 +66,8 @@ pub struct HealthCheck {
     pub ignore_http_1xx: Option<bool>,
     #[serde(default)]
     pub ip_protocol: IpProtocol,
-    /// Failures are ignored for this long after the start, or until the first success.
+    /// Failures are ignored for this long after the task's start. The first success ends the grace
+    /// period early.
     pub grace_period_seconds: u32,
     pub interval_seconds: u32,
     pub timeout_seconds: u32,
@@ -130,8 +131,8 @@ impl HealthCheck {
         let is_http = matches!(protocol, HealthProtocol::Http | HealthProtocol::Https);
         let ignore = object.boolean("ignoreHttp1xx", problems).unwrap_or(false);
         let mut number = |name: &str, default: u32| {
-            let given = object.integer(name, MAX_NUMBER, problems);
-            given.and_then(|n| u32::try_from(n).ok()).unwrap_or(default)
+            let value = object.integer(name, MAX_NUMBER, problems);
+            value.and_then(|n| u32::try_from(n).ok()).unwrap_or(default)
         };
         let check = Self {
             protocol,

@@ -43,7 +43,8 @@ pub struct Instance {
     pub app: AppId,
     /// The app's version that the instance was launched from.
     pub version: Timestamp,
-    /// The version of the app's configuration that the instance was launched from.
+    /// The version of the app's configuration that the instance was launched from. `config` is its
+    /// stored name.
     #[serde(rename = "config")]
     pub config_version: Timestamp,
     pub agent_id: String,

@@ -33,7 +33,7 @@ pub fn read(
     })
 }
 
-/// These are ports of the task's own address, so no host ports are used.
+/// Discovery ports belong to the task's own address, so no host ports are used.
 fn read_discovery_port(port: &Object<'_>, problems: &mut Problems) -> PortMapping {
     PortMapping {
         container_port: port.port("number", problems).unwrap_or_default(),

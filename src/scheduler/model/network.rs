@@ -28,23 +28,23 @@ pub struct Network {
     pub labels: BTreeMap<String, String>,
 }
 
-/// The name of the bridge in Marathon's messages to Mesos, by default.
+/// The default name of the bridge in Marathon's messages to Mesos.
 pub const MESOS_BRIDGE: &str = "mesos-bridge";
 /// Docker's network without interfaces: `network: NONE` in old definitions.
 pub const NO_NETWORK: &str = "none";
 
 impl Network {
-    pub(super) fn of(mode: NetworkMode) -> Self {
+    pub(super) fn with_mode(mode: NetworkMode) -> Self {
         Self { name: None, mode, labels: BTreeMap::new() }
     }
 
     pub(super) fn named(name: Option<String>) -> Self {
-        Self { name, ..Self::of(NetworkMode::Container) }
+        Self { name, ..Self::with_mode(NetworkMode::Container) }
     }
 
     /// The default of an app without networks.
     pub fn default_list() -> Vec<Self> {
-        vec![Self::of(NetworkMode::Host)]
+        vec![Self::with_mode(NetworkMode::Host)]
     }
 
     /// Reads `networks`.
@@ -111,11 +111,11 @@ pub fn requested(
     let (name, labels) = ip.clone().map(|ip| (ip.name, ip.labels)).unwrap_or_default();
     let network = match (docker, ip) {
         (None, None) => return networks,
-        (Some(DockerNetwork::Host), _) => Network::of(NetworkMode::Host),
-        (Some(DockerNetwork::Bridge), _) => Network { labels, ..Network::of(NetworkMode::Bridge) },
+        (Some(DockerNetwork::Host), _) => Network::with_mode(NetworkMode::Host),
+        (Some(DockerNetwork::Bridge), _) => Network { labels, ..Network::with_mode(NetworkMode::Bridge) },
         (Some(DockerNetwork::None), _) => Network::named(Some(NO_NETWORK.to_owned())),
         (None, Some(ip)) if ip.name.as_deref() == Some(MESOS_BRIDGE) => {
-            Network { labels, ..Network::of(NetworkMode::Bridge) }
+            Network { labels, ..Network::with_mode(NetworkMode::Bridge) }
         }
         (Some(DockerNetwork::User) | None, _) => Network { labels, ..Network::named(name) },
     };

@@ -5,7 +5,7 @@ use super::{
     PortMapping,
 };
 
-/// `ports` are those in the definition's `ports` or `portDefinitions`.
+/// `ports` comes from the field `ports` or `portDefinitions` of the definition.
 pub fn normalize(mut app: AppDefinition, ports: Option<Vec<PortDefinition>>) -> AppDefinition {
     if app.networks.is_empty() {
         app.networks = Network::default_list();

@@ -30,8 +30,8 @@ impl Protocol {
 /// A host port that each instance gets.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct PortDefinition {
-    /// The service port for load balancers, or with `requirePorts` the host port. 0: not assigned
-    /// yet.
+    /// The service port for load balancers, or the host port if `requirePorts` is set. 0: not
+    /// assigned yet.
     #[serde(default)]
     pub port: u16,
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -49,7 +49,7 @@ impl AssignedPort<'_> {
 impl AppDefinition {
     /// The ports, in order: `PORT0`, `PORT1`….
     pub fn ports(&self) -> impl Iterator<Item = AppPort<'_>> {
-        // Only one of the two lists has elements.
+        // An app has either port definitions or port mappings, never both.
         let require_ports = self.require_ports;
         let defined =
             self.port_definitions.iter().map(move |d| AppPort::from_definition(d, require_ports));
@@ -133,7 +133,7 @@ impl<'a> AppPort<'a> {
 }
 
 /// A port above 1024 for a container with its own address and no fixed port. It is derived from the
-/// instance's id, so that it is always the same.
+/// instance's id, so that each call returns the same port for an instance.
 fn free_port(seed: &str, taken: &mut BTreeSet<u16>) -> u16 {
     const FIRST: u32 = 1025;
     const COUNT: u32 = 65536 - FIRST;

@@ -2,7 +2,8 @@ use super::Problems;
 use super::read::Object;
 use serde::{Deserialize, Serialize};
 
-/// Limits that are higher than the reserved resources.
+/// The maximum resources that a task may use. They are at least as high as `cpus` and `mem` of the
+/// app.
 #[derive(Debug, Clone, Copy, PartialEq, Default, Serialize, Deserialize)]
 pub struct ResourceLimits {
     /// Cores.

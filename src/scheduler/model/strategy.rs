@@ -59,8 +59,9 @@ pub enum KillSelection {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged, rename_all_fields = "camelCase")]
 pub enum UnreachableStrategy {
-    /// The instances are replaced after `inactive_after_seconds`, and removed after `expunge_after_seconds`, both since
-    /// the agent was lost. Instances that return later are killed.
+    /// The instances are replaced after `inactive_after_seconds`, and removed after
+    /// `expunge_after_seconds`, both measured from the loss of the agent. Instances that return
+    /// later are killed.
     Replace { inactive_after_seconds: u64, expunge_after_seconds: u64 },
     /// `"disabled"`: the instances are never replaced.
     Wait(Disabled),

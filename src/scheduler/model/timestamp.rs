@@ -2,8 +2,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::str::FromStr;
 
-/// A time in milliseconds, in Marathon's format: `2015-09-29T15:59:51.164Z`.
-/// Versions of apps are times, too.
+/// A time in milliseconds, in Marathon's format: `2015-09-29T15:59:51.164Z`. The version of an app
+/// is such a timestamp, too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct Timestamp(i64);
 

@@ -1,5 +1,5 @@
-//! Fields of Marathon that mesoform does not support. Some are rejected with an alternative; the
-//! others are ignored with a warning, since the app runs without them.
+//! Fields of Marathon that mesoform does not support. Some are rejected with a message that names
+//! an alternative; the others are ignored with a warning, since the app runs without them.
 
 use super::Problems;
 use super::read::Object;
@@ -11,7 +11,8 @@ type IsDefault = fn(&Value) -> bool;
 /// The warning for fields that set another role.
 pub const ONE_ROLE: &str = "has no effect: the role of each app is '*'";
 
-/// Fields that are rejected, except with their default: the name, the default, and the message.
+/// Fields that are rejected unless they have their default value. Each entry is the name, a test
+/// for the default, and the message.
 const REFUSED: [(&str, IsDefault, &str); 4] = [
     (
         "containers",
@@ -33,7 +34,8 @@ const REFUSED: [(&str, IsDefault, &str); 4] = [
     ),
 ];
 
-/// Fields that cause a warning, except with their default: the name, the default, and the message.
+/// Fields that cause a warning unless they have their default value. The entries are as in
+/// `REFUSED`.
 const WITHOUT_EFFECT: [(&str, IsDefault, &str); 5] = [
     ("check", |_| false, "has no effect; use 'healthChecks'"),
     ("executorResources", |_| false, "has no effect: tasks have no separate executors"),
@@ -69,7 +71,7 @@ fn is_empty(value: &Value) -> bool {
     value.as_array().is_some_and(Vec::is_empty)
 }
 
-/// `0`, also as a string.
+/// Whether the value is 0, as a number or as a string.
 fn is_zero(value: &Value) -> bool {
     let text = value.as_str().and_then(|text| text.trim().parse().ok());
     value.as_f64().or(text) == Some(0.0)

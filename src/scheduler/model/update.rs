@@ -95,7 +95,7 @@ impl AppUpdate {
             fetch: Artifact::read_all(object, problems),
             container,
             networks,
-            // The container's mappings already contain its ports.
+            // In the format of Marathon 0.6, the ports were already converted to port mappings.
             port_definitions: port_definitions.filter(|_| !is_2014),
             require_ports: object.boolean("requirePorts", problems),
             constraints: Constraint::read_all(object, problems),
@@ -123,13 +123,13 @@ impl AppUpdate {
 
     /// Whether the update only contains an id and a version to revert to.
     pub fn only_version(&self) -> bool {
-        let bare = Self {
+        let id_and_version = Self {
             id: self.id.clone(),
             version: self.version,
             warnings: self.warnings.clone(),
             ..Self::default()
         };
-        *self == bare
+        *self == id_and_version
     }
 
     /// Warnings about fields without effect in an update of the app `base`; `None`: a new app.
@@ -152,7 +152,8 @@ impl AppUpdate {
     /// The problems of the resulting app.
     pub fn apply_to(self, base: AppDefinition) -> Result<AppDefinition, Problems> {
         let warnings = self.warnings_for(Some(&base));
-        // Without new ports, the app keeps its ports, unless they are defaults or belong to another type of network.
+        // If the update sets no ports, the app keeps its current ports, unless they are defaults or
+        // belong to another type of network.
         let keeps_ports =
             base.has_host_network() && base.port_definitions != PortDefinition::default_list();
         let existing_ports = keeps_ports.then(|| base.port_definitions.clone());
@@ -223,12 +224,13 @@ fn read_container(
     (container, networks)
 }
 
-/// Whether `object` is a response of the API. Those of Marathon before 0.11 contain no `versionInfo`.
+/// Whether `object` is a response of the API. Responses of Marathon before 0.11 contain no
+/// `versionInfo`.
 fn is_response(object: &Object<'_>) -> bool {
     ["versionInfo", "tasksRunning"].iter().any(|name| object.get(name).is_some())
 }
 
-/// Whether the container was in the format of 2014 ([`container_2014`]).
+/// Whether the container was in the format of Marathon 0.6 ([`container_2014`]).
 fn is_from_2014(container: &Container) -> bool {
     container.port_mappings.iter().flatten().any(super::PortMapping::is_exposed)
 }

@@ -17,8 +17,8 @@ pub fn client(
     settings: &SchedulerSettings,
     identity: &Identity,
 ) -> Result<SchedulerClient, SchedulerError> {
-    // Always the masters' internal port. The public one may use plain HTTP and passwords for old
-    // clients.
+    // The client always uses the masters' internal port. The public port may use plain HTTP and
+    // passwords for old clients.
     let tls = Some(identity.client_config_to(&[Role::Master], &[b"http/1.1"])?);
     let options = ClientOptions { masters: settings.masters.clone(), tls, credentials: None };
     Ok(SchedulerClient::new(options)?)
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn masters_see_a_certificate_whatever_protocol_the_api_uses() {
+    async fn the_scheduler_authenticates_to_masters_by_certificate_even_if_the_api_uses_http() {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("demo").unwrap();
         let pki = |role| mesoform_checks::issue(&authority, dir.path(), role, "h1");

@@ -33,7 +33,8 @@ pub struct LeaderLoop {
     pub coordination: Coordination,
     pub own_candidate: Candidate,
     pub role: watch::Sender<Role>,
-    /// Kept up to date while this scheduler does not lead, to answer reads while no leader does.
+    /// A copy of the records, which is kept up to date while this scheduler does not lead. The API
+    /// serves reads from it while no leader answers.
     pub records: RecordsCopy,
 }
 
@@ -46,8 +47,9 @@ impl LeaderLoop {
             let elected = async {
                 if has_led {
                     tokio::time::sleep(RETRY_DELAY).await;
-                    // If the quorum did not answer, the old candidacy still exists.
-                    self.end_predecessor().await;
+                    // The old candidacy still exists if the quorum (the key-value store) did not
+                    // answer when this scheduler resigned.
+                    self.revoke_earlier_candidacies().await;
                 }
                 self.campaign().await
             };
@@ -88,10 +90,10 @@ impl LeaderLoop {
         }
     }
 
-    /// Revokes the candidacy of an earlier process of this scheduler that was killed. Otherwise it
-    /// could still be elected, and no scheduler could lead until its lease expires. That process
-    /// has ended, since this one has bound the API's port.
-    pub async fn end_predecessor(&self) {
+    /// Revokes the candidacy of an earlier process of this scheduler that was killed. Otherwise
+    /// that candidacy could still win the election, and no scheduler could lead until its lease
+    /// expires. The earlier process must have ended, since this process has bound the API's port.
+    pub async fn revoke_earlier_candidacies(&self) {
         let is_ours = |value: &[u8]| {
             serde_json::from_slice(value)
                 .is_ok_and(|found: Candidate| found.http == self.own_candidate.http)
@@ -137,7 +139,7 @@ impl LeaderLoop {
             (leadership, view, stop_cause) = self.run_engine(state, leadership, stop).await?;
             match stop_cause {
                 StopCause::WriteFailed(error) if error.is_temporary() => {
-                    if !self.await_writes(&leadership, view, &error, stop).await {
+                    if !self.serve_read_only(&leadership, view, &error, stop).await {
                         break;
                     }
                 }
@@ -154,7 +156,7 @@ impl LeaderLoop {
 
     /// Serves the committed state and rejects changes until the quorum accepts writes again.
     /// Returns false if the leadership has ended.
-    async fn await_writes(
+    async fn serve_read_only(
         &self,
         leadership: &Leadership,
         view: watch::Receiver<Arc<View>>,

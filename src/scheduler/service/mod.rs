@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-/// Interval between checks whether the quorum has consensus.
+/// Interval between checks whether the quorum (the key-value store) has consensus.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// How long requests wait for a leader. After a leader has resigned, the next one is elected in
+/// How long requests wait for a leader. After a leader has resigned, the next one is elected within
 /// this time.
 const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of the consensus check that explains why no scheduler leads.
@@ -58,7 +58,7 @@ pub async fn run(
         records,
     };
     let outcome = if await_consensus(&coordination, &notifier, &stop).await {
-        leader_loop.end_predecessor().await;
+        leader_loop.revoke_earlier_candidacies().await;
         notifier.ready();
         leader_loop.run(&stop).await
     } else {
@@ -105,7 +105,7 @@ fn api_server(
     })
 }
 
-/// Pings the leader until `stop`, so that the API knows when to answer reads without one.
+/// Pings the leader until `stop`, so that the API knows when to answer reads without a leader.
 fn watch_leader(server: &ApiServer, stop: CancellationToken) -> impl Future<Output = ()> + use<> {
     let (standby, own_candidate, proxy) =
         (server.standby.clone(), server.own_candidate.clone(), server.proxy.clone());

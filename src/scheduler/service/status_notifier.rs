@@ -39,8 +39,8 @@ impl StatusNotifier {
         }
     }
 
-    /// Reports the current role. For a leader, this includes the master, and continues until the
-    /// role changes.
+    /// Reports the current role. For a leader, the status also names the master, and is kept up to
+    /// date until the role changes.
     async fn report_role(&self) {
         let role = self.roles.borrow().clone();
         let handle = match role {
@@ -56,7 +56,7 @@ impl StatusNotifier {
         if let Some(cause) = &handle.read_only_reason {
             return self.set_status(&format!("leading; {cause}"));
         }
-        // A clone, so that `follow` is notified of the next role, too.
+        // Wait on a clone of the receiver, so that `follow` also sees the next change of the role.
         let mut roles = self.roles.clone();
         let mut view = handle.view.clone();
         loop {

@@ -1,5 +1,5 @@
-//! Tests two schedulers with a real etcd: readiness, election, forwarded requests, failover, and a
-//! lost quorum. They need no master for that.
+//! Tests two schedulers with a real etcd: readiness, election, forwarded requests, failover, and an
+//! outage of etcd. The test needs no master.
 
 #![allow(
     clippy::unwrap_used,
@@ -127,7 +127,7 @@ async fn wait_for_notifications(socket: &UnixDatagram, messages: &[&str]) -> Str
 /// Runs `etcdctl` with these arguments and this input.
 type Etcdctl<'e> = &'e dyn Fn(&[&str], &[u8]) -> Result<String, String>;
 
-/// Fills the quorum's storage. The scheduler must keep the leadership, serve its apps, and accept
+/// Fills etcd's database. The scheduler must keep the leadership, serve its apps, and accept
 /// changes again after there is free space.
 async fn check_full_database(
     leader: &Scheduler,
@@ -209,13 +209,13 @@ async fn run_scenario(dir: &Path, notify_socket: &UnixDatagram) {
 
     let app = json!({ "id": "/web", "cmd": "serve" });
     let (code, created) = second.send(Method::POST, "/v2/apps", &app).await;
-    assert_eq!(code, StatusCode::CREATED, "passed on to the leader: {created}");
+    assert_eq!(code, StatusCode::CREATED, "the request is forwarded to the leader: {created}");
     assert_eq!(first.get("/v2/apps/web").await.1["app"]["version"], created["version"]);
 
     first.stop().await;
     second.wait_until(|status| status["leading"] == true && status["apps"] == 1).await;
     let locked = second.send(Method::PUT, "/v2/apps/web", &json!({ "cmd": "x" })).await;
-    assert_eq!(locked.0, StatusCode::CONFLICT, "the deployment goes on: {}", locked.1);
+    assert_eq!(locked.0, StatusCode::CONFLICT, "the new leader continues the deployment: {}", locked.1);
     let messages = ["READY=1", "standing by; 127.0.0.1:", "leading, waiting for a master"];
     wait_for_notifications(notify_socket, &messages).await;
 
@@ -231,7 +231,7 @@ async fn run_scenario(dir: &Path, notify_socket: &UnixDatagram) {
     assert_eq!(code, StatusCode::SERVICE_UNAVAILABLE, "{refusal}");
     let _running = start_etcd();
     second.wait_until(|status| status["leading"] == true && status["apps"] == 1).await;
-    // The leader may not have noticed that the quorum was unavailable.
+    // The leader may not have noticed that etcd was unavailable.
     let start = Instant::now();
     let (code, answer) = loop {
         let (code, answer) = second.send(Method::PUT, "/v2/apps/web?force=true", &change).await;

@@ -8,8 +8,8 @@ const MAX_FENCED: usize = 10_000;
 /// Agents retry every few seconds. An agent that has not retried for this long is removed from the list.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
-/// An agent that would refuse this master's messages, since it has accepted messages from
-/// the leader of another quorum or of a later election.
+/// An agent that would refuse this master's messages, since it has accepted messages from a master
+/// that was elected later, or in another quorum (the key-value store).
 #[derive(Debug, Clone)]
 pub struct Fenced {
     pub id: Option<AgentId>,

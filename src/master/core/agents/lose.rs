@@ -62,7 +62,8 @@ impl Core {
         self.remove_old_unreachable();
     }
 
-    /// Corrects the registry after an agent has reconnected while it was stored as unreachable.
+    /// Corrects the registry after an agent has reconnected while its record was being written as
+    /// unreachable.
     fn correct_record(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let record = AgentRecord::new(id.clone(), &agent.info.hostname);
@@ -102,7 +103,7 @@ impl Core {
     #[allow(clippy::cast_possible_truncation)] // Nanoseconds of this century fit.
     fn report_unreachable_task(&mut self, agent_id: &AgentId, (framework_id, task_id): &TaskKey) {
         let Some(framework) = self.frameworks.get_mut(framework_id) else { return };
-        let state = framework.partition_state(TaskState::Unreachable);
+        let state = framework.partition_aware_state(TaskState::Unreachable);
         let Some(task) = framework.task_mut(task_id) else { return };
         task.unreachable = true;
         if task.state.is_terminal() {
@@ -118,7 +119,7 @@ impl Core {
     fn report_lost_task(&mut self, agent_id: &AgentId, key: &TaskKey) {
         let (framework_id, task_id) = key;
         let Some(framework) = self.frameworks.get(framework_id) else { return };
-        let state = framework.partition_state(TaskState::Gone);
+        let state = framework.partition_aware_state(TaskState::Gone);
         if framework.tasks.get(task_id).is_some_and(|task| !task.state.is_terminal()) {
             let message = "The agent was removed";
             let reason = reason::AGENT_REMOVED;

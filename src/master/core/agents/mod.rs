@@ -1,9 +1,10 @@
 //! Agents: registration, pings, and loss.
 //!
-//! `subscribe` checks a registration, and `fence` rejects agents that have accepted messages from another quorum or a
-//! later leader. When the agent is in the registry, `register` completes the registration, and `take_over` compares the
-//! agent's tasks with the master's view. `ping` finds agents that do not answer, and `lose` removes them. After an
-//! election, `recover` handles the agents in the registry.
+//! `subscribe` checks a registration, and `fence` rejects agents that have accepted messages from a
+//! master that was elected later, or in another quorum (the key-value store). When the agent is in
+//! the registry, `register` completes the registration, and `take_over` compares the agent's tasks
+//! with the master's view. `ping` finds agents that do not answer, and `lose` removes them. After
+//! an election, `recover` handles the agents in the registry.
 
 mod fence;
 mod lose;

@@ -26,9 +26,9 @@ impl Core {
         self.remove_old_unreachable();
     }
 
-    /// Counts an agent that has registered again after an election. Once half of the agents have,
-    /// the remaining agents must reregister within `Limits::unreachable_after`.
-    pub(in crate::core) fn count_returned_agent(&mut self) {
+    /// Counts an agent that has registered again after an election. Once half of the agents have
+    /// done so, the remaining agents must reregister within `Limits::unreachable_after`.
+    pub(in crate::core) fn count_reregistered_agent(&mut self) {
         self.recovered += 1;
         if self.recovering.is_empty() {
             self.timers.cancel(&Timer::Reregister);
@@ -39,7 +39,7 @@ impl Core {
         if is_before_time_limit && self.recovered >= self.recovering.len() {
             let deadline = self.now + self.limits.unreachable_after();
             self.timers.set(Timer::Reregister, deadline.min(self.reregister_deadline));
-            self.mark_silent_host_unreachable();
+            self.mark_agent_of_silent_host_unreachable();
         }
     }
 
@@ -47,13 +47,13 @@ impl Core {
     pub fn handle_silent_host(&mut self, hostname: &str, now: Now) -> Vec<Effect> {
         self.now = now;
         self.silent_host = Some(hostname.to_owned());
-        self.mark_silent_host_unreachable();
+        self.mark_agent_of_silent_host_unreachable();
         self.take_effects()
     }
 
     /// Marks the agent of the silent host as unreachable, once half of the agents have registered
-    /// again. Before that, this master may be the one that is disconnected.
-    fn mark_silent_host_unreachable(&mut self) {
+    /// again. Until then, the cause may be that this master is cut off from the network.
+    fn mark_agent_of_silent_host_unreachable(&mut self) {
         if self.recovered < self.recovering.len() {
             return;
         }

@@ -14,7 +14,7 @@ impl Core {
             return;
         };
         self.fenced.remove(&subscribe.info.hostname);
-        self.remove_predecessors(id, &subscribe.info.hostname);
+        self.remove_other_agents_of_host(id, &subscribe.info.hostname);
         self.add_agent_to_host(id, &subscribe.info.hostname);
         // These steps need the previous state of the agent.
         let was_unreachable = self.unreachable.contains_key(id);
@@ -74,7 +74,7 @@ impl Core {
     /// Removes the earlier state of this agent and returns the tasks that it was known to have.
     fn remove_previous_state(&mut self, id: &AgentId, stream_id: StreamId) -> BTreeSet<TaskKey> {
         if self.recovering.remove(id).is_some() {
-            self.count_returned_agent();
+            self.count_reregistered_agent();
         }
         self.withdraw_offers_of_agent(id);
         if let Some(removed) = self.unreachable.remove(id) {
@@ -90,9 +90,9 @@ impl Core {
         tasks
     }
 
-    /// Removes other agents of the same host. They have lost their work folder, and with it their
-    /// tasks.
-    fn remove_predecessors(&mut self, id: &AgentId, hostname: &str) {
+    /// Removes other agents of the same host. A new id on the host means that these agents have
+    /// lost their work folder, and therefore their tasks.
+    fn remove_other_agents_of_host(&mut self, id: &AgentId, hostname: &str) {
         let others = self.hosts.get(hostname).cloned().unwrap_or_default();
         for other in others.iter().filter(|other| *other != id) {
             self.remove_agent(other);

@@ -10,8 +10,9 @@ impl Core {
     /// Registers an agent, which gets its messages on `stream_id`. A new agent is written
     /// to the registry first.
     /// # Errors
-    /// The resources are unsupported, another agent of the same host is connected, the agent has accepted messages from
-    /// the leader of another quorum or of a later election, or it is being removed as lost.
+    /// The resources are unsupported, another agent of the same host is connected, the agent has
+    /// accepted messages from a master that was elected later or in another quorum (the key-value
+    /// store), or the agent has timed out and is being removed.
     pub fn subscribe_agent(
         &mut self,
         stream_id: StreamId,

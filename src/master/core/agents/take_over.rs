@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Core {
-    /// Compares the tasks that the agent reports with `known_tasks`, the master's previous view.
-    /// With `was_unreachable`, the frameworks have been informed that the tasks are unreachable.
+    /// Compares the tasks that the agent reports with `known_tasks`, the master's previous view. If
+    /// `was_unreachable` is set, the frameworks have been informed that the tasks are unreachable.
     pub(super) fn take_over_tasks(
         &mut self,
         agent_id: &AgentId,
@@ -38,7 +38,7 @@ impl Core {
     }
 
     /// Adds a framework that is only known from its tasks. It must reconnect within its failover
-    /// time-out, and has at least as much time as agents have.
+    /// time-out, or within the agents' time limit for reregistration if that is longer.
     fn recover_framework(&mut self, id: &FrameworkId, info: &FrameworkInfo) {
         if self.frameworks.contains_key(id) {
             return;
@@ -110,7 +110,7 @@ impl Core {
         let Some(task) = framework.tasks.get(task_id) else { return };
         if !task.state.is_terminal() {
             let state = if was_unreachable { TaskState::Gone } else { TaskState::Dropped };
-            let state = framework.partition_state(state);
+            let state = framework.partition_aware_state(state);
             let message = "The agent registered without this task";
             let reason = reason::AGENT_REREGISTERED;
             let status = self.status(task_id, Some(agent_id), state, reason, message);

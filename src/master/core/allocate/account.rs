@@ -17,8 +17,8 @@ impl Core {
         }
     }
 
-    /// Releases the task's resources. Call this before a change of the task's state, since tasks that
-    /// have ended hold none.
+    /// Releases the task's resources. Call this before the task's state changes, since it does
+    /// nothing for a task that has ended.
     pub(in crate::core) fn release(&mut self, key: &TaskKey) {
         let (framework_id, task_id) = key;
         let Some(framework) = self.frameworks.get_mut(framework_id) else { return };

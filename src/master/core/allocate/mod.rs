@@ -14,8 +14,8 @@ use mesoform_mesos::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Agents with less than both of these amounts are not offered, as in Mesos (MIN_CPUS and MIN_MEM).
-/// In thousandths.
+/// An agent is offered only if it has at least one of these amounts free, as in Mesos (MIN_CPUS and
+/// MIN_MEM). In thousandths of a core and of a MiB.
 const MIN_CPUS: u64 = 10;
 const MIN_MEM: u64 = 32_000;
 

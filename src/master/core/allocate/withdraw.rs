@@ -13,7 +13,8 @@ impl Core {
         }
     }
 
-    /// Removes all offers to this framework. Does not inform it, since its connection has ended or will end.
+    /// Removes all offers to this framework. Does not inform the framework, since its connection
+    /// has ended or will end.
     pub(in crate::core) fn remove_offers_to_framework(&mut self, framework: &FrameworkId) {
         let offers = self.frameworks.get(framework).map(|f| f.offers.clone()).unwrap_or_default();
         for offer_id in offers {

@@ -105,7 +105,7 @@ impl Core {
             }
         };
         accepted.remaining.subtract(&resources);
-        // Part of the task, so that its agent reports the role to the next leading master.
+        // The role is stored in the task, so that the agent reports it to the next leading master.
         for resource in &mut task.resources {
             resource.allocation_info = Some(AllocationInfo { role: Some(accepted.role.clone()) });
         }
@@ -128,7 +128,7 @@ impl Core {
     /// Sends a status for each task whose offers were no longer valid.
     fn report_dropped_tasks(&mut self, id: &FrameworkId, operations: &[Operation], cause: &str) {
         let Some(framework) = self.frameworks.get(id) else { return };
-        let state = framework.partition_state(TaskState::Dropped);
+        let state = framework.partition_aware_state(TaskState::Dropped);
         let message = format!("Task launched with invalid offers: {cause}");
         let launches = operations.iter().filter_map(|o| o.launch.as_ref());
         let groups = operations.iter().filter_map(|o| o.launch_group.as_ref());

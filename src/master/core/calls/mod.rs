@@ -15,7 +15,8 @@ use mesoform_mesos::scheduler::CallBody;
 impl Core {
     /// Handles a call other than SUBSCRIBE. `stream` is the stream id in its header.
     /// # Errors
-    /// The framework is unknown, not subscribed or subscribed with another stream, or its new data is invalid.
+    /// The framework is unknown, not subscribed or subscribed with another stream, or the
+    /// `FrameworkInfo` in UPDATE_FRAMEWORK is invalid.
     pub fn call(
         &mut self,
         id: Option<FrameworkId>,

@@ -33,7 +33,7 @@ impl Core {
             return;
         }
         let Some(state) = self.unknown_state(requested) else { return };
-        let state = framework.partition_state(state);
+        let state = framework.partition_aware_state(state);
         let message = "Reconciliation: Task is unknown";
         let agent = requested.agent_id.as_ref();
         let reason = reason::RECONCILIATION;
@@ -43,7 +43,7 @@ impl Core {
 
     fn known_status(&self, framework: &Framework, id: &TaskId, task: &Task) -> TaskStatus {
         let state = if task.unreachable && !task.state.is_terminal() {
-            framework.partition_state(TaskState::Unreachable)
+            framework.partition_aware_state(TaskState::Unreachable)
         } else {
             task.known_state()
         };

@@ -19,7 +19,7 @@ impl Core {
         self.timers.set(Timer::Failover(id.clone()), self.now + timeout);
     }
 
-    /// Removes a framework for an operator, connected or not.
+    /// Removes a framework at an operator's request, whether the framework is connected or not.
     /// # Errors
     /// There is no framework with this id.
     pub fn tear_down(&mut self, id: &FrameworkId, now: Now) -> Result<Vec<Effect>, Refusal> {
@@ -50,11 +50,11 @@ impl Core {
         self.timers.cancel(&Timer::Failover(id.clone()));
         self.timers.cancel(&Timer::Heartbeat(id.clone()));
         self.effects.extend(stream_id.map(|stream_id| Effect::Close { stream_id }));
-        self.remember_completed(id.clone());
+        self.remember_removed_framework(id.clone());
         tracing::info!(framework = %id, "framework removed");
     }
 
-    fn remember_completed(&mut self, id: FrameworkId) {
+    fn remember_removed_framework(&mut self, id: FrameworkId) {
         if self.completed.len() == MAX_COMPLETED {
             self.completed.pop_front();
         }

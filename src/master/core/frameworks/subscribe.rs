@@ -4,8 +4,8 @@ use mesoform_mesos::scheduler::{Event, Subscribe, Subscribed};
 use mesoform_mesos::{FrameworkId, FrameworkInfo};
 
 impl Core {
-    /// Subscribes or resubscribes a framework, which gets its events on `stream_id`. If
-    /// the framework's data is invalid, it gets an ERROR event.
+    /// Subscribes or resubscribes a framework, which gets its events on `stream_id`. If its
+    /// `FrameworkInfo` is invalid, the framework gets an ERROR event.
     /// # Errors
     /// The call contains two different ids.
     pub fn subscribe_framework(

@@ -73,7 +73,7 @@ fn an_unresponsive_agent_is_removed_and_its_tasks_are_restored_when_it_reconnect
 }
 
 #[test]
-fn the_status_after_a_return_does_not_overtake_unacknowledged_updates() {
+fn the_status_after_a_reconnect_is_not_newer_than_an_unacknowledged_update() {
     let mut simulation = Simulation::new();
     let (web, id) = simulation.add_framework("web");
     let (h1, agent) = simulation.add_agent("h1", 4.0);
@@ -95,7 +95,7 @@ fn the_status_after_a_return_does_not_overtake_unacknowledged_updates() {
 }
 
 #[test]
-fn an_agent_that_answers_late_is_unresponsive_until_then() {
+fn an_agent_is_unresponsive_until_its_late_pong_arrives() {
     let mut simulation = Simulation::new();
     simulation.answers_pings = false;
     let (web, id) = simulation.add_framework("web");
@@ -173,7 +173,7 @@ fn after_a_change_of_leader_missing_agents_are_lost() {
     let lost = simulation.held_writes.iter().find(|w| w.agent_id().as_str() == "A-S1").unwrap();
     let RegistryWrite::Put(record) = lost.clone() else { panic!("{lost:?}") };
     assert!(record.unreachable_since.is_some());
-    let effects = simulation.core.handle_written(&RegistryWrite::Put(record), simulation.now);
+    let effects = simulation.core.handle_write_done(&RegistryWrite::Put(record), simulation.now);
     simulation.apply(effects);
     let events = simulation.take_events(web);
     assert!(
@@ -219,11 +219,11 @@ fn the_agent_on_the_failed_host_of_the_former_leader_is_lost_at_once() {
     let effects = simulation.core.handle_silent_host("d", simulation.now);
     simulation.apply(effects);
     simulation.subscribe_agent(Some(&"a".into()), "a", cpus(1.0), Vec::new()).unwrap();
-    // Only one of four hosts answers: this master may be the one that is disconnected.
+    // Only one of four hosts answers: this master may itself be cut off from the network.
     assert_eq!(lost(&mut simulation), [""; 0]);
     simulation.subscribe_agent(Some(&"b".into()), "b", cpus(1.0), Vec::new()).unwrap();
     assert_eq!(lost(&mut simulation), ["d"]);
-    // The other agent only reconnects late.
+    // The agent on c reconnects late, but within its time limit.
     simulation.advance_by(Duration::from_millis(2900));
     simulation.subscribe_agent(Some(&"c".into()), "c", cpus(1.0), Vec::new()).unwrap();
     simulation.advance_by(Duration::from_secs(20));
@@ -279,7 +279,7 @@ fn tasks_of_a_removed_framework_are_killed() {
 }
 
 #[test]
-fn a_host_has_one_agent() {
+fn a_host_has_at_most_one_agent() {
     let mut simulation = Simulation::new();
     let (web, id) = simulation.add_framework("web");
     let (h1, agent) = simulation.add_agent("h1", 4.0);

@@ -54,7 +54,7 @@ fn the_framework_with_the_smaller_share_gets_the_next_offer() {
 }
 
 #[test]
-fn declined_offers_go_to_others_at_once() {
+fn declined_offers_go_to_other_frameworks_at_once() {
     let mut simulation = Simulation::new();
     let (first, id) = simulation.add_framework("first");
     let (second, _) = simulation.add_framework("second");

@@ -1,5 +1,5 @@
-//! A simulated cluster around a core, with named agents and frameworks. It collects what they
-//! receive.
+//! A simulated cluster around a core, with named agents and frameworks. The simulation records the
+//! messages and events that they receive.
 
 use crate::core::{AgentRecord, Core, Effect, Limits, Now, Refusal, RegistryWrite, StreamId, Term};
 use mesoform_mesos::agent_protocol::{
@@ -53,7 +53,7 @@ impl Simulation {
         Self::with_records(Vec::new())
     }
 
-    /// A new master after an election, with the records of the previous one.
+    /// A new master after an election, with the agent records that the previous leader has written.
     pub fn with_records(records: Vec<AgentRecord>) -> Self {
         let term = Term {
             fence: FENCE,
@@ -131,7 +131,7 @@ impl Simulation {
                 Effect::Close { stream_id } => drop(self.closed.insert(stream_id)),
                 Effect::Write(write) if self.holds_writes => self.held_writes.push(write),
                 Effect::Write(write) => {
-                    let more = self.core.handle_written(&write, self.now);
+                    let more = self.core.handle_write_done(&write, self.now);
                     self.apply(more);
                 }
             }
@@ -141,7 +141,7 @@ impl Simulation {
     /// Completes the oldest held write, and returns it.
     pub fn finish_write(&mut self) -> RegistryWrite {
         let write = self.held_writes.remove(0);
-        let effects = self.core.handle_written(&write, self.now);
+        let effects = self.core.handle_write_done(&write, self.now);
         self.apply(effects);
         write
     }

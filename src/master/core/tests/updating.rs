@@ -160,7 +160,7 @@ fn ended_tasks_are_counted_by_their_final_state() {
 
 /// UIs such as that of DC/OS show which frameworks use an agent.
 #[test]
-fn the_summary_relates_agents_and_frameworks() {
+fn the_summary_lists_the_frameworks_of_each_agent_and_vice_versa() {
     let mut simulation = Simulation::new();
     let (web, id) = simulation.add_framework("web");
     let (_, other) = simulation.add_framework("other");

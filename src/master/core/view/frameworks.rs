@@ -41,7 +41,8 @@ impl Core {
         self.frameworks.iter().map(|(id, framework)| self.framework_json(id, framework)).collect()
     }
 
-    /// Only the ids of removed frameworks are known. Clients expect all lists.
+    /// Only the ids of removed frameworks are known. The lists are empty, but clients expect them
+    /// to be present.
     pub(super) fn completed_json(&self) -> Vec<Value> {
         let render = |id: &FrameworkId| {
             json!({
@@ -68,7 +69,8 @@ impl Core {
             list.into_iter().map(|t| tasks::render(id, t)).collect::<Vec<_>>()
         };
         let kinds: Vec<_> = info.capabilities.iter().map(|c| &c.kind).collect();
-        // As in Mesos, frameworks that use the HTTP API have no `pid`. Clients fail to parse an empty one.
+        // As in Mesos, frameworks that use the HTTP API have no `pid`. Clients fail to parse an
+        // empty `pid`.
         let mut rendered = json!({
             "id": id.value,
             "name": info.name,

@@ -31,7 +31,8 @@ impl Core {
             "leader_info": {
                 "id": info.id, "pid": info.pid, "port": info.port, "hostname": info.hostname,
             },
-            // The fencing token: the quorum that elected this master, and the revision of the election.
+            // The fencing token: the id of the quorum (the key-value store) in which this master
+            // was elected, and the revision of the election.
             "leadership": self.term.fence,
             "capabilities": [],
             "activated_slaves": self.agents.len() - inactive,
@@ -81,7 +82,7 @@ impl Core {
         })
     }
 
-    /// The ids of all frameworks, each with those of the agents that run or have run its tasks.
+    /// The ids of all frameworks, each with the ids of the agents that run or have run its tasks.
     fn agents_of_frameworks(&self) -> Vec<(&str, BTreeSet<&str>)> {
         let agents = self.frameworks.iter().map(|(id, framework)| {
             let present = framework.tasks.values().map(|task| task.agent_id.as_str());

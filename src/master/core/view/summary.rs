@@ -30,15 +30,15 @@ pub struct FrameworkSummary {
     pub tasks: usize,
 }
 
-/// An agent in `/mesoform/status` that would refuse this master's messages, since it has accepted messages from the
-/// leader of another quorum or of a later election.
+/// An agent in `/mesoform/status` that would refuse this master's messages, since it has accepted
+/// messages from a master that was elected later, or in another quorum (the key-value store).
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct FencedSummary {
     pub id: Option<String>,
     pub hostname: String,
     /// The quorum of the leader whose messages the agent has accepted.
     pub seen_quorum: QuorumId,
-    /// The revision at which that leader was elected.
+    /// The revision at which that leader was elected. `seen_leadership` is its name in the JSON.
     #[serde(rename = "seen_leadership")]
     pub seen_revision: i64,
 }

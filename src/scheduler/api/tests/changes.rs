@@ -68,7 +68,7 @@ async fn port_mappings_in_an_update_belong_to_the_apps_networks() {
 }
 
 #[tokio::test]
-async fn many_apps_are_one_deployment() {
+async fn a_list_of_apps_is_changed_in_one_deployment() {
     let scheduler = scheduler();
     let apps = json!([{ "id": "/a", "cmd": "x" }, { "id": "/b", "cmd": "x" }]);
     let response = scheduler.send("PUT", "/v2/apps", apps).await;
@@ -79,7 +79,7 @@ async fn many_apps_are_one_deployment() {
 
 /// The records of 200 apps do not fit in one transaction.
 #[tokio::test]
-async fn a_saved_list_can_be_sent_back() {
+async fn a_list_of_apps_from_get_is_accepted_by_put() {
     let scheduler = scheduler();
     let app = |n: usize| {
         json!({ "id": format!("/team-{}/app-{n}", n % 7), "cmd": "serve", "cpus": 0.1, "mem": 1,
@@ -191,7 +191,7 @@ async fn deployments_are_shown_and_undone() {
 }
 
 #[tokio::test]
-async fn tasks_are_killed_and_replaced_or_scaled_away() {
+async fn tasks_are_killed_with_and_without_scaling_down() {
     let scheduler = scheduler();
     let app = json!({ "id": "/web", "cmd": "x", "instances": 2 });
     scheduler.send("POST", "/v2/apps", app).await;
@@ -230,7 +230,8 @@ async fn an_unknown_outcome_is_reported() {
     scheduler.store.set_quorum_state(QuorumState::AnswerLost);
     let unknown = scheduler.send("POST", "/v2/apps", json!({ "id": "/web", "cmd": "x" })).await;
     assert_snapshot!("unknown", unknown.with_placeholders());
-    // The engine has stopped, since it does not know the state in the quorum.
+    // The engine has stopped, since it does not know whether the key-value store has applied the
+    // write.
     let next = scheduler.send("POST", "/v2/apps", json!({ "id": "/web", "cmd": "x" })).await;
     assert_eq!(next.status, StatusCode::SERVICE_UNAVAILABLE);
 }

@@ -58,13 +58,13 @@ async fn a_new_app_causes_events_in_the_order_of_its_deployment() {
         "deployment_success",
     ];
     assert_eq!(types(&events), expected);
-    let [attached, changed, begun, status, health, ended] = &events[..] else { unreachable!() };
+    let [attached, changed, step, status, health, ended] = &events[..] else { unreachable!() };
     assert_eq!(attached["remoteAddress"], "10.0.0.9", "marathon-acme stops without this field");
     assert_eq!(changed["appDefinition"]["id"], "/shop/web");
     assert_eq!((&changed["clientIp"], &changed["uri"]), (&json!("10.0.0.9"), &json!("/v2/apps")));
-    assert_eq!(begun["currentStep"]["actions"][0]["app"], "/shop/web");
-    assert_eq!(begun["plan"]["original"]["groups"], json!([]));
-    assert_eq!(begun["plan"]["target"]["groups"][0]["apps"][0]["id"], "/shop/web");
+    assert_eq!(step["currentStep"]["actions"][0]["app"], "/shop/web");
+    assert_eq!(step["plan"]["original"]["groups"], json!([]));
+    assert_eq!(step["plan"]["target"]["groups"][0]["apps"][0]["id"], "/shop/web");
     assert_eq!(status["taskStatus"], "TASK_RUNNING");
     assert_eq!((&status["appId"], &status["host"]), (&json!("/shop/web"), &json!("h2")));
     assert_eq!((&health["alive"], &health["taskId"]), (&json!(true), &status["taskId"]));
@@ -72,7 +72,7 @@ async fn a_new_app_causes_events_in_the_order_of_its_deployment() {
 }
 
 #[tokio::test]
-async fn clients_select_types_and_short_plans() {
+async fn clients_can_filter_event_types_and_request_light_plans() {
     let scheduler = scheduler_without_offers();
     let query = "?event_type=deployment_info&event_type=deployment_failed&plan-format=light";
     let mut stream = subscribe(&scheduler, query).await;

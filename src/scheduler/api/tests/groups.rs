@@ -131,7 +131,7 @@ async fn each_listed_version_can_be_read_and_reverted_to() {
 }
 
 #[tokio::test]
-async fn a_saved_group_can_be_sent_back() {
+async fn a_group_from_get_is_accepted_by_put() {
     let scheduler = scheduler_with_shop().await;
     let saved = scheduler.get("/v2/groups").await.body;
     assert_eq!(scheduler.send("DELETE", "/v2/groups/shop", "").await.status, StatusCode::OK);
@@ -191,7 +191,7 @@ async fn mistakes_in_groups_are_reported_with_their_paths() {
 }
 
 #[tokio::test]
-async fn fields_without_effect_are_named_in_headers() {
+async fn fields_without_effect_are_reported_in_warning_headers() {
     let scheduler = scheduler_without_offers();
     let group = json!({ "id": "/shop", "app": [], "apps": [
         { "id": "web", "cmd": "run", "cpu": 1 },
@@ -204,7 +204,7 @@ async fn fields_without_effect_are_named_in_headers() {
     assert!(warnings.iter().any(|warning| warning.contains("/apps(0)/cpu")), "{warnings:?}");
 }
 
-/// Groups from clusters with roles, such as those of DC/OS, work without them.
+/// Groups from clusters that use roles, such as DC/OS, are accepted, and their roles are ignored.
 #[tokio::test]
 async fn enforced_roles_are_accepted_without_effect() {
     let scheduler = scheduler_without_offers();
@@ -261,8 +261,8 @@ async fn health_is_shown_with_apps_and_tasks() {
     assert!(result["firstSuccess"].is_string() && result["lastSuccess"].is_string());
 }
 
-/// marathon-lb sends no requests to tasks with an empty list. Without a list, it keeps the last state of a task, which
-/// matters after each leader change.
+/// marathon-lb sends no requests to tasks with an empty list of health check results. Without the
+/// list, it keeps the last state of a task, which matters after each leader change.
 #[tokio::test]
 async fn before_the_first_result_a_task_has_no_list_of_results() {
     let scheduler = scheduler();

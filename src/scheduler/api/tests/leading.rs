@@ -85,7 +85,7 @@ async fn requests_are_forwarded_only_to_schedulers() {
 }
 
 #[tokio::test]
-async fn a_request_that_returns_to_its_scheduler_is_refused() {
+async fn a_forwarding_loop_is_refused() {
     let cluster = Cluster::new();
     for (quorum, status, message) in [
         (QuorumState::Available, StatusCode::BAD_GATEWAY, "Detected proxying loop."),
@@ -101,7 +101,7 @@ async fn a_request_that_returns_to_its_scheduler_is_refused() {
 }
 
 #[tokio::test]
-async fn an_unreachable_leader_is_named() {
+async fn the_error_names_an_unreachable_leader() {
     let leader = Some(candidate("127.0.0.1:1"));
     let (router, _role) = standby_without_delay(leader, QuorumState::Available);
     let response = get(&router, "/v2/apps").await;
@@ -111,7 +111,7 @@ async fn an_unreachable_leader_is_named() {
 
 /// The last known leader may be one of the hosts that have failed, or may be too busy to accept connections.
 #[tokio::test]
-async fn without_consensus_an_unreachable_leader_is_not_the_cause() {
+async fn the_error_reports_lost_consensus_rather_than_an_unreachable_leader() {
     let leader = Some(candidate("127.0.0.1:1"));
     let (router, _role) = standby_without_delay(leader, QuorumState::NoMajority);
     let change = Request::post("/v2/apps").body(Body::from("{}")).unwrap();
@@ -148,7 +148,7 @@ async fn with_an_external_etcd_errors_do_not_suggest_mesoform_restart() {
 }
 
 #[tokio::test]
-async fn requests_wait_for_a_change_of_leaders() {
+async fn requests_wait_until_a_leader_is_elected() {
     let scheduler = scheduler();
     let leading = scheduler.role.borrow().clone();
     let (router, role) = standby(None);

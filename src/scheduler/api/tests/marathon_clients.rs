@@ -199,7 +199,7 @@ async fn send_raw(address: &str, request: &[u8]) -> (u16, String, String) {
 }
 
 #[tokio::test]
-async fn unusual_requests_get_responses_in_marathons_form() {
+async fn unusual_requests_get_responses_in_marathons_format() {
     let scheduler = scheduler_with_one_app().await;
     let address = Cluster::new().serve(Role::Scheduler, scheduler.router.clone()).await;
     let deep = "[".repeat(100_000);

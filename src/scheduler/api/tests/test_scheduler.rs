@@ -1,4 +1,4 @@
-//! The API with a real engine, an in-memory quorum and a simulated master.
+//! The API with a real engine, an in-memory quorum (key-value store) and a simulated master.
 
 use crate::api::{ApiServer, Candidate, LeaderHandle, Proxy, Role, Standby};
 use crate::core::{

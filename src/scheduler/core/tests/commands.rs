@@ -3,7 +3,7 @@ use crate::core::{Change, Command, CommandResult, KillScope, Refusal};
 use serde_json::json;
 
 #[test]
-fn an_app_exists_only_once() {
+fn creating_an_existing_app_is_refused() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/web", 1);
     let change = Box::new(Change { app: id("/web"), update: update(&json!({ "cmd": "x" })) });
@@ -42,7 +42,7 @@ fn a_deleted_app_is_locked_until_its_instances_are_gone() {
 }
 
 #[test]
-fn unknown_apps_are_named() {
+fn the_error_names_an_unknown_app() {
     let refusal = Simulation::with_agents(1).kill("/nope").unwrap_err();
     assert_eq!(refusal.to_string(), "App '/nope' does not exist");
 }

@@ -110,7 +110,7 @@ fn delete(number: usize) -> Command {
 }
 
 #[test]
-fn a_change_costs_the_same_among_many_apps() {
+fn the_cost_of_a_change_does_not_depend_on_the_number_of_apps() {
     let (mut few, mut many) = (core_with_apps(100), core_with_apps(2000));
     let changes = [("create", create as MakeCommand), ("scale", scale), ("delete", delete)];
     for (name, change) in changes {
@@ -126,7 +126,7 @@ fn a_change_costs_the_same_among_many_apps() {
 
 /// The largest known installation of Marathon has 2,664 apps.
 #[test]
-fn a_whole_list_is_one_deployment() {
+fn a_list_of_4000_apps_is_one_deployment() {
     let mut core = connected_core();
     let changes: Vec<Change> = (0..4000).map(|number| app("old", number)).collect();
     let update = Command::Update { changes, partial: true, may_create: true, force: false };

@@ -46,7 +46,7 @@ fn a_task_that_ran_long_restarts_with_the_shortest_delay() {
 }
 
 #[test]
-fn a_new_configuration_does_not_wait() {
+fn a_new_configuration_is_launched_without_backoff() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/web", 1).offers();
     fail_first_task(&mut simulation);

@@ -48,7 +48,7 @@ fn a_new_leader_continues_the_draining() {
 }
 
 #[test]
-fn an_instance_that_fits_nowhere_else_stays() {
+fn an_instance_that_fits_nowhere_else_stays_on_the_drained_host() {
     let mut simulation = Simulation::with_agents(2);
     let only_h1 = json!([["hostname", "CLUSTER", "h1"]]);
     simulation.create(json!({ "id": "/web", "cmd": "run", "cpus": 1, "constraints": only_h1 }));

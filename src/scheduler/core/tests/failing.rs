@@ -63,7 +63,7 @@ fn a_task_that_runs_after_its_kill_is_killed_again() {
 }
 
 #[test]
-fn a_new_leader_kills_what_the_old_one_wanted_killed() {
+fn a_new_leader_sends_the_pending_kills_of_the_old_leader() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/web", 3).offers().run_all_tasks();
     simulation.disconnect().scale("/web", 1);
@@ -88,7 +88,7 @@ fn reconciliation_finds_changes_made_while_disconnected() {
 }
 
 #[test]
-fn a_removed_framework_registers_anew() {
+fn a_removed_framework_subscribes_again_and_relaunches_its_apps() {
     let mut simulation = Simulation::with_agents(1);
     simulation.app("/web", 2).offers().run_all_tasks();
     simulation.tasks.clear();
@@ -126,7 +126,8 @@ fn a_task_without_a_record_is_killed_when_its_agent_returns() {
     assert_eq!(simulation.task_count("/later"), 0);
 }
 
-/// Right after an election, the requests are more frequent.
+/// The range allows more than 12 requests per hour, since the first intervals after an election are
+/// shorter.
 #[test]
 fn all_tasks_are_requested_from_the_master_every_five_minutes() {
     let mut simulation = Simulation::with_agents(1);

@@ -59,23 +59,23 @@ fn apps_start_after_those_that_they_depend_on() {
     simulation.create_group("/", shop()).unwrap();
     assert_eq!(simulation.apps(), ["/shop/api", "/shop/db", "/shop/front/web"]);
     for (step, app) in ["/shop/db", "/shop/api", "/shop/front/web"].into_iter().enumerate() {
-        let shown = simulation.deployment_json();
+        let deployment = simulation.deployment_json();
         assert_eq!(
-            shown["currentStep"],
+            deployment["currentStep"],
             step + 2,
             "the first step creates all apps without instances"
         );
-        assert_eq!(shown["totalSteps"], 4);
-        assert_eq!(shown["currentActions"][0]["app"], app);
+        assert_eq!(deployment["totalSteps"], 4);
+        assert_eq!(deployment["currentActions"][0]["app"], app);
         simulation.offers().expect_launches(step + 1).run_all_tasks().expect_running(app, 1);
     }
     simulation.expect_deployed();
 }
 
 #[test]
-fn the_order_also_holds_with_health_checks_for_updates_and_after_a_failover() {
+fn dependency_order_holds_with_health_checks_updates_and_failovers() {
     let mut simulation = Simulation::with_agents(2);
-    let checked = |cmd: &str| {
+    let shop_with_checks = |cmd: &str| {
         let mut shop = shop();
         for app in shop["apps"].as_array_mut().unwrap() {
             app["cmd"] = cmd.into();
@@ -83,12 +83,12 @@ fn the_order_also_holds_with_health_checks_for_updates_and_after_a_failover() {
         }
         shop
     };
-    simulation.create_group("/", checked("a")).unwrap();
+    simulation.create_group("/", shop_with_checks("a")).unwrap();
     simulation.offers().run_all_tasks().offers().expect_launches(1);
     simulation.failover().offers().expect_launches(1);
     simulation.wait(3.0).offers().run_all_tasks().expect_launches(2);
     simulation.wait(3.0).offers().run_all_tasks().expect_launches(3).expect_deployed();
-    simulation.put_group("/", checked("b"));
+    simulation.put_group("/", shop_with_checks("b"));
     simulation.offers().run_all_tasks().expect_launches(4);
     assert_eq!(simulation.task_count("/shop/api"), 1, "its step has not started");
     // An instance that ends before the app's deployment step is replaced by one of the old definition.
@@ -198,7 +198,7 @@ fn cycles_are_refused_with_their_members() {
 }
 
 #[test]
-fn groups_are_created_once_and_deleted_whole() {
+fn existing_paths_are_refused_for_new_groups_and_deletion_is_recursive() {
     let mut simulation = Simulation::with_agents(2);
     simulation.app("/plain", 1).create_group("/", shop()).unwrap();
     let again = simulation.create_group("/", shop()).unwrap_err();

@@ -109,7 +109,7 @@ fn a_fixed_host_port_is_used_once_on_each_host() {
 }
 
 #[test]
-fn an_engine_on_an_agent_that_does_not_fit_is_not_called_missing() {
+fn the_reason_says_no_agent_runs_images_only_if_none_has_a_container_engine() {
     let reason = |has_engine: bool| {
         let mut simulation = Simulation::with_agents(2);
         let container = json!({ "type": "DOCKER", "docker": { "image": "nginx" } });

@@ -14,9 +14,10 @@ enum Step {
     Put {
         app: usize,
         instances: u32,
-        /// A part of `cmd`. 0 also replaces a running deployment of the app by force.
+        /// Becomes a part of `cmd`. The value 0 also replaces a running deployment of the app by
+        /// force.
         command: u8,
-        traits: Traits,
+        app_options: AppOptions,
     },
     /// Changes the root group: 0 replaces its content by two of the apps, 1 reverts it to its
     /// oldest version, and 2 scales all apps.
@@ -48,18 +49,18 @@ enum Step {
 
 /// Properties that delay an app or end its instances.
 #[derive(Debug, Clone, Copy)]
-struct Traits {
-    is_checked: bool,
+struct AppOptions {
+    has_health_checks: bool,
     /// Depends on the first app.
     depends: bool,
     /// Seconds until an unreachable instance is replaced.
     inactive_after: u16,
 }
 
-fn traits() -> impl Strategy<Value = Traits> {
+fn app_options() -> impl Strategy<Value = AppOptions> {
     let inactive_after = prop_oneof![Just(0), Just(100)];
     (any::<bool>(), any::<bool>(), inactive_after).prop_map(
-        |(is_checked, depends, inactive_after)| Traits { is_checked, depends, inactive_after },
+        |(has_health_checks, depends, inactive_after)| AppOptions { has_health_checks, depends, inactive_after },
     )
 }
 
@@ -73,9 +74,11 @@ fn step() -> impl Strategy<Value = Step> {
         Just(TaskState::Error),
     ];
     prop_oneof![
-        4 => (app.clone(), 0..5u32, 0..3u8, traits()).prop_map(|(app, instances, command, traits)| {
-            Step::Put { app, instances, command, traits }
-        }),
+        4 => (app.clone(), 0..5u32, 0..3u8, app_options()).prop_map(
+            |(app, instances, command, app_options)| {
+                Step::Put { app, instances, command, app_options }
+            }
+        ),
         1 => (0..3u8).prop_map(Step::Group),
         2 => (0..20usize).prop_map(Step::Unhealthy),
         1 => any::<bool>().prop_map(Step::AllUnhealthy),
@@ -98,15 +101,15 @@ fn step() -> impl Strategy<Value = Step> {
 
 fn perform(simulation: &mut Simulation, step: Step) {
     match step {
-        Step::Put { app, instances, command, traits } => {
+        Step::Put { app, instances, command, app_options } => {
             let checks = json!([{ "intervalSeconds": 5, "gracePeriodSeconds": 30 }]);
-            let depends = traits.depends && app > 0;
+            let depends = app_options.depends && app > 0;
             let fields = json!({
-                "healthChecks": if traits.is_checked { checks } else { json!([]) },
+                "healthChecks": if app_options.has_health_checks { checks } else { json!([]) },
                 "dependencies": if depends { json!([APPS[0]]) } else { json!([]) },
                 "unreachableStrategy": {
-                    "inactiveAfterSeconds": traits.inactive_after,
-                    "expungeAfterSeconds": traits.inactive_after * 5,
+                    "inactiveAfterSeconds": app_options.inactive_after,
+                    "expungeAfterSeconds": app_options.inactive_after * 5,
                 },
                 "cmd": format!("run {command}"), "cpus": 0.5, "instances": instances,
                 "upgradeStrategy": { "minimumHealthCapacity": 0.5, "maximumOverCapacity": 0.5 },
@@ -184,7 +187,7 @@ fn check_records(simulation: &Simulation) {
     let records = simulation.records.iter().map(|(k, v)| (k.as_str(), v.as_bytes()));
     let mut loaded = crate::core::State::load(records).unwrap();
     let state = simulation.state();
-    // Task failures are not stored in the quorum.
+    // Task failures are only kept in memory.
     loaded.failures.clone_from(&state.failures);
     assert_eq!(loaded, state);
 }

@@ -71,7 +71,7 @@ fn an_instance_that_returns_in_time_stays() {
 }
 
 #[test]
-fn a_late_return_leaves_one_instance_too_many_which_is_killed() {
+fn the_excess_instance_is_killed_if_a_replaced_instance_returns() {
     let mut simulation = with_unreachable_instance(
         json!({ "inactiveAfterSeconds": 60, "expungeAfterSeconds": 600 }),
     );
@@ -89,7 +89,7 @@ fn with_a_disabled_strategy_the_instance_is_never_replaced() {
 }
 
 #[test]
-fn a_new_leader_continues_the_waiting_time() {
+fn a_new_leader_resumes_the_unreachable_timeout() {
     let mut simulation = with_unreachable_instance(
         json!({ "inactiveAfterSeconds": 60, "expungeAfterSeconds": 600 }),
     );

@@ -66,7 +66,7 @@ fn scaling_does_not_restart_remaining_instances() {
 }
 
 #[test]
-fn the_youngest_are_killed_first() {
+fn the_youngest_instances_are_killed_first() {
     let mut simulation = Simulation::with_agents(2);
     simulation.app("/web", 1).offers().run_all_tasks();
     let first = simulation.tasks_where(|_| true);

@@ -34,7 +34,7 @@ async fn a_large_change_is_committed_whole_or_not_at_all() {
     for writes in 0.. {
         let store = records_before_change();
         store.fail_after(writes);
-        let written = journal::write(&store, large_change()).await;
+        let result = journal::write(&store, large_change()).await;
         store.fail_after(usize::MAX);
         let recovered = recover(&store).await;
         let records = store.records();
@@ -43,7 +43,7 @@ async fn a_large_change_is_committed_whole_or_not_at_all() {
         assert!((new, old) == (0, 1) || (new, old) == (300, 0), "after {writes}: {new}, {old}");
         assert_eq!(records.len(), new + old + 1, "the journal is deleted");
         assert!(!recover(&store).await);
-        match written {
+        match result {
             Ok(()) => break,
             Err(WriteError::Unavailable { .. }) => assert_eq!(new, 0),
             Err(_) => assert!(recovered),
@@ -61,7 +61,8 @@ async fn entries_of_an_earlier_failed_change_are_not_carried_out() {
     store.fail_after(2);
     let failed = journal::write(&store, (0..3).map(large).collect()).await;
     assert!(matches!(failed, Err(WriteError::Unavailable { .. })));
-    // These two writes are the only entry, and the commit marker. The change is not applied yet.
+    // The two writes that succeed are the journal's only entry and the commit marker. The change is
+    // not applied yet.
     store.fail_after(2);
     let unfinished = journal::write(&store, large_change()).await;
     assert!(matches!(unfinished, Err(WriteError::Unknown { .. })));
@@ -72,12 +73,12 @@ async fn entries_of_an_earlier_failed_change_are_not_carried_out() {
     assert_eq!(records.len(), 301, "300 new records and the unchanged one");
 }
 
-/// Versions of mesoform without a journal must not lead with a partial change. Like them,
-/// `State::load` reads the journal's marker as a deployment, which fails.
+/// Versions of mesoform without a journal must not become leader while a change is incomplete. As
+/// in those versions, `State::load` reads the journal's marker as a deployment, which fails.
 #[tokio::test]
 async fn state_with_a_partial_change_is_refused() {
     let store = records_before_change();
-    // The only entry, the marker, and the first part of the change.
+    // Three writes succeed: the journal's only entry, the marker, and the first part of the change.
     store.fail_after(3);
     let _ = journal::write(&store, large_change()).await;
     let records = store.records();

@@ -4,7 +4,7 @@ use mesoform_coordination::WriteError;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-/// The simulated behaviour of the quorum.
+/// The simulated behaviour of the quorum (the key-value store).
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum QuorumState {
     #[default]
@@ -28,7 +28,7 @@ struct Inner {
 }
 
 impl InMemoryStore {
-    /// After this number of further writes, all others fail.
+    /// Lets the next `writes` writes succeed, and makes all later ones fail.
     pub fn fail_after(&self, writes: usize) {
         self.0.lock().unwrap().remaining_writes = Some(writes);
     }

@@ -92,7 +92,7 @@ async fn a_command_is_answered_once_the_view_shows_its_effect() {
     let answer = harness.create("/web", 1).await.unwrap().unwrap();
     assert!(matches!(answer, CommandResult::Created { .. }));
     assert_eq!(harness.view.borrow().state.apps.len(), 1);
-    assert_eq!(harness.store.records().len(), 3, "app, version, deployment");
+    assert_eq!(harness.store.records().len(), 3, "one record each for the app, its version and the deployment");
 }
 
 #[tokio::test]
@@ -211,7 +211,7 @@ fn a_deleted_prefix_and_new_keys_below_it_are_separate_transactions() {
     assert_eq!(pack(vec![output(&prefix), output(&put("v/other#2"))]).len(), 1);
 }
 
-/// The quorum would refuse these operations in one transaction.
+/// The key-value store would refuse these operations in one transaction.
 #[test]
 fn a_deleted_prefix_with_a_new_key_below_it_is_journaled() {
     let ops = vec![Op::DeletePrefix { prefix: "v/web#".to_owned() }, put("v/web#2")];

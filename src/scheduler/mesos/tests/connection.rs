@@ -66,8 +66,8 @@ struct Harness {
     _stop: DropGuard,
 }
 
-/// The leader of the election with this revision. It has no address, so it counts as different from the master of
-/// these tests.
+/// A leading master that was elected at `revision`. Its record has no address, so it counts as
+/// different from the master of these tests.
 fn elected(revision: i64) -> Option<Leader> {
     Some(Leader { revision, value: Vec::new() })
 }

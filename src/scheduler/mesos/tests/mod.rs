@@ -125,7 +125,7 @@ fn only_unreserved_resources_of_an_offer_are_used() {
     unreserved["reservations"] = json!([]);
     let mut mounted = scalar("disk", 500.0);
     mounted["disk"] = json!({ "source": {} });
-    let given = json!({
+    let offer_json = json!({
         "id": { "value": "o1" }, "framework_id": { "value": "F" }, "agent_id": { "value": "S1" },
         "hostname": "h1",
         "resources": [
@@ -142,7 +142,7 @@ fn only_unreserved_resources_of_an_offer_are_used() {
         ],
         "domain": { "fault_domain": { "region": { "name": "eu" }, "zone": { "name": "eu-1" } } },
     });
-    let offer = offer(serde_json::from_value(given).unwrap());
+    let offer = offer(serde_json::from_value(offer_json).unwrap());
     assert_eq!((offer.cpus, offer.mem, offer.disk), (2000, 1_024_000, 0));
     assert_eq!(offer.ports, [(31000, 32000)]);
     let attributes: Vec<String> =

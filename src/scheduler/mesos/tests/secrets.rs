@@ -64,7 +64,7 @@ fn a_secret_that_is_a_pipe_fails_the_task() {
     assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     let files = SecretFiles::new(dir.path().to_owned());
     let (sender, result) = std::sync::mpsc::channel();
-    // On its own thread, so that the test ends even if the call does not.
+    // The call runs on its own thread, so that the test ends even if the call blocks.
     std::thread::spawn(move || {
         let mut failed = Vec::new();
         drop(call(accept(), &files, &mut failed));

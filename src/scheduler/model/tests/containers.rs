@@ -225,7 +225,7 @@ fn port_mappings_have_an_effect_if_the_updated_app_has_a_bridge() {
 }
 
 #[test]
-fn a_second_health_check_that_agents_would_run_is_reported() {
+fn a_second_health_check_for_the_executor_causes_a_warning() {
     let command = |value: &str| json!({ "protocol": "COMMAND", "command": { "value": value } });
     let http = json!({ "protocol": "HTTP", "portIndex": 0 });
     // Duplicates are removed without a warning.
@@ -259,7 +259,7 @@ fn files_that_agents_cannot_fetch_are_reported() {
 }
 
 #[test]
-fn another_name_for_a_fetched_file_is_reported() {
+fn the_field_output_file_causes_a_warning_that_suggests_dest_path() {
     let fetch = json!([{ "uri": "http://h/a", "outputFile": "b" }]);
     let warnings = AppUpdate::read(&json!({ "cmd": "x", "fetch": fetch })).unwrap().warnings;
     let expected = "/fetch(0)/outputFile: unknown field, ignored; did you mean 'destPath'?";
@@ -270,11 +270,11 @@ fn another_name_for_a_fetched_file_is_reported() {
 fn resource_limits_may_exceed_the_reservation() {
     let limits = json!({ "cpus": "unlimited", "mem": 256 });
     let definition = json!({ "cmd": "x", "mem": 64, "resourceLimits": limits });
-    let read = app(definition.clone()).unwrap();
-    assert_eq!(read.to_json()["resourceLimits"], json!({ "cpus": "unlimited", "mem": 256.0 }));
+    let parsed = app(definition.clone()).unwrap();
+    assert_eq!(parsed.to_json()["resourceLimits"], json!({ "cpus": "unlimited", "mem": 256.0 }));
     let stored: AppDefinition =
-        serde_json::from_value(serde_json::to_value(&read).unwrap()).unwrap();
-    assert_eq!(stored, read);
+        serde_json::from_value(serde_json::to_value(&parsed).unwrap()).unwrap();
+    assert_eq!(stored, parsed);
     expect_refused(
         json!({ "cmd": "x", "mem": 64, "resourceLimits": { "mem": 32 } }),
         "/resourceLimits/mem",

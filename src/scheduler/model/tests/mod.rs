@@ -98,7 +98,7 @@ fn features_that_are_not_supported_are_refused() {
 }
 
 #[test]
-fn mistakes_name_their_field() {
+fn validation_errors_name_their_field() {
     expect_refused(json!({}), "/");
     expect_refused(json!({ "cmd": "x", "args": ["y"] }), "/");
     expect_refused(json!({ "cmd": "" }), "/cmd");
@@ -142,7 +142,7 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_restart_can_always_begin(
+    fn an_upgrade_can_always_launch_or_kill_an_instance(
         instances in 0..1000usize, health in 0.0..=1.0f64, over in 0.0..=1.0f64,
     ) {
         let strategy =
@@ -159,7 +159,7 @@ proptest! {
     }
 
     #[test]
-    fn no_json_makes_the_reader_panic(text in "\\PC*", number in any::<f64>()) {
+    fn arbitrary_json_causes_no_panic(text in "\\PC*", number in any::<f64>()) {
         for name in ["id", "cmd", "args", "env", "ports", "constraints", "cpus", "instances", "version"] {
             let _ = app(json!({ name: text }));
             let _ = app(json!({ name: [text] }));

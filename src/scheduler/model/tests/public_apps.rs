@@ -1,6 +1,7 @@
 //! Posts unchanged definitions from guides and public repositories. Definitions with features that
-//! mesoform does not support or mistakes that Marathon rejects must be rejected with the field's
-//! name. All others must be accepted, with the values that they contain.
+//! mesoform does not support or mistakes that Marathon rejects must be rejected with an error that
+//! names the field. All other definitions must be accepted, and the response must contain their
+//! values.
 
 use super::shared::files;
 use crate::api::tests::test_scheduler::{TestResponse, scheduler};
@@ -23,7 +24,7 @@ async fn public_definitions_are_accepted_or_refused_with_the_fields_name() {
             assert_eq!(response.status, StatusCode::BAD_REQUEST, "{name}");
             continue;
         };
-        let refused = refusals(&definition);
+        let refused = invalid_fields(&definition);
         if refused.is_empty() {
             assert!(response.status.is_success(), "{name}: {} {}", response.status, response.body);
             expect_same_values(&name, &definition, &response.json());
@@ -41,7 +42,7 @@ async fn public_definitions_are_accepted_or_refused_with_the_fields_name() {
 }
 
 /// Compares a posted app with the one in the response. Groups have none of these fields.
-fn expect_same_values(name: &str, posted: &Value, shown: &Value) {
+fn expect_same_values(name: &str, posted: &Value, returned: &Value) {
     for path in [
         "/cmd",
         "/args",
@@ -56,22 +57,22 @@ fn expect_same_values(name: &str, posted: &Value, shown: &Value) {
         "/container/docker/image",
     ] {
         let value = |app: &Value| app.pointer(path).cloned().unwrap_or_default();
-        let (posted, shown) = (value(posted), value(shown));
-        assert!(is_same(&posted, &shown), "{name}: {path}: {posted} became {shown}");
+        let (posted, returned) = (value(posted), value(returned));
+        assert!(is_same(&posted, &returned), "{name}: {path}: {posted} became {returned}");
     }
 }
 
 /// Numbers may be strings, and empty values may be missing.
-fn is_same(posted: &Value, shown: &Value) -> bool {
+fn is_same(posted: &Value, returned: &Value) -> bool {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let number = |value: &Value| text(value).parse::<f64>().ok();
     match posted {
         Value::Null => true,
-        Value::Object(fields) => fields.iter().all(|(name, value)| is_same(value, &shown[name])),
-        Value::Array(items) => items.iter().enumerate().all(|(n, item)| is_same(item, &shown[n])),
-        Value::String(empty) if empty.is_empty() => matches!(text(shown).as_str(), "" | "null"),
+        Value::Object(fields) => fields.iter().all(|(name, value)| is_same(value, &returned[name])),
+        Value::Array(items) => items.iter().enumerate().all(|(n, item)| is_same(item, &returned[n])),
+        Value::String(empty) if empty.is_empty() => matches!(text(returned).as_str(), "" | "null"),
         _ => {
-            text(posted) == text(shown) || number(posted).is_some_and(|n| number(shown) == Some(n))
+            text(posted) == text(returned) || number(posted).is_some_and(|n| number(returned) == Some(n))
         }
     }
 }
@@ -87,19 +88,19 @@ async fn post(text: &str) -> TestResponse {
 }
 
 /// The fields for which a definition must be rejected.
-fn refusals(definition: &Value) -> Vec<&'static str> {
+fn invalid_fields(definition: &Value) -> Vec<&'static str> {
     let mut found = Vec::new();
     let set = |name: &str| definition.get(name).filter(|value| !value.is_null());
-    let filled = |name: &str| set(name).and_then(Value::as_array).is_some_and(|l| !l.is_empty());
+    let is_non_empty_list = |name: &str| set(name).and_then(Value::as_array).is_some_and(|l| !l.is_empty());
     let docker_network = &definition["container"]["docker"]["network"];
     for (is_refused, name) in [
-        (filled("containers"), "containers"),
-        (filled("readinessChecks"), "readinessChecks"),
+        (is_non_empty_list("containers"), "containers"),
+        (is_non_empty_list("readinessChecks"), "readinessChecks"),
         (set("gpus").and_then(Value::as_f64).is_some_and(|gpus| gpus > 0.0), "gpus"),
         (set("persistent").is_some(), "persistent"),
         (set("external").is_some(), "external"),
         (set("cmd").is_some_and(|cmd| cmd == ""), "cmd"),
-        (!docker_network.is_null() && filled("networks"), "container.docker.network and networks"),
+        (!docker_network.is_null() && is_non_empty_list("networks"), "container.docker.network and networks"),
     ] {
         if is_refused {
             found.push(name);
@@ -109,6 +110,6 @@ fn refusals(definition: &Value) -> Vec<&'static str> {
     // fields with the same names as apps.
     let inner = ["apps", "groups", "container", "volumes"].into_iter().filter_map(set);
     let listed = definition.as_array().into_iter().flatten();
-    found.extend(inner.chain(listed).flat_map(refusals));
+    found.extend(inner.chain(listed).flat_map(invalid_fields));
     found
 }

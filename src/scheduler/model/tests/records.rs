@@ -1,4 +1,4 @@
-//! Records of apps in the quorum, as read by older and newer versions.
+//! The stored records of apps, as read by older and newer versions of mesoform.
 
 use super::app;
 use crate::model::{Action, AppDefinition, Deployment, Original, Target, Timestamp};
@@ -6,7 +6,8 @@ use crate::records::{FORMAT, decode, encode};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// A record of the last version without containers. It must never be regenerated.
+/// A record written by the last version of mesoform that had no containers. It must never be
+/// regenerated.
 const FORMAT_1: &str = include_str!("fixtures/app-format-1.json");
 
 fn format(record: &str) -> u64 {
@@ -16,8 +17,8 @@ fn format(record: &str) -> u64 {
 #[test]
 fn apps_without_newer_fields_are_stored_in_format_1() {
     let stored = FORMAT_1.trim_end();
-    let read: AppDefinition = decode(stored.as_bytes()).unwrap();
-    assert_eq!(encode(&read), stored);
+    let decoded: AppDefinition = decode(stored.as_bytes()).unwrap();
+    assert_eq!(encode(&decoded), stored);
 }
 
 #[test]

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 /// The files in `folder` (`guides` or `public`) by name. A missing folder is reported, and is an
 /// error in CI.
 pub fn files(folder: &str) -> Vec<(String, String)> {
-    let beside = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/apps");
-    let all = std::env::var_os("MESOFORM_APPS").map_or_else(beside, PathBuf::from);
+    let default_folder = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/apps");
+    let all = std::env::var_os("MESOFORM_APPS").map_or_else(default_folder, PathBuf::from);
     let folder = all.join(folder);
     let Ok(entries) = std::fs::read_dir(&folder) else {
         let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");

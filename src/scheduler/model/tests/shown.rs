@@ -40,7 +40,7 @@ fn fields() -> impl Strategy<Value = Map<String, Value>> {
         let set = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
         let mut definition: Map<String, Value> = set.collect();
         definition.insert("secrets".to_owned(), json!({ "s": { "source": "web/password" } }));
-        // Only one of them may be set.
+        // Only one of `uris` and `fetch` may be set.
         if definition.contains_key("uris") {
             definition.remove("fetch");
         }
@@ -82,7 +82,7 @@ proptest! {
         let mut definition = Value::Object(fields);
         let (name, value) = if args { ("args", json!(["a", "b"])) } else { ("cmd", json!("run")) };
         definition[name] = value;
-        let read = app(definition).unwrap();
-        prop_assert_eq!(app(read.to_json()).unwrap(), read);
+        let parsed = app(definition).unwrap();
+        prop_assert_eq!(app(parsed.to_json()).unwrap(), parsed);
     }
 }

@@ -14,19 +14,19 @@ const MAX_PORTS: usize = 1000;
 /// Validates a complete app.
 pub fn definition(app: &AppDefinition) -> Problems {
     let mut problems = Problems::default();
-    command(app, &mut problems);
-    resources(app, &mut problems);
-    ports(app, &mut problems);
+    check_command(app, &mut problems);
+    check_resources(app, &mut problems);
+    check_ports(app, &mut problems);
     network::check(app, &mut problems);
     container::check(app, &mut problems);
     health::check(app, &mut problems);
-    roles(app, &mut problems);
-    timing(app, &mut problems);
-    size(app, &mut problems);
+    check_roles(app, &mut problems);
+    check_timing(app, &mut problems);
+    check_size(app, &mut problems);
     problems
 }
 
-fn command(app: &AppDefinition, problems: &mut Problems) {
+fn check_command(app: &AppDefinition, problems: &mut Problems) {
     if app.cmd.as_deref().is_some_and(|cmd| cmd.trim().is_empty()) {
         problems.add("/cmd", "must not be an empty string");
     }
@@ -61,7 +61,7 @@ fn command(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-fn resources(app: &AppDefinition, problems: &mut Problems) {
+fn check_resources(app: &AppDefinition, problems: &mut Problems) {
     if app.cpus < 0.001 {
         problems.add("/cpus", "must be at least 0.001");
     }
@@ -82,7 +82,7 @@ fn resources(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-fn ports(app: &AppDefinition, problems: &mut Problems) {
+fn check_ports(app: &AppDefinition, problems: &mut Problems) {
     let mut numbers = BTreeSet::new();
     let mut names = BTreeSet::new();
     for definition in &app.port_definitions {
@@ -99,7 +99,7 @@ fn ports(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-fn roles(app: &AppDefinition, problems: &mut Problems) {
+fn check_roles(app: &AppDefinition, problems: &mut Problems) {
     let is_valid = |role: &String| {
         let is_invalid = |c: char| c.is_whitespace() || c.is_control() || c == '/';
         !matches!(role.as_str(), "" | "." | "..")
@@ -111,7 +111,7 @@ fn roles(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-fn timing(app: &AppDefinition, problems: &mut Problems) {
+fn check_timing(app: &AppDefinition, problems: &mut Problems) {
     if !(1.0..=1e6).contains(&app.backoff_factor) {
         problems.add("/backoffFactor", "must be from 1 to 1000000");
     }
@@ -129,7 +129,7 @@ fn timing(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-fn size(app: &AppDefinition, problems: &mut Problems) {
+fn check_size(app: &AppDefinition, problems: &mut Problems) {
     let bytes = app.size();
     if bytes > MAX_BYTES {
         problems.add("/", format!("is {bytes} bytes large; the limit is {MAX_BYTES}"));

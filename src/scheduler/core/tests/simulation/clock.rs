@@ -12,7 +12,7 @@ impl Simulation {
             self.advance_to(wake.max(self.now.monotonic));
             self.input(Input::Wake);
             let next = self.core.next_wake();
-            assert!(next.is_none_or(|next| next > wake), "the core requests timers without an end");
+            assert!(next.is_none_or(|next| next > wake), "the core's next wake time does not advance");
         }
         self.advance_to(end);
         self

@@ -1,5 +1,5 @@
-//! A simulated cluster for the core: a master with agents, the records in the quorum, and both
-//! clocks.
+//! A simulated cluster for the core: a master with agents, the records in the key-value store, a
+//! wall clock and a monotonic clock.
 
 mod agents;
 mod assertions;
