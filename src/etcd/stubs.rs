@@ -42,7 +42,7 @@ pub mod client {
     pub use super::generated::watch::watch_client::WatchClient;
 }
 
-/// A trait for each service, and the tonic server for its implementations.
+/// A trait for each service, and the tonic server that serves an implementation of the trait.
 pub mod server {
     pub use super::generated::cluster::cluster_server::{Cluster, ClusterServer};
     pub use super::generated::election::election_server::{Election, ElectionServer};

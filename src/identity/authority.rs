@@ -91,7 +91,7 @@ impl Authority {
     /// Reads the root in `dir`. Without `ca.key` it cannot sign.
     ///
     /// # Errors
-    /// The certificate is missing, a file is malformed, or others can read the key.
+    /// The certificate is missing, a file is malformed, or other users can read the key.
     pub fn load(dir: &Path) -> Result<Self> {
         let paths = CaPaths::in_dir(dir);
         let pem = files::read_text(&paths.cert)?;
@@ -99,8 +99,8 @@ impl Authority {
         Self::from_pem(pem, key, paths)
     }
 
-    /// The root with the certificate `pem`, for an operator without its key. The CA of a master (`chain_pem`,
-    /// `key_pem`) signs instead.
+    /// Creates the authority for an operator who has the root certificate `pem`, but not its key.
+    /// The CA of a master (`chain_pem`, `key_pem`) signs instead of the root.
     ///
     /// # Errors
     /// The root has not signed the master's CA, or the key does not belong to that CA.
@@ -209,8 +209,9 @@ impl Authority {
         }
     }
 
-    /// Creates the server certificate of `mesoform serve` in `dir`: `ca.crt`, `enroller.crt` and `enroller.key`,
-    /// new at each call. `dns` and `ips` are the server's names and addresses.
+    /// Creates the server certificate of `mesoform serve` in `dir`: `ca.crt`, `enroller.crt` and
+    /// `enroller.key`. Each call creates a new key and certificate. `dns` and `ips` are the
+    /// server's names and addresses.
     ///
     /// # Errors
     /// A name is invalid, or a file cannot be written.
@@ -281,8 +282,8 @@ impl CaPaths {
         Self { cert: dir.join("ca.crt"), key: dir.join("ca.key") }
     }
 
-    /// Creates the key and the certificate of a new root. Writes the key first, so that each certificate has its key.
-    /// Uses the key of an interrupted run if there is one.
+    /// Creates the key and the certificate of a new root. Writes the key first, so that a crash
+    /// cannot leave a certificate without its key. Reuses the key of an interrupted run.
     fn create(&self, cluster: &str) -> Result<()> {
         if is_missing(&self.key) {
             let key = KeyRequest::generate()?.key_pem;
@@ -293,7 +294,8 @@ impl CaPaths {
     }
 }
 
-/// Whether there is nothing at `path`. A symlink to an unmounted volume must not be replaced by a new root CA.
+/// Whether there is nothing at `path`. A dangling symlink counts as present: it may point to an
+/// unmounted volume, and must not be replaced by a new root CA.
 fn is_missing(path: &Path) -> bool {
     path.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound)
 }

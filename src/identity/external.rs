@@ -20,8 +20,8 @@ impl ExternalIdentity {
     /// Reads the files of `paths`.
     ///
     /// # Errors
-    /// A file cannot be read or is malformed, others can read the key, the key belongs to another certificate, or
-    /// the certificate is not valid now.
+    /// A file cannot be read or is malformed, other users can read the key, the key belongs to
+    /// another certificate, or the certificate is not valid now.
     pub fn load(paths: &EtcdTls) -> Result<Self> {
         let ca = files::read_text(&paths.ca)?;
         let Some(client) = &paths.client else { return Self::read((&ca, &paths.ca), None) };
@@ -37,7 +37,7 @@ impl ExternalIdentity {
         for root in roots {
             store.add(root).map_err(|e| IdentityError::malformed(ca_path.display(), e))?;
         }
-        let client_key = files.map(|files| files.pair()).transpose()?.map(Arc::new);
+        let client_key = files.map(|files| files.to_certified_key()).transpose()?.map(Arc::new);
         Ok(Self { roots: Arc::new(store), client_key })
     }
 
@@ -85,7 +85,7 @@ struct KeyPairFiles<'a> {
 }
 
 impl KeyPairFiles<'_> {
-    fn pair(&self) -> Result<CertifiedKey> {
+    fn to_certified_key(&self) -> Result<CertifiedKey> {
         let chain = x509::certificates(self.cert, &self.cert_path.display().to_string())?;
         self.check_validity(&chain[0])?;
         tls::certified_key((chain, self.cert_path), (self.key, self.key_path))

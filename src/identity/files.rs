@@ -8,8 +8,8 @@ use std::path::Path;
 /// Far above the size of any certificate or key, so that a wrong path does not fill the memory.
 const MAX_BYTES: u64 = 1 << 20;
 
-/// Writes `bytes` to `path`, atomically and durably. Only the owner can read the file: the user of
-/// this process, even if the file replaces that of another user.
+/// Writes `bytes` to `path`, atomically and durably. Only the owner can read the file. The owner is
+/// the user of this process, even if the replaced file belonged to another user.
 ///
 /// # Errors
 /// The folder is missing, or the file cannot be written.
@@ -28,7 +28,7 @@ pub fn write_public(path: &Path, bytes: &[u8]) -> Result<()> {
 /// Reads a secret text file.
 ///
 /// # Errors
-/// The file cannot be read, is not UTF-8, is too long, or others can read it too.
+/// The file cannot be read, is not UTF-8, is too long, or other users can read it too.
 pub fn read_secret(path: &Path) -> Result<Secret> {
     read_secret_up_to(path, MAX_BYTES)
 }
@@ -46,12 +46,12 @@ pub fn read_secret_up_to(path: &Path, max_bytes: u64) -> Result<Secret> {
     read_limited(file, max_bytes).map(Secret::new).map_err(read_error(path))
 }
 
-/// Reads a text file without a secret.
+/// Reads a text file that contains no secret, without checking its permissions.
 pub(crate) fn read_text(path: &Path) -> Result<String> {
     File::open(path).and_then(|file| read_limited(file, MAX_BYTES)).map_err(read_error(path))
 }
 
-/// Refuses a longer file, instead of returning a part of it.
+/// Reads the whole file. A file with more than `max_bytes` is refused, not truncated.
 fn read_limited(file: File, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     file.take(max_bytes + 1).read_to_end(&mut bytes)?;
@@ -59,7 +59,7 @@ fn read_limited(file: File, max_bytes: u64) -> io::Result<String> {
         let message = format!("it has more than {max_bytes} bytes");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
-    // The error itself contains the text, which may be secret.
+    // `FromUtf8Error` contains the file's bytes, which may be secret, so only its cause is kept.
     String::from_utf8(bytes).map_err(|e| io::Error::new(io::ErrorKind::InvalidData, e.utf8_error()))
 }
 

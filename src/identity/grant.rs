@@ -19,7 +19,8 @@ pub const ISSUER_RENEW_BEFORE: Duration = Duration::from_secs(180 * 24 * 3600);
 /// A certificate's `not_before` is backdated by this much, to allow for clock skew between hosts.
 pub const BACKDATE: Duration = Duration::from_secs(5 * 60);
 
-/// The limit for common names in RFC 5280. The URI contains the complete name.
+/// The length limit for common names in RFC 5280. A longer name is truncated, but the certificate's
+/// URI contains the complete name.
 const COMMON_NAME_MAX: usize = 64;
 const DNS_NAME_MAX: usize = 253;
 

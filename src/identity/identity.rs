@@ -33,8 +33,9 @@ impl Identity {
     /// Reads the files of `paths`.
     ///
     /// # Errors
-    /// A file cannot be read or is malformed, others can read the key, the key belongs to another certificate, or
-    /// the certificate was not signed by the root, contains no role, or is not valid now.
+    /// A file cannot be read or is malformed, other users can read the key, the key belongs to
+    /// another certificate, or the certificate was not signed by the root, contains no role, or is
+    /// not valid now.
     pub fn load(paths: &PkiPaths) -> Result<Self> {
         let ca_pem = files::read_text(&paths.ca)?;
         let roots = x509::certificates(&ca_pem, &paths.ca.display().to_string())?;
@@ -110,13 +111,13 @@ impl Identity {
             .with_client_cert_verifier(verifier.build().map_err(IdentityError::tls)?)
             .with_cert_resolver(self.key_pair.clone());
         config.alpn_protocols = tls::protocols(alpn);
-        // Clients send their certificate for each connection: a resumed session could outlive it.
+        // Sessions are not resumed, since a session could outlive the client's certificate.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
         Ok(Arc::new(config))
     }
 
-    /// TLS for a client of this identity, to any server of the cluster.
+    /// The TLS configuration of a client with this identity, for any server of the cluster.
     ///
     /// # Errors
     /// The root is unusable.

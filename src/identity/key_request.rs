@@ -56,8 +56,9 @@ pub(crate) fn verified_key(csr_pem: &str) -> Result<PublicKey> {
     let request =
         CertificateSigningRequestParams::from_pem(csr_pem).map_err(|e| refuse(e.to_string()))?;
     let key = request.public_key;
-    // `from_pem` has verified the signature. `algorithm` is derived from it and is the same for a P-384 key that signs
-    // with SHA-256, so the length is checked too: an uncompressed P-256 point has 65 bytes.
+    // `from_pem` has verified the signature. `algorithm` is derived from the signature and is the
+    // same for a P-384 key that signs with SHA-256, so the length is checked too: an uncompressed
+    // P-256 point has 65 bytes.
     let p256 = key.algorithm() == &rcgen::PKCS_ECDSA_P256_SHA256 && key.der_bytes().len() == 65;
     p256.then_some(key).ok_or_else(|| refuse("its key is not P-256".into()))
 }

@@ -23,8 +23,9 @@ impl MasterCa {
     /// Reads the files of `paths`.
     ///
     /// # Errors
-    /// A file cannot be read or is malformed, others can read the key, the key belongs to another certificate, or
-    /// the certificate was not signed by the root or is not that of a master's CA.
+    /// A file cannot be read or is malformed, other users can read the key, the key belongs to
+    /// another certificate, or the certificate was not signed by the root or is not that of a
+    /// master's CA.
     pub fn load(paths: &PkiPaths) -> Result<Self> {
         let (chain, ca) = (files::read_text(&paths.cert)?, files::read_text(&paths.ca)?);
         Self::read(&chain, &files::read_secret(&paths.key)?, &ca, [&paths.cert, &paths.key])

@@ -22,8 +22,8 @@ pub struct Peer {
 /// # Errors
 /// `cert` is malformed, or does not contain exactly one identity.
 pub fn peer_of(cert: &CertificateDer<'_>) -> Result<Peer> {
-    let names = x509::parse(cert)?;
-    peer_in(x509::alternative_names(&names)?)
+    let parsed_cert = x509::parse(cert)?;
+    peer_in(x509::alternative_names(&parsed_cert)?)
 }
 
 /// Reads the identity among the names of a certificate.
@@ -97,7 +97,7 @@ fn check(kind: &'static str, value: &str, max: usize, additional_chars: &str) ->
         && value.ends_with(is_allowed_at_ends)
         && !value.contains("..");
     // The name may come from an attacker, so it is shortened and escaped for logs.
-    let shown =
+    let printable_name =
         || value.chars().take(MAX_SHOWN_CHARS).collect::<String>().escape_debug().to_string();
-    is_valid.then_some(()).ok_or_else(|| IdentityError::Name { kind, value: shown(), max })
+    is_valid.then_some(()).ok_or_else(|| IdentityError::Name { kind, value: printable_name(), max })
 }

@@ -9,8 +9,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// A certificate and its key, which are read again when their files change. New connections then use the new
-/// certificate. If it is unusable, the error is logged and the old one stays in use.
+/// A certificate and its key, which are read again when their files change. New connections then
+/// use the new certificate. If the new certificate is unusable, the error is logged and the old one
+/// stays in use.
 #[derive(Debug)]
 pub(crate) struct ReloadingKey {
     paths: PkiPaths,
@@ -85,7 +86,8 @@ fn read_pair(paths: &PkiPaths, ca_pem: &str) -> Result<(Arc<CertifiedKey>, Peer)
     Ok((Arc::new(pair), Peer { cluster: info.cluster, role: info.role, host: info.host }))
 }
 
-/// An invalid certificate would only cause failed handshakes without a clear message.
+/// Checks the validity period at once, since an expired or future certificate would otherwise cause
+/// failed handshakes without a clear message.
 fn check_validity(now: Timestamp, info: &CertInfo, path: &Path) -> Result<()> {
     let path = path.to_owned();
     if now >= info.not_after {

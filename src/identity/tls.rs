@@ -33,7 +33,7 @@ pub(crate) fn certified_key(
             IdentityError::Pair { certificate, key, cause: e.to_string() }
         }
         rustls::Error::InvalidCertificate(_) => IdentityError::malformed(cert_path.display(), e),
-        // Without rustls's prefix "unexpected error: ".
+        // Using `cause` instead of `e` omits rustls's prefix "unexpected error: ".
         rustls::Error::General(cause) => IdentityError::malformed(key_path.display(), cause),
         _ => IdentityError::malformed(key_path.display(), e),
     })

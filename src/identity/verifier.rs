@@ -8,8 +8,9 @@ use rustls::{
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use std::sync::Arc;
 
-/// Accepts servers with a certificate of the cluster for their name, and, if roles are given, with one of these
-/// roles. So a stolen key of an agent cannot be used to impersonate a master.
+/// Accepts a server whose certificate belongs to the cluster and is valid for the server's name.
+/// Unless `roles` is empty, the certificate must also have one of these roles, so that the stolen
+/// key of an agent cannot be used to impersonate a master.
 #[derive(Debug)]
 pub(crate) struct RoleVerifier {
     inner: Arc<WebPkiServerVerifier>,

@@ -40,7 +40,7 @@ impl Compactor {
         (next >= compacted + MIN_REVISIONS_PER_COMPACTION).then_some(next)
     }
 
-    /// Only the newest of the revisions that are older than [`MIN_AGE`] matters.
+    /// Of the samples that are older than [`MIN_AGE`], keeps only the newest one.
     fn prune_samples(&mut self, now: Instant) {
         while self.newest_revisions.get(1).is_some_and(|recorded| is_old(recorded, now)) {
             self.newest_revisions.pop_front();

@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
-/// The table for metadata, in the database of the log and in that of the state.
+/// The metadata table, which exists in both the log's database and the state's database.
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 pub const OWNER: &str = "owner";
 /// Files above this size are compacted when they are opened, if most of the file is unused.
@@ -27,7 +27,7 @@ pub struct Owner {
 /// # Errors
 /// The file is damaged, in use, or cannot be written.
 pub fn open(path: &Path, cache_bytes: usize) -> Result<Database> {
-    let opened = catch_panic(path, || {
+    let open_result = catch_panic(path, || {
         let mut database = open_unverified(path, cache_bytes).map_err(|e| e.to_string())?;
         if !database.check_integrity().map_err(|e| e.to_string())? {
             return Err("its checksums do not match".to_owned());
@@ -35,7 +35,7 @@ pub fn open(path: &Path, cache_bytes: usize) -> Result<Database> {
         shrink(path, &mut database)?;
         Ok(database)
     });
-    opened.map_err(|cause| QuorumError::Database { path: path.to_owned(), cause })
+    open_result.map_err(|cause| QuorumError::Database { path: path.to_owned(), cause })
 }
 
 thread_local! {
@@ -51,7 +51,7 @@ fn catch_panic<T>(
 ) -> std::result::Result<T, String> {
     static HOOK: Once = Once::new();
     if cfg!(panic = "abort") {
-        HOOK.call_once(log_damage);
+        HOOK.call_once(install_panic_hook);
     }
     OPENING.set(Some(path.to_owned()));
     let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(work));
@@ -59,9 +59,10 @@ fn catch_panic<T>(
     result.unwrap_or_else(|_| Err("it is damaged".to_owned()))
 }
 
-/// Logs panics of threads that open a database as damage. The hook applies to the whole process, so all other panics
-/// go to the earlier hook.
-fn log_damage() {
+/// Installs a panic hook that logs a panic of a thread that is opening a database as damage to that
+/// database. The hook applies to the whole process, so it passes all other panics to the previous
+/// hook.
+fn install_panic_hook() {
     let earlier_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| match damage_error(panic) {
         Some(error) => tracing::error!("{error}"),
@@ -215,11 +216,11 @@ mod tests {
     #[test]
     fn only_panics_of_the_opening_thread_are_damage() {
         let message = || damage_error(&"panic").map(|error| error.to_string());
-        let opened = catch_panic(Path::new("a.redb"), || {
+        let open_result = catch_panic(Path::new("a.redb"), || {
             let of_other_thread = std::thread::spawn(message).join().unwrap();
             Ok((message(), of_other_thread))
         });
-        let (of_this_thread, of_other_thread) = opened.unwrap();
+        let (of_this_thread, of_other_thread) = open_result.unwrap();
         let of_this_thread = of_this_thread.unwrap();
         assert!(of_this_thread.contains("a.redb"), "{of_this_thread}");
         assert_eq!((of_other_thread, message()), (None, None));

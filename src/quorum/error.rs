@@ -90,8 +90,8 @@ pub enum QuorumError {
 }
 
 impl QuorumError {
-    /// The error for data in the format `found`, which is not in `known`. `version` is the version of
-    /// mesoform that wrote them, or empty.
+    /// The error for data in the format `found`, which is not in `known`. `version` is the version
+    /// of mesoform that wrote the data, or empty.
     pub(crate) fn unsupported_format(
         path: &Path,
         found: u32,

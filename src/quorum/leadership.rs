@@ -8,7 +8,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The leader counts as lost after this long without one. A normal change of leaders is faster.
+/// The leader counts as lost once this voter has had no leader for this long. A normal change of
+/// leaders is faster.
 const LEADER_LOST_AFTER: Duration = Duration::from_secs(3);
 /// How often to check for changes that Raft does not report, such as a missing response.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -27,8 +28,9 @@ pub enum Leader {
 
 /// Reports which voter leads, and lets tasks wait for leader changes.
 ///
-/// openraft updates its metrics several times per entry, which would wake all waiting tasks each time. So
-/// one task derives [`LeaderStatus`] from them, and the other tasks wait for that to change.
+/// openraft updates its metrics several times per entry, which would wake all waiting tasks each
+/// time. So one task derives [`LeaderStatus`] from the metrics, and the other tasks wait for that
+/// status to change.
 #[derive(Clone)]
 pub struct Leadership {
     raft: RaftView,
@@ -58,7 +60,8 @@ struct RaftView {
 }
 
 impl Leadership {
-    /// Starts the task that follows Raft's metrics. It ends with the last clone of this value.
+    /// Starts the task that follows Raft's metrics. The task ends when the last clone of this value
+    /// is dropped.
     pub fn new(raft: &Raft, own_id: u64, quorum_timeout: Duration) -> Self {
         let view = RaftView {
             metrics: raft.metrics(),
@@ -108,7 +111,7 @@ impl Leadership {
         self.raft.metrics.borrow().current_term
     }
 
-    /// The id of the last known leader, which may be lost; 0: none.
+    /// The id of the last known leader, which may be unreachable by now; 0 if there is none.
     pub fn last_leader_id(&self) -> u64 {
         self.raft.metrics.borrow().current_leader.unwrap_or(0)
     }
@@ -136,7 +139,7 @@ impl Leadership {
         }
     }
 
-    /// Waits until `condition` holds, but not beyond `deadline`.
+    /// Waits until `condition` holds, but not beyond `deadline`. Returns the leader at that time.
     pub async fn wait_for(
         &mut self,
         deadline: Instant,

@@ -2,8 +2,9 @@
 //!
 //! A write takes this path: [`api`] checks the request, [`propose`] combines it with others at the leader,
 //! [`log`] stores the batch on all voters, [`state_machine`] applies it, [`watch`] sends the events, and the
-//! client gets its response. A linearizable read asks the leader for its commit index ([`read_index`]), waits
-//! until the voter has applied the log up to there, and reads the local state.
+//! client gets its response. A linearizable read asks the leader for its commit index
+//! ([`read_index`]), waits until the voter has applied the log up to that index, and reads the
+//! local state.
 //!
 //! The modules form layers. Each uses only modules in the same or an earlier layer, without cycles; the test
 //! `tests/conventions` checks that.
@@ -63,9 +64,9 @@ use mesoform_settings::QuorumSettings;
 use std::io::Read;
 use std::path::PathBuf;
 
-/// Added to the revision of a new quorum that starts from old data, so that it never reuses a revision that clients
-/// have seen. More than any quorum writes between a backup and its loss; etcd's documentation recommends the same
-/// number.
+/// Added to the revision of a new quorum that starts from old data, so that it never reuses a
+/// revision that clients have seen. No quorum creates this many revisions between a backup and the
+/// loss of its data; etcd's documentation recommends the same number.
 pub const REVISION_BUMP: i64 = 1_000_000_000;
 
 /// Prepares the data of a new quorum from `backup`. Its only member will be the voter that `settings` describe, which
@@ -89,8 +90,8 @@ pub fn stage_own_data(settings: &QuorumSettings) -> Result<StagedQuorum, QuorumE
     backup::stage_own_data(settings, REVISION_BUMP)
 }
 
-/// Activates the prepared data. The voter must be stopped. If it has data already, moves them into a folder
-/// and returns that folder, or fails if `overwrite` is not set.
+/// Activates the prepared data. The voter must be stopped. If the voter already has data, this
+/// function moves them into a folder and returns that folder, or fails if `overwrite` is not set.
 ///
 /// # Errors
 /// The voter is running, no data were prepared, the voter has data and `overwrite` is not set, or the disk fails.

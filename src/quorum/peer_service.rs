@@ -26,7 +26,8 @@ use tokio_stream::Stream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming, async_trait};
 
-/// Delay before a voter without disk space answers an append: the leader repeats it at once.
+/// Delay before a voter without disk space answers an append, since the leader repeats the append
+/// as soon as it has the answer.
 const FULL_DISK_PAUSE: Duration = Duration::from_millis(20);
 
 /// The service for the other voters.
@@ -60,8 +61,8 @@ impl PeerService {
         Ok(self.discovery.directory.cluster_level().check_sender(envelope.sender_levels())?)
     }
 
-    /// Must be kept as long as the stream on which a leader sends its entries. The end of the stream may mean that the
-    /// leader's process has died; see [`Failover`].
+    /// Returns a guard that must live as long as the stream on which a leader sends its entries.
+    /// The end of the stream may mean that the leader's process has died; see [`Failover`].
     fn failover_on_drop<T>(&self, request: &Request<T>) -> FailoverOnDrop {
         let (peers, stop_token) = (self.members.peers.clone(), self.stop_token.clone());
         let host = caller(request).ok().map(|caller| caller.host.clone());
@@ -80,7 +81,7 @@ impl PeerService {
         });
         let has_space = self.alarms.has_space_for(request.entries.iter().map(Message::encoded_len));
         if !has_space {
-            // Raft must still hear from its leader.
+            // Drop the entries, but pass the append on, since Raft must still hear from its leader.
             request.entries.clear();
         }
         let request = request.try_into().map_err(Status::invalid_argument)?;

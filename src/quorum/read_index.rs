@@ -52,7 +52,8 @@ pub struct ReadIndex {
 }
 
 impl ReadIndex {
-    /// Starts the task that asks the leader. It ends with the last clone of this value.
+    /// Starts the task that asks the leader. The task ends when the last clone of this value is
+    /// dropped.
     pub fn start(peers: Peers, state: Arc<State>) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_CAPACITY);
         let alarms = peers.alarms.clone();
@@ -85,7 +86,7 @@ impl ReadIndex {
         }
     }
 
-    /// The commit index, if this voter leads and a majority confirms that.
+    /// The commit index, if this voter leads and a majority confirms its leadership.
     pub async fn index_as_leader(&self) -> Option<u64> {
         self.enqueue(IfNotLeader::Refuse).await.ok()
     }
@@ -103,7 +104,8 @@ impl ReadIndex {
 
 async fn run(mut client: ReadIndexClient, mut queue: mpsc::Receiver<QueuedRead>) {
     let mut waiting = Vec::new();
-    // Reads that arrive after the request was sent need another one: its index may be too old for them.
+    // Reads that arrive after a request was sent need a new request, since the index in the pending
+    // response may be too old for them.
     while queue.recv_many(&mut waiting, QUEUE_CAPACITY).await > 0 {
         let (leader_only_reads, forwardable_reads): (Vec<_>, Vec<_>) =
             waiting.drain(..).partition(|read| read.if_not_leader == IfNotLeader::Refuse);

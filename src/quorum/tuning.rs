@@ -20,8 +20,8 @@ pub struct Tuning {
     pub free_space: FreeSpace,
     /// Whether this voter can pause while its disk is nearly full. False in tests that simulate older versions.
     pub can_pause: bool,
-    /// The format levels that this voter supports (see [`crate::levels`]). Fewer in tests that simulate older
-    /// versions.
+    /// The levels (versions of the data format, see [`crate::levels`]) that this voter supports.
+    /// Tests use a smaller range to simulate older versions.
     pub levels: LevelRange,
 }
 

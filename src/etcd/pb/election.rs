@@ -3,7 +3,7 @@
 use super::{KeyValue, ResponseHeader};
 use bytes::Bytes;
 
-/// Starts a candidacy, and waits until it is elected.
+/// Makes the caller a candidate, and waits until the caller is elected.
 #[derive(Clone, PartialEq, Eq, Hash, prost::Message)]
 pub struct CampaignRequest {
     #[prost(bytes = "bytes", tag = "1")]

@@ -73,8 +73,8 @@ pub struct StatusResponse {
     pub db_size_in_use: i64,
     #[prost(bool, tag = "10")]
     pub is_learner: bool,
-    /// The cluster's format level (see `quorum::levels`). Only mesoform sets this field; its high tag avoids clashes
-    /// with fields that etcd may add.
+    /// The cluster's level: the version of its data format (see `quorum::levels`). Only mesoform
+    /// sets this field; its high tag avoids clashes with fields that etcd may add.
     #[prost(uint32, tag = "1001")]
     pub level: u32,
     /// The highest format level that this member supports. Only mesoform sets this field.

@@ -75,7 +75,8 @@ pub struct WatchResponse {
     pub created: bool,
     #[prost(bool, tag = "4")]
     pub canceled: bool,
-    /// If not 0, the requested revisions were compacted, and this is the first one that is kept.
+    /// If not 0, the requested revisions were compacted, and this is the oldest revision that
+    /// remains.
     #[prost(int64, tag = "5")]
     pub compact_revision: i64,
     #[prost(string, tag = "6")]

@@ -29,7 +29,7 @@ const ID_BYTES: usize = 16;
 pub enum JoinServer {
     /// `mesoform serve` on the operator's machine.
     Operator,
-    /// The cluster's masters, which record used tokens in the quorum.
+    /// The cluster's masters, which record used tokens in the quorum (the key-value store).
     Masters,
 }
 
@@ -50,11 +50,13 @@ pub struct JoinClaims {
     /// A random id, by which used tokens are recorded.
     pub id: String,
     pub cluster: String,
+    /// `desk` is the name of this field in tokens.
     #[serde(rename = "desk")]
     pub server: JoinServer,
     /// The host that may join. Empty if `unlisted_hosts` is set.
     pub host: String,
-    /// If set, this number of hosts that are not in the inventory may join with the token.
+    /// If set, this number of hosts that are not in the inventory may join with the token. `guests`
+    /// is the name of this field in tokens.
     #[serde(rename = "guests", default, skip_serializing_if = "Option::is_none")]
     pub unlisted_hosts: Option<u32>,
     pub roles: Vec<Role>,

@@ -2,14 +2,15 @@ use crate::{ClientNetwork, RateLimiter};
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-/// Limit for the body of a join request, in bytes. One with five certificate requests has about 3 KiB.
+/// Limit for the body of a join request, in bytes. A body with five certificate requests has about
+/// 3 KiB.
 pub const MAX_JOIN_REQUEST: usize = 64 << 10;
 
 /// Maximum number of addresses with recent join requests. Requests from further addresses are refused.
 const MAX_ADDRESSES: usize = 4096;
 
-/// Limits the join requests of each address and network, so that nobody can guess tokens or keep the server busy with
-/// verifying.
+/// Limits the join requests of each address and network, so that a client cannot guess tokens or
+/// keep the server busy with verifying signatures.
 #[derive(Debug)]
 pub struct JoinRateLimiter {
     /// A burst of 30 requests, and then one every 10 s.
@@ -31,7 +32,8 @@ impl Default for JoinRateLimiter {
 impl JoinRateLimiter {
     /// Counts a request. Returns false if it is above a limit.
     pub fn allow(&mut self, address: IpAddr, now: Instant) -> bool {
-        // Requests above the limit of a network must not add addresses.
+        // The network is checked first, so that requests above its limit add no entries to
+        // `addresses`.
         self.networks.allow(address.into(), now) && self.addresses.allow(address, now)
     }
 }
@@ -58,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn hosts_of_a_network_have_their_own_limits() {
+    fn each_host_of_a_network_has_its_own_limit() {
         let (mut limiter, now) = (JoinRateLimiter::default(), Instant::now());
         for host in 0..25 {
             let allowed = (0..40).filter(|_| limiter.allow(address(1, host), now)).count();

@@ -16,7 +16,7 @@ pub fn is_secret_allowed(name: &str, roles: &[Role]) -> bool {
     let holders: &[Role] = match name {
         CREDENTIALS => &[Role::Master, Role::Scheduler, Role::Agent],
         ETCD_KEY => &[Role::Master, Role::Scheduler],
-        // Masters send it to agents that join.
+        // Masters need this file to send it to agents that join.
         REGISTRY_CONFIG => &[Role::Agent, Role::Master],
         _ => &[],
     };

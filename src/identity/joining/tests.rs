@@ -112,9 +112,9 @@ fn token_works_once_per_key_set() {
     more.requests.insert(Role::Master, KeyRequest::generate().unwrap().csr_pem);
     assert!(tokens.record_use(&server.verify(&more, later).unwrap(), later).is_err());
     // After saving and loading.
-    let kept = serde_json::to_string(&tokens).unwrap();
-    let mut kept: UsedTokens = serde_json::from_str(&kept).unwrap();
-    assert!(kept.record_use(&server.verify(&other_host, later).unwrap(), later).is_err());
+    let saved_tokens = serde_json::to_string(&tokens).unwrap();
+    let mut saved_tokens: UsedTokens = serde_json::from_str(&saved_tokens).unwrap();
+    assert!(saved_tokens.record_use(&server.verify(&other_host, later).unwrap(), later).is_err());
 }
 
 #[test]
@@ -171,8 +171,8 @@ fn expired_tokens_are_forgotten() {
     let other = JoinClaims { expires_at: late.as_second() + 3600, host: "h2".into(), ..claims() };
     let join_request = request(&root, &other, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, late).unwrap(), late).unwrap();
-    let kept = serde_json::to_string(&tokens).unwrap();
-    assert!(!kept.contains(&one.id) && kept.contains(&other.id), "{kept}");
+    let saved_tokens = serde_json::to_string(&tokens).unwrap();
+    assert!(!saved_tokens.contains(&one.id) && saved_tokens.contains(&other.id), "{saved_tokens}");
 }
 
 pub(super) fn claims_for_unlisted_hosts(hosts: u32) -> JoinClaims {
@@ -238,7 +238,7 @@ fn joined_host_needs_a_newer_token() {
     let newer = JoinClaims { issued_at: now().as_second() + 1, ..claims() };
     assert!(
         tokens.record_use(&verify(&newer), now()).unwrap(),
-        "the operator has created it later"
+        "the token was created after the host had joined"
     );
     let other = JoinClaims { host: "h2".into(), ..claims() };
     assert!(tokens.record_use(&verify(&other), now()).unwrap());
@@ -296,8 +296,8 @@ proptest! {
     fn claims_round_trip(host in "[a-z0-9.-]{1,40}", hours in 1..48_i64) {
         let root = Authority::create("c").unwrap();
         let expires_at = (now() + SignedDuration::from_hours(hours)).as_second();
-        let written = JoinClaims { host, expires_at, ..claims() };
-        let join_request = request(&root, &written, &[Role::Agent]);
-        prop_assert_eq!(verifier(&root).verify(&join_request, now()).unwrap().claims, written);
+        let signed_claims = JoinClaims { host, expires_at, ..claims() };
+        let join_request = request(&root, &signed_claims, &[Role::Agent]);
+        prop_assert_eq!(verifier(&root).verify(&join_request, now()).unwrap().claims, signed_claims);
     }
 }

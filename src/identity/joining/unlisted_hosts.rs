@@ -11,7 +11,7 @@ use std::net::IpAddr;
 /// The part of a [`TokenUse`] that only unlisted hosts have.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct UnlistedHost {
-    /// When the token was created, as a Unix timestamp.
+    /// When the token was created, as a Unix timestamp. `made` is the stored name.
     #[serde(rename = "made", default)]
     pub issued_at: i64,
     pub address: IpAddr,

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 
 /// Maximum number of recorded uses. Keeps the JSON below [`UsedTokens::MAX_BYTES`].
 pub(super) const MAX_USES: usize = 20_000;
-/// A use is kept for this time after [`TokenUse::until`], since clocks can jump, and differ between masters.
+/// A use is kept for this time after [`TokenUse::expires_at`], since clocks can jump, and differ
+/// between masters.
 const KEEP_AFTER_EXPIRY: SignedDuration = SignedDuration::from_hours(24);
 /// The longest lifetime of a token (`--token-ttl`).
 const MAX_TOKEN_LIFETIME: SignedDuration = SignedDuration::from_hours(168);
@@ -18,14 +19,15 @@ pub struct TokenUse {
     /// The token's id.
     #[serde(default)]
     pub token: String,
-    /// [`VerifiedJoin::keys`].
+    /// The hash of the host's public keys ([`VerifiedJoin::keys`]).
     pub keys: String,
     /// When the token was used.
     pub at: Timestamp,
-    /// When this use can be removed. For a host in the inventory, this is when all tokens that were created before it
-    /// joined have expired: until then they must be refused.
+    /// When this use can be removed. For a host in the inventory, this is when all tokens that were
+    /// created before the host joined have expired, since these tokens must be refused until then.
     #[serde(rename = "until")]
     pub expires_at: Timestamp,
+    /// Set if the host was not in the inventory when it joined. `guest` is the stored name.
     #[serde(rename = "guest", default, skip_serializing_if = "Option::is_none")]
     pub(super) unlisted_host: Option<UnlistedHost>,
 }
@@ -99,7 +101,7 @@ impl TokenUse {
 /// The used tokens that a join server has recorded.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct UsedTokens {
-    /// By the token's id. Unlisted hosts share tokens, so their key is `guest/<host>`.
+    /// The uses by token id. Unlisted hosts share tokens, so their key is `guest/<host>`.
     pub(super) uses: BTreeMap<String, TokenUse>,
 }
 
@@ -111,7 +113,8 @@ impl UsedTokens {
     /// it signs certificates.
     ///
     /// # Errors
-    /// The token was used, or the host has joined, with other keys; the record is full.
+    /// The token was used with other keys, the host has joined with other keys, or the record is
+    /// full.
     pub fn record_use(&mut self, join: &VerifiedJoin, now: Timestamp) -> Result<bool, JoinRefusal> {
         let new_use = TokenUse::new(join, now);
         let key = match new_use.unlisted_host {
@@ -137,8 +140,8 @@ impl UsedTokens {
         Ok(true)
     }
 
-    /// Records the new address of an unlisted host, which can change when it boots again. Returns whether it has
-    /// changed. A host in the inventory keeps its address.
+    /// Records the new address of an unlisted host, since a reboot can change the address. Returns
+    /// whether the address has changed. A host in the inventory keeps its address.
     fn update_address(&mut self, key: &str, new_use: TokenUse) -> Result<bool, JoinRefusal> {
         let Some(new) = new_use.unlisted_host else { return Ok(false) };
         let keeps_address = |host: &UnlistedHost| host.listed || host.address == new.address;

@@ -22,7 +22,8 @@ pub struct JoinRequest {
     pub requests: BTreeMap<Role, String>,
     /// The names of the secret files that the host needs.
     pub secrets: Vec<String>,
-    /// Whether the host also needs its plan: the description of what to install on it.
+    /// Whether the host also needs its plan: the description of what to install on it. `settings`
+    /// is the name of this field in the JSON.
     #[serde(default, rename = "settings", skip_serializing_if = "std::ops::Not::not")]
     pub wants_plan: bool,
 }
@@ -146,8 +147,8 @@ impl TokenVerifier {
 }
 
 impl JoinClaims {
-    /// The content of the certificate for `role`. A master's CA has no names, since no server uses it. Unlisted hosts
-    /// get their names later, from their plan.
+    /// The content of the certificate for `role`. A master's CA gets no DNS names or addresses,
+    /// since no server uses its certificate. Unlisted hosts get theirs later, from their plan.
     fn grant(&self, role: Role, request: &JoinRequest) -> Grant {
         let grant = Grant::new(role, &request.host);
         match role == Role::Issuer || self.unlisted_hosts.is_some() {

@@ -12,15 +12,16 @@ use serde::{Deserialize, Serialize};
 use std::time::Duration;
 use thiserror::Error;
 
-/// The path on a master's port for renewals (5056). A host sends a [`RenewRequest`] with POST, over mutual TLS with
-/// the certificate to renew.
+/// The HTTP path for renewals, on port 5056 of a master. A host sends a [`RenewRequest`] with POST,
+/// over mutual TLS with the certificate to renew.
 pub const RENEW_PATH: &str = "/certificates/v1/renew";
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// A host renews its certificates a day before `mesoform up` would.
 const REQUEST_BEFORE: Duration = Duration::from_secs(RENEW_BEFORE.as_secs() + DAY.as_secs());
-/// Earlier requests are refused, so that a stolen key cannot be used for any number of certificates. A day more than
-/// [`REQUEST_BEFORE`], since clocks differ.
+/// Masters approve a renewal at most this long before the certificate expires, so that a stolen key
+/// cannot be used for any number of certificates. This is a day more than [`REQUEST_BEFORE`], since
+/// clocks differ.
 const APPROVE_BEFORE: Duration = Duration::from_secs(REQUEST_BEFORE.as_secs() + DAY.as_secs());
 /// A renewed certificate must expire at least this much later than the old one.
 const MIN_EXTENSION: Duration = DAY;

@@ -40,7 +40,7 @@ async fn external_server_is_verified_by_name_and_ca() {
     let with_other_ca = EtcdTls { ca: other.ca, ..paths };
     assert!(
         handshake(server, client(&with_other_ca), "localhost").await.is_err(),
-        "another CA signed it"
+        "another CA signed the server's certificate"
     );
 }
 

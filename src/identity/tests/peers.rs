@@ -28,9 +28,9 @@ pub(super) async fn handshake(
         let mut hello = [0; 5];
         stream.read_exact(&mut hello).await
     };
-    let (served, called) = tokio::join!(serve, call);
-    called?;
-    served
+    let (server_side, client_side) = tokio::join!(serve, call);
+    client_side?;
+    server_side
 }
 
 /// The TLS settings of a server and a client.
@@ -68,20 +68,20 @@ async fn connections_survive_certificate_renewal() {
     // This connection is opened with the old certificates and must still work after they expire.
     let (client_end, server_end) = tokio::io::duplex(16 * 1024);
     let name = ServerName::try_from("localhost").unwrap();
-    let (served, called) = tokio::join!(
+    let (server_side, client_side) = tokio::join!(
         TlsAcceptor::from(renewed.server.clone()).accept(server_end),
         TlsConnector::from(renewed.client.clone()).connect(name, client_end)
     );
-    let (mut served, mut called) = (served.unwrap(), called.unwrap());
+    let (mut server_side, mut client_side) = (server_side.unwrap(), client_side.unwrap());
     install(&authority, dirs[0].path(), Role::Master);
     install(&authority, dirs[1].path(), Role::Agent);
     while expired.can_connect().await {
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     assert!(renewed.can_connect().await, "new connections use the renewed certificates");
-    served.write_all(b"hello").await.unwrap();
-    served.flush().await.unwrap();
-    called.read_exact(&mut [0; 5]).await.unwrap();
+    server_side.write_all(b"hello").await.unwrap();
+    server_side.flush().await.unwrap();
+    client_side.read_exact(&mut [0; 5]).await.unwrap();
 }
 
 #[test]
@@ -164,7 +164,7 @@ async fn client_certificate_is_optional_only_where_configured() {
 }
 
 #[tokio::test]
-async fn operator_certificate_cannot_serve() {
+async fn operator_certificate_is_refused_as_server_certificate() {
     let authority = Authority::create("demo").unwrap();
     let server =
         identity(&authority, Role::Operator).server_config(ClientCertificates::Optional, &[]);

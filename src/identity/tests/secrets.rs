@@ -10,7 +10,7 @@ fn debug_output_contains_no_private_key() {
 }
 
 #[test]
-fn readable_key_error_names_the_fix() {
+fn error_for_key_that_others_can_read_suggests_chmod() {
     let dir = tempfile::tempdir().unwrap();
     let authority = Authority::create("demo").unwrap();
     let paths = install(&authority, dir.path(), Role::Agent);

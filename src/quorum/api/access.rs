@@ -14,9 +14,10 @@ use tonic::{Request, Status};
 
 /// etcd's default for `--max-request-bytes`, less the bytes that etcd adds to a request.
 const MAX_REQUEST_BYTES: usize = 3 * 512 * 1024 - 14;
-/// Metadata of calls that must fail if there is no leader.
+/// The gRPC metadata key with which a client asks that its call fails if there is no leader.
 const REQUIRE_LEADER: &str = "hasleader";
-/// For [`Api::read`]: the read can take long, since it is not limited to one key.
+/// The `slow` argument of [`Api::read`] for a read that is not limited to one key and can take
+/// long.
 pub const SLOW: bool = true;
 
 /// The roles that may use this API, at least to read. Agents may not: they do not need it, and a task that takes over
@@ -32,8 +33,9 @@ pub fn check_may_write<T>(request: &Request<T>) -> Result<(), Status> {
     if may_write(caller(request)?.role) { Ok(()) } else { Err(permission_denied()) }
 }
 
-/// Checks that the caller may change the members and the leader: an operator, or a voter, which could do
-/// so by Raft messages too. `mesoform up` uses the voters' certificates.
+/// Checks that the caller may change the members and the leader. Operators may, and so may voters,
+/// which could make the same changes with Raft messages. `mesoform up` uses the voters'
+/// certificates.
 pub fn check_may_change_members<T>(request: &Request<T>) -> Result<(), Status> {
     let is_allowed = matches!(caller(request)?.role, Role::Operator | Role::Quorum);
     if is_allowed { Ok(()) } else { Err(permission_denied()) }

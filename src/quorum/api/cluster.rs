@@ -19,7 +19,7 @@ impl Cluster for Api {
         if request.into_inner().linearizable {
             self.read_index.wait().await?;
         }
-        // The applied membership, since a newer one may never be committed.
+        // List the applied membership, since a newer one may never be committed.
         let (_, membership) = self.state.applied()?;
         let (header, members) = (self.member_header(), member_list_of(&membership));
         Ok(Response::new(MemberListResponse { header, members }))

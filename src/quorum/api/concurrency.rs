@@ -12,10 +12,11 @@ use tonic::{Request, Status};
 /// The TTL of leases for clients that provide none, like in etcd's client library.
 const SESSION_TTL_SECS: i64 = 60;
 
-/// Shared by the Election and the Lock service. Each candidate creates a key below a common prefix (the queue),
-/// and waits until no older key is left.
+/// Methods that the Election and the Lock service share. Each candidate creates a key below a
+/// common prefix, and waits until no older key is left. The keys with this prefix are called the
+/// queue.
 impl Api {
-    /// Returns the client's lease, or grants a new one if it has none.
+    /// Returns `lease`, or grants a new lease if `lease` is 0.
     pub(super) async fn use_or_grant_lease(&self, lease: i64) -> Result<i64, Status> {
         if lease != 0 {
             return Ok(lease);
@@ -62,7 +63,8 @@ impl Api {
         Ok(exists.then(|| self.headers.at(revision)))
     }
 
-    /// The oldest key in the queue, whose owner leads or has the lock; and the revision of the read.
+    /// Returns the oldest key in the queue, whose owner leads or has the lock, and the revision of
+    /// the read.
     pub(super) async fn oldest_key(&self, name: &Bytes) -> Result<(Option<KeyValue>, i64), Status> {
         self.read_first(oldest_key_request(name)).await
     }

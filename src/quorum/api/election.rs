@@ -83,7 +83,7 @@ impl Election for Api {
         let (sender, receiver) = mpsc::channel(QUEUE_CAPACITY + 1);
         let api = self.clone();
         tokio::spawn(async move {
-            // Reserved, so that the final error reaches an observer whose queue is full, too.
+            // Reserve a slot, so that the final error also reaches an observer whose queue is full.
             let Ok(last_slot) = sender.clone().try_reserve_owned() else { return };
             let status = tokio::select! {
                 ended = api.send_leaders(&name, &sender) => match ended {

@@ -31,8 +31,9 @@ pub fn not_supported(operation: &str) -> Status {
     Status::unimplemented(format!("etcdserver: {operation} is not supported by mesoform"))
 }
 
-/// Converts an error for the Election and the Lock service. In etcd they are clients of the other services,
-/// and return most messages without their codes.
+/// Converts an error for the Election and the Lock service. In etcd these two services are clients
+/// of the KV and Lease services, and pass on most errors with their message, but without their
+/// code.
 pub fn as_client_error(status: Status) -> Status {
     match status.code() {
         Code::Unavailable | Code::PermissionDenied | Code::ResourceExhausted => status,

@@ -4,8 +4,8 @@ use mesoform_etcd::pb::{HealthCheckRequest, HealthCheckResponse, ServingStatus};
 use mesoform_etcd::server::Health;
 use tonic::{Request, Response, Status, async_trait};
 
-/// Like in etcd, there is only the service `""`, which is serving whenever it answers. `/health` also considers
-/// the leader and the disk space.
+/// Like in etcd, there is only the service `""`, which always has the status `Serving`. The HTTP
+/// endpoint `/health` also checks the leader and the disk space.
 #[async_trait]
 impl Health for Api {
     type WatchStream = BoxStream<'static, Result<HealthCheckResponse, Status>>;

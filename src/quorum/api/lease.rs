@@ -65,7 +65,7 @@ impl Lease for Api {
         });
         let (responses, stream) = mpsc::channel(QUEUE_CAPACITY + 1);
         tokio::spawn(async move {
-            // Reserved, so that the final status reaches a client whose queue is full, too.
+            // Reserve a slot, so that the final status also reaches a client whose queue is full.
             let Ok(last_slot) = responses.clone().try_reserve_owned() else { return };
             let mut renewals = pin!(renewals.buffered(MAX_CONCURRENT_RENEWALS));
             let mut end = pin!(end);

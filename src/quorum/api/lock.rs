@@ -16,7 +16,7 @@ use tonic::{Request, Response, Status, async_trait};
 
 /// etcd's error for a client whose lease has ended.
 const SESSION_EXPIRED: &str = "mutex: session is expired";
-/// The index of each operation in the transaction of [`Api::lock`].
+/// The indexes of the two operations in the transaction of [`Api::lock`].
 const OWN_KEY: usize = 0;
 const OLDEST_KEY: usize = 1;
 
@@ -33,17 +33,18 @@ impl Lock for Api {
         let outcome = self.txn_if_create_revision(&key, NOT_CREATED, success, failure).await;
         let outcome = outcome.map_err(as_client_error)?;
         let existing = outcome.found(OWN_KEY);
-        let created = existing.map_or(outcome.header.revision, |kv| kv.create_revision);
-        // Removes the key if the client cancels the call, so that it does not block others.
+        let own_create_revision = existing.map_or(outcome.header.revision, |kv| kv.create_revision);
+        // Removes the key if the client cancels the call, so that the key does not block other
+        // clients.
         let pending = PendingLock { api: self.clone(), key: Some(key.clone()) };
         let oldest = outcome.found(OLDEST_KEY);
-        let is_first = oldest.is_none_or(|oldest| oldest.create_revision == created);
+        let is_first = oldest.is_none_or(|oldest| oldest.create_revision == own_create_revision);
         let header = if is_first {
             outcome.header
         } else {
-            self.wait_until_first(&name, created).await?;
+            self.wait_until_first(&name, own_create_revision).await?;
             // If the client's lease ended during the wait, its key is gone, and another client may have the lock.
-            let header = self.header_if_exists(&key, created).await?;
+            let header = self.header_if_exists(&key, own_create_revision).await?;
             header.ok_or_else(|| Status::unknown(SESSION_EXPIRED))?
         };
         Ok(Response::new(LockResponse { header: Some(header), key: pending.keep_key() }))

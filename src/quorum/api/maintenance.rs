@@ -25,7 +25,7 @@ impl Maintenance for Api {
         let size = self.size();
         let leaderless = !self.has_leader();
         let no_leader = leaderless.then(|| NO_LEADER.to_owned());
-        let disk_alarms = self.alarms.all().into_keys().map(nospace);
+        let disk_alarms = self.alarms.all().into_keys().map(nospace_alarm_text);
         Ok(Response::new(StatusResponse {
             header: Some(self.headers.at(progress.revision)),
             version: API_VERSION.to_owned(),
@@ -59,7 +59,8 @@ impl Maintenance for Api {
         Ok(Response::new(AlarmResponse { header, alarms: alarms.into_iter().map(alarm).collect() }))
     }
 
-    /// Other clients can read and write meanwhile. The work continues if the client disconnects.
+    /// Clients can read and write during the defragmentation, which continues if the caller
+    /// disconnects.
     async fn defragment(
         &self,
         request: Request<DefragmentRequest>,
@@ -119,6 +120,6 @@ impl Maintenance for Api {
 }
 
 /// etcd's text for an alarm, including the space at its end.
-fn nospace(member: u64) -> String {
+fn nospace_alarm_text(member: u64) -> String {
     format!("memberID:{member} alarm:NOSPACE ")
 }

@@ -42,7 +42,7 @@ const API_VERSION: &str = "3.5.0";
 /// Maximum size of a client's message in bytes, as in etcd. Commands have a lower limit (see [`access`]).
 const MAX_MESSAGE: usize = 2 * 1024 * 1024;
 
-/// The API; each service has a clone.
+/// The implementation of all gRPC services; each service has a clone.
 #[derive(Clone)]
 pub struct Api {
     /// The cluster's name.
@@ -52,7 +52,7 @@ pub struct Api {
     pub event_buffer: Arc<EventBuffer>,
     pub log: LogStore,
     pub headers: Headers,
-    /// Reports which voter leads, and changes of that.
+    /// Reports which voter leads, and when the leader changes.
     pub leadership: Leadership,
     pub proposer: Proposer,
     pub read_index: ReadIndex,

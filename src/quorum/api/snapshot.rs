@@ -20,11 +20,11 @@ impl Api {
         let (cluster, id) = (self.cluster.clone(), self.headers.directory.cluster_id());
         let (chunks, receiver) = mpsc::channel(QUEUE_CAPACITY);
         tokio::task::spawn_blocking(move || {
-            let written = backup::write(&view, &cluster, id, |blob| {
+            let write_result = backup::write(&view, &cluster, id, |blob| {
                 chunks.blocking_send(Ok(chunk(header, blob))).is_ok()
             });
-            if let Err(error) = written {
-                // The client may have disconnected.
+            if let Err(error) = write_result {
+                // Sending fails if the client has disconnected, which needs no handling.
                 let _ = chunks.blocking_send(Err(error.into()));
             }
         });

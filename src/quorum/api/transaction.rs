@@ -32,8 +32,8 @@ impl TxnOutcome {
 }
 
 impl Api {
-    /// Applies `success` if the create revision of `key` is `revision`, otherwise `failure`. With [`NOT_CREATED`]:
-    /// `success` if the key does not exist.
+    /// Applies `success` if the create revision of `key` is `revision`, otherwise `failure`. If
+    /// `revision` is [`NOT_CREATED`], the condition is that the key does not exist.
     pub(super) async fn txn_if_create_revision(
         &self,
         key: &Bytes,

@@ -3,8 +3,8 @@ use serde::{Deserialize, Serialize};
 /// The header of a backup file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupInfo {
-    /// The format level (see [`crate::levels`]). Only versions of mesoform that support it can read the
-    /// records.
+    /// The level (version of the data format, see [`crate::levels`]) of the records. Only versions
+    /// of mesoform that support this level can read them.
     pub format: u32,
     /// The cluster's name.
     pub cluster: String,

@@ -8,8 +8,8 @@
 //! | zeros | up to a multiple of 512 bytes |
 //! | 32 bytes | the SHA-256 of everything before |
 //!
-//! The last two are the same as in etcd's snapshots, since `etcdctl snapshot save` refuses files of another
-//! length. But only `mesoform restore` can restore the file.
+//! The padding and the checksum are the same as in etcd's snapshots, since `etcdctl snapshot save`
+//! refuses files of another length. But only `mesoform restore` can restore the file.
 
 mod info;
 mod read;

@@ -47,7 +47,7 @@ pub fn open(file: &mut File) -> Result<BackupInfo> {
     read_info(file)
 }
 
-/// Sets the file's position to the first record.
+/// Reads the header, and sets the file's position to the first record.
 fn read_info(file: &mut File) -> Result<BackupInfo> {
     file.rewind().map_err(unusable)?;
     let mut magic = vec![0; MAGIC.len()];

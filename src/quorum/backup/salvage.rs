@@ -13,8 +13,9 @@ use std::sync::Arc;
 
 const MAX_ENTRIES_PER_TRANSACTION: u64 = 1024;
 
-/// Creates a backup from the data of a stopped voter. Includes all entries of its log, even those that
-/// were not committed: their clients got no response, so either outcome is correct.
+/// Creates a backup from the data of a stopped voter. Includes all entries of its log, even those
+/// that were not committed: their clients got no response, so keeping and dropping them are both
+/// correct.
 ///
 /// Works on a copy, so that the voter's own data do not change.
 ///
@@ -30,16 +31,16 @@ pub fn salvage(settings: &QuorumSettings, staging: &Staging) -> Result<File> {
         CopyError::Disk(error) => staging.staging_error()(error),
     })?;
     let mut backup = staging.create_backup_file()?;
-    let opened = open_copy(settings, &copy, path);
-    let (data_dir, state) = opened.map_err(|error| with_original_path(error, path))?;
+    let open_result = open_copy(settings, &copy, path);
+    let (data_dir, state) = open_result.map_err(|error| with_original_path(error, path))?;
     let view = state.read().map_err(|e| unusable(&path.join(STATE), e))?;
-    let mut written = Ok(());
+    let mut write_result = Ok(());
     write(&view, &settings.cluster, data_dir.cluster_id(), |bytes| {
-        written = backup.write_all(&bytes);
-        written.is_ok()
+        write_result = backup.write_all(&bytes);
+        write_result.is_ok()
     })
     .map_err(|e| unusable(&path.join(STATE), e))?;
-    written.map_err(staging.staging_error())?;
+    write_result.map_err(staging.staging_error())?;
     drop((view, state, data_dir));
     // Frees disk space for the restore that follows.
     fs::remove_dir_all(&copy).map_err(staging.staging_error())?;

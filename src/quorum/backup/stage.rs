@@ -21,13 +21,14 @@ pub struct StagedQuorum {
     pub revision: i64,
 }
 
-/// Prepares new data for the voter in `settings`, which may be running. With these data it is the only voter of a
-/// new quorum with the state in the backup; the other voters join it later. [`crate::activate_staged_data`]
-/// activates the data.
+/// Prepares new data for the voter in `settings`, which may be running. With these data the voter
+/// is the only member of a new Raft cluster that has the state from the backup; the other voters
+/// join later. [`crate::activate_staged_data`] activates the data.
 ///
-/// `bump` is added to the revision. Clients may have seen newer revisions than the one in the backup, and must
-/// not see these again with other content, for example as fencing tokens. Everything before the new revision
-/// is compacted, so that watches end with an error and start again; and all leases are revoked.
+/// `bump` is added to the revision. Clients may have seen newer revisions than the one in the
+/// backup, for example as fencing tokens, and must not see the same revisions again with other
+/// content. Everything before the new revision is compacted, so that watches end with an error and
+/// start again. All leases are revoked.
 ///
 /// # Errors
 /// The backup is unusable, or the disk fails.
@@ -72,7 +73,7 @@ fn prepare(
     LogStore::open(&data_dir.log_path(), CACHE_BYTES)?
         .set_or_check_owner(&data_dir.log_path(), &data_dir.owner())?;
     data_dir.remember_format(info.format)?;
-    data_dir.remember_databases()?;
+    data_dir.mark_databases_created()?;
     data_dir.remember_cluster(cluster_id)?;
     drop(data_dir);
     staging.complete()?;
@@ -111,11 +112,11 @@ fn snapshot_meta(id: u64, member: Member) -> SnapshotMeta {
     }
 }
 
-/// For a state without watches.
+/// Ignores all changes, for a state without watches.
 pub(super) struct NoListener;
 
 impl ApplyListener for NoListener {
-    fn changed(&self, _: Vec<Change>) {}
+    fn changes_applied(&self, _: Vec<Change>) {}
 
-    fn replaced(&self, _: i64) {}
+    fn snapshot_installed(&self, _: i64) {}
 }

@@ -14,8 +14,8 @@ pub enum Step {
     WaitForCreator(u8),
     /// The settings of the voters in these slots list other voters than this voter's settings.
     DifferentSettings(Vec<u8>),
-    /// The voters in these slots support no format level that this voter supports (see
-    /// [`crate::levels`]).
+    /// The voters in these slots support no level (version of the data format, see
+    /// [`crate::levels`]) that this voter supports.
     Incompatible(Vec<u8>),
     /// The voters in these two slots have the same Raft id, so one data directory is a copy of the other.
     DuplicateId(u8, u8),
@@ -28,10 +28,10 @@ pub enum Step {
 /// Only the voter with the lowest slot creates a cluster, and only if no configured voter has a log or knows
 /// of a cluster. So a voter that has lost its data joins its cluster again and cannot create a second one.
 pub fn next_step(own_info: &VoterInfo, answers: &Answers) -> Step {
-    let joined: Vec<u8> =
+    let initialized_slots: Vec<u8> =
         answers.iter().filter(|(_, peer)| peer.initialized).map(|(slot, _)| *slot).collect();
-    if !joined.is_empty() {
-        return Step::Join(joined);
+    if !initialized_slots.is_empty() {
+        return Step::Join(initialized_slots);
     }
     let slots = slots(own_info);
     let missing: Vec<u8> = slots
@@ -64,8 +64,8 @@ pub fn next_step(own_info: &VoterInfo, answers: &Answers) -> Step {
     create_or_wait(own_info, answers, &slots)
 }
 
-/// The cluster's format level (see [`crate::levels`]): the highest one that its voters report,
-/// since some may not have applied it yet.
+/// The cluster's level (see [`crate::levels`]). This is the highest level that its voters report,
+/// since some voters may not have applied the last raise yet.
 pub fn cluster_level(own_info: &VoterInfo, answers: &Answers) -> Option<u32> {
     let is_same_cluster = |peer: &&VoterInfo| {
         peer.initialized && (own_info.cluster_id == 0 || peer.cluster_id == own_info.cluster_id)

@@ -53,7 +53,7 @@ impl PeerDiscovery {
         }
     }
 
-    /// Answers another voter, and learns the cluster's id from it.
+    /// Answers a hello request, and learns the cluster's id from its sender.
     pub async fn answer_hello(&self, from: Option<VoterInfo>) -> Result<VoterInfo, Status> {
         let from = from.ok_or_else(|| Status::invalid_argument("the request has no `from`"))?;
         if from.cluster != self.settings.cluster {
@@ -67,7 +67,7 @@ impl PeerDiscovery {
         Ok(self.own_info())
     }
 
-    /// Asks all other voters at the same time.
+    /// Sends a hello request to all other voters at the same time, and returns the responses.
     pub async fn query_others(&self) -> Answers {
         let mut requests = JoinSet::new();
         for voter in self.other_voters() {
@@ -81,8 +81,8 @@ impl PeerDiscovery {
         answers.into_iter().filter_map(|(slot, answer)| Some((slot, answer?))).collect()
     }
 
-    /// The address of a voter to try next: from the settings, or from the log if the voter has not moved to
-    /// its new address yet.
+    /// The address at which to try `voter` next: the one from the settings, or the one from Raft's
+    /// membership, since the voter may not have moved to its new address yet.
     pub fn address(&self, voter: &Voter) -> String {
         let membership = self.leadership.metrics().membership_config;
         let mut addresses = vec![voter.peer.clone()];
@@ -104,7 +104,8 @@ impl PeerDiscovery {
                 return None;
             }
         };
-        // A response of another voter or cluster counts as no response.
+        // A response of an unexpected voter, or of a voter of another cluster, counts as no
+        // response.
         let expected = is_answer_of(&answer, voter) || self.is_member(&answer);
         if !expected || answer.cluster != self.settings.cluster {
             self.connections.mark_failed(&address);
@@ -180,15 +181,16 @@ impl PeerDiscovery {
         self.settings.voters.iter().filter(|voter| voter.slot != own).cloned().collect()
     }
 
-    /// The names of the voters in these slots.
+    /// The names of the voters in these slots (numbers in the inventory).
     pub fn names(&self, slots: &[u8]) -> String {
         let voters = self.settings.voters.iter().filter(|voter| slots.contains(&voter.slot));
         voters.map(|voter| voter.name.as_str()).collect::<Vec<_>>().join(", ")
     }
 }
 
-/// Compares names, since the slots can change with the inventory. A voter that is not in its own
-/// settings sends no name.
+/// Whether `answer` comes from `voter`. Compares names, since the slots can change with the
+/// inventory. A voter that is not in its own settings sends no name, so its slot is compared
+/// instead.
 fn is_answer_of(answer: &VoterInfo, voter: &Voter) -> bool {
     match answer.name.as_str() {
         "" => answer.slot == u32::from(voter.slot),

@@ -23,7 +23,8 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
 const REMOVED_STATUS: &str =
     "was removed from the quorum; `mesoform up` adds it again if the inventory lists it as a voter";
 
-/// Creates or joins the cluster. Then shows in the status if this voter is removed. Returns only after an error.
+/// Creates or joins the cluster. Afterwards, reports in the service's status if this voter is
+/// removed. Returns only after an error.
 ///
 /// # Errors
 /// The storage failed.
@@ -53,8 +54,8 @@ pub async fn join_or_create_cluster(
     Ok(())
 }
 
-/// Shows in the status if this voter was removed from the cluster. The leader sends no messages to a removed
-/// voter, so this voter asks the other voters. Never returns.
+/// Reports in the service's status if this voter was removed from the cluster. The leader sends no
+/// messages to a removed voter, so this voter asks the other voters. Never returns.
 async fn report_removal(discovery: &PeerDiscovery, status: &Notifier) {
     loop {
         discovery.leadership.clone().wait_until_lost().await;
@@ -96,8 +97,8 @@ fn status_text(discovery: &PeerDiscovery, step: Step) -> String {
     }
 }
 
-/// Creates the cluster. Its id is derived from the first voters, so that it stays the same if this is repeated
-/// after a crash.
+/// Creates the cluster. Its id is derived from the ids of the first voters, so that a second
+/// attempt after a crash gets the same id.
 async fn create_cluster(discovery: &PeerDiscovery, raft: &Raft, ids: &[(u8, u64)]) -> Result<()> {
     let voters = &discovery.settings.voters;
     let id_of =
@@ -110,7 +111,7 @@ async fn create_cluster(discovery: &PeerDiscovery, raft: &Raft, ids: &[(u8, u64)
     discovery.directory.set_cluster_id(cluster_id);
     tracing::info!(cluster_id = format!("{cluster_id:x}"), "creating the cluster");
     match raft.initialize(members).await {
-        // Not allowed: an earlier attempt has already initialized Raft.
+        // `NotAllowed` means that an earlier attempt has already initialized Raft.
         Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
             discovery.remember_cluster_id(cluster_id)
         }
@@ -164,8 +165,9 @@ async fn wait_until_member(
     Ok(())
 }
 
-/// Checks that this version supports the format level of the other voters' cluster (see [`crate::levels`]).
-/// Otherwise the service must exit, since the cluster would refuse it forever.
+/// Checks that this build supports the level (version of the data format, see [`crate::levels`]) of
+/// the other voters' cluster. Otherwise the service must exit, since the cluster would refuse this
+/// voter forever.
 fn check_level(discovery: &PeerDiscovery, answers: &Answers) -> Result<()> {
     if let Some(level) = cluster_level(&discovery.own_info(), answers) {
         LevelError::check(level, discovery.directory.cluster_level().own_levels())?;
@@ -186,7 +188,8 @@ fn is_member_as_configured(discovery: &PeerDiscovery) -> bool {
     membership.get_node(&own_id) == own.as_ref() && membership.voter_ids().any(|id| id == own_id)
 }
 
-/// Shows in the status why there is no leader. The voters in the slots `foreign` have the data of another quorum.
+/// Reports in the service's status why there is no leader. The voters in the slots (numbers in the
+/// inventory) `foreign` have the data of another Raft cluster.
 fn report_missing_leader(
     discovery: &PeerDiscovery,
     status: &Notifier,
@@ -265,8 +268,8 @@ async fn ask_to_join(discovery: &PeerDiscovery, slots: &[u8]) {
 struct Backoff(Duration);
 
 impl Backoff {
-    /// Sleeps for the next delay. `wake` cuts it to [`MIN_BACKOFF`]: another voter has just started and contacted
-    /// this voter.
+    /// Sleeps for the next delay. A notification on `wake` shortens the delay to [`MIN_BACKOFF`],
+    /// since it means that another voter has just started and contacted this voter.
     async fn wait(&mut self, wake: &Notify) {
         let jittered_delay = self.0.mul_f64(0.75 + 0.5 * rand::random::<f64>());
         let earliest = Instant::now() + MIN_BACKOFF;

@@ -1,7 +1,7 @@
 //! The start of a voter: it creates a cluster, joins one, or returns to its cluster.
 //!
-//! A voter's *slot* is its number in the inventory (`zoo_id`). Its Raft id is random, and unknown to the others until
-//! it answers.
+//! A voter's *slot* is its number in the inventory (`zoo_id`). Its Raft id is random, and the other
+//! voters learn it from a hello request or response.
 
 mod campaign;
 mod decide;

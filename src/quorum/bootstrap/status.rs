@@ -15,8 +15,9 @@ const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to update the size of the state in the status.
 const STATUS_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Reports READY once this voter knows a leader, and has made a linearizable read or pauses because its disk is
-/// nearly full. After that it reports who leads, whether writes are refused, and how large the state is.
+/// Reports READY once this voter knows a leader, and has either made a linearizable read or is
+/// paused because its disk is nearly full. Afterwards, keeps the service's status up to date: which
+/// voter leads, whether writes are refused, and how large the state is.
 pub async fn report_status(
     discovery: PeerDiscovery,
     read_index: ReadIndex,

@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 const CLUSTER: u64 = 9;
 const OTHER_CLUSTER: u64 = 8;
 
-/// A voter that has never been in a cluster. `slot` is its number in the inventory, and its Raft id is
-/// 100 + `slot`. Its version can read the encodings of levels 1 and 2 (see [`crate::levels`]).
+/// A voter that has never been in a cluster. `slot` is its number in the inventory, and its Raft id
+/// is 100 + `slot`. It supports the levels (versions of the data format, see [`crate::levels`])
+/// from `oldest` to `newest`.
 fn voter(slot: u8) -> VoterInfo {
     VoterInfo {
         cluster: "c".into(),
@@ -97,9 +98,9 @@ fn different_settings_or_copied_data_create_no_cluster() {
 }
 
 proptest::proptest! {
-    /// For any responses and any lost data: at most one voter creates a cluster, and none does if a voter
-    /// has a log or knows of a cluster. Each number is a set of voters, whose lowest bit is the voter in
-    /// slot 1.
+    /// Whichever voters respond or have lost their data, at most one voter creates a cluster, and
+    /// none does if a voter has a log or knows of a cluster. Each number is a bit set of voters,
+    /// whose lowest bit is the voter in slot 1.
     #[test]
     fn never_two_clusters(
         answering_voters in proptest::collection::vec(0u8..8, 3),
@@ -139,14 +140,14 @@ fn best_voter_campaigns_after_full_restart() {
     assert!(campaigns(&with_log(1, 5), &[with_log(2, 5), with_log(3, 5)]));
     assert!(!campaigns(&with_log(2, 5), &[with_log(1, 5), with_log(3, 5)]));
     assert!(campaigns(&with_log(3, 6), &[with_log(1, 5), with_log(2, 5)]));
-    // It needs responses of a majority.
+    // A voter campaigns only if a majority responds.
     assert!(campaigns(&with_log(2, 5), &[with_log(3, 5)]));
     assert!(!campaigns(&with_log(2, 5), &[]));
     // A voter that answers at two addresses counts once.
     let five = BTreeSet::from([101, 102, 103, 104, 105]);
     let moved = VoterInfo { node_id: 103, ..with_log(4, 5) };
     assert!(!should_campaign(&with_log(2, 5), &answers([with_log(3, 5), moved]), &five));
-    // It needs no election if there is a leader, or if it is no member.
+    // A voter does not campaign if there is a leader, or if the voter is not a member.
     let with_leader = VoterInfo { leader: 103, ..with_log(3, 5) };
     assert!(!campaigns(&with_log(1, 5), &[with_log(2, 5), with_leader]));
     let non_member = VoterInfo { node_id: 7, ..with_log(1, 9) };
@@ -165,7 +166,8 @@ fn removed_voter_learns_of_its_removal() {
     };
     let is_removed = |peer: VoterInfo| was_removed(&own_info, &answers([peer]));
     assert!(is_removed(peer(vec![101, 102], 6, 101)));
-    // The other voter may have an older log, know no leader, or have this voter as a member.
+    // A response proves no removal if its sender has an older membership, knows no leader, or lists
+    // this voter as a member.
     assert!(!is_removed(peer(vec![101, 102], 4, 101)));
     assert!(!is_removed(peer(vec![101, 102], 6, 0)));
     assert!(!is_removed(peer(vec![101, 102, 103], 6, 101)));

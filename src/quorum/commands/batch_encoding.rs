@@ -1,4 +1,5 @@
-//! The encoding of a [`Batch`] in a log entry. It depends on the cluster's format level (see [`crate::levels`]).
+//! The encoding of a [`Batch`] in a log entry. It depends on the cluster's level (version of the
+//! data format, see [`crate::levels`]).
 //!
 //! | from level | bytes |
 //! |---|---|

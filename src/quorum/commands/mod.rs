@@ -35,7 +35,8 @@ pub mod command {
         RaiseLevel(RaiseLevel),
     }
 
-    /// Raises the cluster's format level (see [`crate::levels`]). In a reply, holds the new level.
+    /// Raises the cluster's level (version of the data format, see [`crate::levels`]). In a reply,
+    /// this message holds the new level.
     #[derive(Clone, Copy, PartialEq, prost::Message)]
     pub struct RaiseLevel {
         #[prost(uint32, tag = "1")]

@@ -22,13 +22,13 @@ impl DataDir {
     /// Opens the directory; creates it if it is missing.
     ///
     /// # Errors
-    /// Another process uses it, it belongs to another cluster or holds other files, its format is newer
-    /// than this version, or it cannot be written.
+    /// Another process uses the directory; the directory belongs to another cluster, holds other
+    /// files or cannot be written; or its format is too new for this version.
     pub fn open(path: &Path, cluster: &str) -> Result<Self> {
         Self::open_with_levels(path, cluster, LevelRange::default())
     }
 
-    /// Like [`Self::open`], but for a version that supports only the given format levels.
+    /// Like [`Self::open`], but supports only the given levels (versions of the data format).
     ///
     /// # Errors
     /// See [`Self::open`].
@@ -109,7 +109,7 @@ impl DataDir {
     ///
     /// # Errors
     /// `voter.json` cannot be written.
-    pub fn remember_databases(&mut self) -> Result<()> {
+    pub fn mark_databases_created(&mut self) -> Result<()> {
         if self.record.databases {
             return Ok(());
         }
@@ -122,8 +122,8 @@ impl DataDir {
     }
 }
 
-/// Removes databases whose creation was interrupted. The voter has not voted yet: it does so only after
-/// [`DataDir::remember_databases`].
+/// Removes databases whose creation was interrupted. This is safe, since the voter votes only after
+/// [`DataDir::mark_databases_created`].
 fn remove_incomplete_databases(path: &Path, record: &Record) -> io::Result<()> {
     for file in [LOG, STATE].map(|name| path.join(name)) {
         if !record.has_databases() && starts_with_zeros(&file)? {
@@ -155,7 +155,8 @@ fn refuse_missing_databases(path: &Path, record: &Record) -> Result<()> {
     }
 }
 
-/// A directory without a record must be empty, except for hidden files and what a new file system contains.
+/// Refuses a directory without `voter.json` unless it is empty, except for the lock file, hidden
+/// files and `lost+found`.
 fn refuse_foreign_files(path: &Path) -> Result<()> {
     for entry in fs::read_dir(path).map_err(unusable(path))? {
         let name = entry.map_err(unusable(path))?.file_name();

@@ -35,7 +35,8 @@ pub(super) fn lock_file(path: &Path, name: &str) -> Result<Flock<File>> {
     })
 }
 
-/// Commands that recover a voter run as root. Without this, the voter's user could not open the lock file.
+/// Gives the lock file to the owner of `folder`. Commands that recover a voter run as root, and the
+/// voter's user could not open a lock file that belongs to root.
 fn chown_lock_file(folder: &Path, file: File) -> io::Result<File> {
     if geteuid().is_root() {
         let owner = fs::metadata(folder)?;

@@ -46,7 +46,7 @@ fn unusable(path: &Path) -> impl Fn(io::Error) -> QuorumError {
     move |error| QuorumError::DataDir { path: path.to_owned(), cause: error.to_string() }
 }
 
-/// For [`activate`]: replace existing data.
+/// The `overwrite` argument of [`activate`] that replaces existing data.
 #[cfg(test)]
 pub const OVERWRITE: bool = true;
 

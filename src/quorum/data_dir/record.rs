@@ -14,7 +14,8 @@ use std::path::Path;
 /// so that it cannot vote twice in one term.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
-    /// The format level (see [`crate::levels`]) that a version must support to read the data.
+    /// The level (version of the data format, see [`crate::levels`]) that a version of mesoform
+    /// must support to read the data.
     pub(super) format: u32,
     pub(super) cluster: String,
     pub(super) node_id: u64,
@@ -24,8 +25,8 @@ pub(super) struct Record {
     /// Whether both databases were created. If one is missing later, it was lost.
     #[serde(default)]
     pub(super) databases: bool,
-    /// SHA-256 of the other fields, since a flipped bit could make another valid id. Missing in the
-    /// oldest records.
+    /// SHA-256 of the other fields, since a flipped bit could make another valid id. Records that
+    /// the earliest versions wrote have no checksum.
     #[serde(default)]
     pub(super) checksum: Option<String>,
     /// The version of mesoform that wrote the record. Omitted in format 1, which must stay readable for
@@ -48,8 +49,9 @@ impl Record {
         }
     }
 
-    /// Whether the databases were created, so that this voter may have voted. In the oldest records, which
-    /// lack the field `databases`, only the cluster's id shows it.
+    /// Whether the databases were created, so that this voter may have voted. The earliest versions
+    /// did not write the field `databases`; in their records a cluster id implies that the
+    /// databases exist.
     pub(super) fn has_databases(&self) -> bool {
         self.databases || self.cluster_id != 0
     }

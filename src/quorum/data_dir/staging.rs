@@ -22,11 +22,11 @@ pub struct Staging {
 }
 
 impl Staging {
-    /// Creates the folder in the data directory `data`, which is created if it is missing. The voter can run
-    /// meanwhile.
+    /// Creates the folder in the data directory `data`, which is created if it is missing. The
+    /// voter may be running.
     ///
     /// # Errors
-    /// Another process prepares data there, or the disk fails.
+    /// Another process is preparing data in this directory, or the disk fails.
     pub fn open(data: &Path) -> Result<Self> {
         let create = |path: &Path| fs::DirBuilder::new().recursive(true).mode(0o700).create(path);
         create(data).map_err(unusable(data))?;
@@ -81,7 +81,7 @@ impl Staging {
     pub fn complete(self) -> Result<()> {
         let (new, staged) = (self.new_data(), self.data.join(STAGED));
         let move_to_staged = || {
-            // The activation moves the old data there.
+            // The activation moves the old data into this folder.
             fs::DirBuilder::new().mode(0o700).create(new.join(REPLACED))?;
             chown_recursively(&self.data, &new)?;
             File::open(&new)?.sync_all()?;

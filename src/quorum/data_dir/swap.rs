@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub(super) const STAGED: &str = ".staged";
-/// The staged data once their activation has begun.
+/// The name of the folder with the staged data once their activation has begun.
 const ACTIVATED: &str = ".begun";
 /// A folder in the new data, which holds the old data until the swap is complete.
 pub(super) const REPLACED: &str = "replaced";
@@ -33,7 +33,8 @@ pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
     if !overwrite && has_data(data)? && !never_joined(data) {
         return Err(QuorumError::HasData { path: data.to_owned() });
     }
-    // With this rename the new data are the voter's, even if the process dies here.
+    // This rename commits the activation: if the process dies after it, the next process finishes
+    // the swap.
     let renamed = fs::rename(&staged, data.join(ACTIVATED));
     renamed.and_then(|()| sync(data)).map_err(unusable(data))?;
     finish_interrupted_activation(data)
@@ -56,32 +57,34 @@ pub fn finish_interrupted_activation(data: &Path) -> Result<Option<PathBuf>> {
 fn move_files(data: &Path, activated: &Path) -> io::Result<Option<PathBuf>> {
     let old = activated.join(REPLACED);
     for name in [VOTER, STATE, LOG] {
-        // If the new file is no longer here, the file in the data directory is the new one.
+        // If the new file has left `activated`, the file in the data directory is already the new
+        // one.
         if activated.join(name).try_exists()? {
             move_if_exists(&data.join(name), &old.join(name))?;
         }
     }
     sync(&old).and_then(|()| sync(data))?;
-    // The record comes last: without it the databases are not used.
+    // `voter.json` is moved last, since the databases are not used without it.
     for name in [LOG, STATE, VOTER] {
         move_if_exists(&activated.join(name), &data.join(name))?;
         sync(data)?;
     }
-    let kept = keep_replaced(data, &old)?;
+    let replaced_dir = keep_replaced(data, &old)?;
     fs::remove_dir_all(activated)?;
     chown_entries(data)?;
     sync(data)?;
-    Ok(kept)
+    Ok(replaced_dir)
 }
 
-/// Moves the old data to a folder of their own; none if there were no data.
+/// Moves the old data to a folder of their own, and returns that folder; `None` if there were no
+/// data.
 fn keep_replaced(data: &Path, old: &Path) -> io::Result<Option<PathBuf>> {
     if !old.try_exists()? || fs::read_dir(old)?.next().is_none() {
         return Ok(None);
     }
-    let kept = new_replaced_path(data);
-    fs::rename(old, &kept)?;
-    Ok(Some(kept))
+    let replaced_dir = new_replaced_path(data);
+    fs::rename(old, &replaced_dir)?;
+    Ok(Some(replaced_dir))
 }
 
 /// Moves a voter's data into a hidden folder in the data directory, and returns that folder; none if there
@@ -98,17 +101,17 @@ pub fn set_aside(data: &Path) -> Result<Option<PathBuf>> {
     if !has_data(data)? {
         return Ok(None);
     }
-    let kept = new_replaced_path(data);
-    let moved = || {
-        fs::DirBuilder::new().mode(0o700).create(&kept)?;
+    let replaced_dir = new_replaced_path(data);
+    let move_data_files = || {
+        fs::DirBuilder::new().mode(0o700).create(&replaced_dir)?;
         for name in [VOTER, STATE, LOG] {
-            move_if_exists(&data.join(name), &kept.join(name))?;
+            move_if_exists(&data.join(name), &replaced_dir.join(name))?;
         }
         chown_entries(data)?;
         sync(data)
     };
-    moved().map_err(unusable(data))?;
-    Ok(Some(kept))
+    move_data_files().map_err(unusable(data))?;
+    Ok(Some(replaced_dir))
 }
 
 fn has_data(data: &Path) -> Result<bool> {

@@ -100,7 +100,8 @@ fn unusable_lock_file_is_not_reported_as_another_process() {
     assert!(error.contains(".workshop: cannot be used"), "{error}");
 }
 
-/// The files in the order in which a swap moves them; true: into the data directory.
+/// The files in the order in which a swap moves them, each with true if it moves into the data
+/// directory and false if it moves out.
 const MOVES: [(&str, bool); 6] =
     [(VOTER, false), (STATE, false), (LOG, false), (LOG, true), (STATE, true), (VOTER, true)];
 

@@ -20,7 +20,7 @@ fn lock_file_belongs_to_the_folder_owner() {
 }
 
 #[test]
-fn an_id_is_kept_with_its_directory() {
+fn node_id_changes_only_if_the_directory_is_removed() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("quorum");
     let first = DataDir::open(&path, "c").unwrap().node_id();
@@ -33,7 +33,7 @@ fn an_id_is_kept_with_its_directory() {
 fn record_of_format_1_is_unchanged() {
     let dir = tempfile::tempdir().unwrap();
     let mut data_dir = DataDir::open(dir.path(), "c").unwrap();
-    data_dir.remember_databases().unwrap();
+    data_dir.mark_databases_created().unwrap();
     let text = |dir: &Path| fs::read_to_string(dir.join(VOTER)).unwrap();
     assert!(!text(dir.path()).contains("version"), "{}", text(dir.path()));
     let hashed_fields = format!("1 {} 0 true c", data_dir.node_id());
@@ -54,7 +54,7 @@ fn half_created_database_is_removed() {
         drop(DataDir::open(dir.path(), "c").unwrap());
         assert_eq!(file.exists(), stays, "{content:?}");
     }
-    DataDir::open(dir.path(), "c").unwrap().remember_databases().unwrap();
+    DataDir::open(dir.path(), "c").unwrap().mark_databases_created().unwrap();
     for name in [LOG, STATE] {
         fs::write(dir.path().join(name), [0; 4096]).unwrap();
     }

@@ -18,7 +18,8 @@ use tokio::time::Instant;
 /// voters with space may not be a majority.
 const REPORT_LIFETIME: Duration = Duration::from_secs(2);
 
-/// The members whose disks are nearly full, and what that means for commands: see [`super`].
+/// Tracks the members whose disks are nearly full, and decides which commands may be proposed. The
+/// rules are in [`super`].
 #[derive(Clone)]
 pub struct Alarms {
     state: Arc<Mutex<AlarmState>>,
@@ -69,7 +70,8 @@ impl Alarms {
         Ok(Self { state: Arc::new(Mutex::new(state)), paused })
     }
 
-    /// Sets how to find out whether this voter leads. That is possible only once Raft runs.
+    /// Sets the function that tells whether this voter leads. [`Self::new`] cannot take it, since
+    /// Raft is not running yet at that time.
     pub fn connect_raft(&self, voters_if_leader: VoterListSource, can_pause: bool) {
         let mut state = self.state();
         state.voters_if_leader = voters_if_leader;
@@ -102,7 +104,7 @@ impl Alarms {
         self.state().disk.space(Instant::now())
     }
 
-    /// Whether this version can pause.
+    /// Whether this version supports pausing a voter whose disk is nearly full.
     pub fn can_pause(&self) -> bool {
         self.state().can_pause
     }
@@ -190,8 +192,8 @@ impl Alarms {
         needed
     }
 
-    /// Tells the operator what the full disks prevent and what to do; `None` if no disk is full.
-    /// `name` gives a member's name.
+    /// Returns a message for the operator: what the full disks prevent, and what to do. `None` if
+    /// no disk is full. `name` returns a member's name.
     pub fn disk_problem(&self, name: impl Fn(u64) -> Option<String>) -> Option<String> {
         let (mut state, now) = (self.state(), Instant::now());
         let full = state.full_disks(now);

@@ -21,8 +21,9 @@ pub struct FullDisks {
 }
 
 impl FullDisks {
-    /// Decides as the leader `own_id`, from its `own` space and that of the `others` that answer.
-    /// `voters` is the joint configuration.
+    /// Decides which members are needed and which are paused. `own_id` and `own` are the leader's
+    /// id and disk space, `others` are the recent reports of the other members, and `voters` is the
+    /// joint configuration.
     pub fn decide(
         voters: &[BTreeSet<u64>],
         own_id: u64,
@@ -45,7 +46,7 @@ impl FullDisks {
         full
     }
 
-    /// The least space among the needed members.
+    /// The space of the fullest disk among the members in `needed`.
     pub fn least(&self) -> DiskSpace {
         // A fuller disk has the greater value.
         self.needed.values().copied().max().unwrap_or_default()
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
     use DiskSpace::{None, Plenty, Scarce};
 
-    /// Which members leader 1 needs, and which it pauses.
+    /// Returns the members that leader 1 needs, and those that it pauses.
     fn decide(
         voters: &[&[u64]],
         own: DiskSpace,

@@ -41,8 +41,8 @@ impl SpaceGauge {
         Self { reserve, space: DiskSpace::Plenty }
     }
 
-    /// The disk space with `free` bytes. Has hysteresis: it improves only at 25% above a threshold, so that it
-    /// does not flap with each write.
+    /// Returns the [`DiskSpace`] for `free` bytes. With hysteresis: the result improves only at 25%
+    /// above a threshold, so that it does not flap with each write.
     pub fn update(&mut self, free: u64) -> DiskSpace {
         let half = self.reserve / 2;
         // `quarters` is the margin above each threshold, in units of 25%.

@@ -7,8 +7,8 @@ use tokio::time::Instant;
 
 /// How long a measurement of the free space is valid, unless commands of [`REMEASURE_BYTES`] were admitted since.
 const MEASUREMENT_LIFETIME: Duration = Duration::from_millis(20);
-/// Bytes of commands after which the free space is measured again. Writing them takes a small part
-/// of the smallest reserve.
+/// The free space is measured again after commands with this many bytes. Writing these commands
+/// takes only a small part of the smallest reserve.
 pub const REMEASURE_BYTES: usize = 256 * 1024;
 
 /// The disk of this voter, with a reserve that stays free.
@@ -21,7 +21,7 @@ pub struct OwnDisk {
     /// The last measurement: when, and the result.
     pub(super) last_measurement: (Option<Instant>, DiskSpace),
     /// Bytes of commands that were admitted since the free space was measured.
-    admitted: usize,
+    admitted_bytes: usize,
     /// Set while less than twice the reserve is free, so that the state is flushed more often.
     is_low: Arc<AtomicBool>,
 }
@@ -43,7 +43,7 @@ impl OwnDisk {
             reserve,
             gauge: SpaceGauge::new(reserve),
             last_measurement: (None, DiskSpace::Plenty),
-            admitted: 0,
+            admitted_bytes: 0,
             is_low,
         })
     }
@@ -57,10 +57,10 @@ impl OwnDisk {
         let fresh = measured_at.is_some_and(|measured_at| {
             now.saturating_duration_since(measured_at) < MEASUREMENT_LIFETIME
         });
-        if fresh && self.admitted < REMEASURE_BYTES {
+        if fresh && self.admitted_bytes < REMEASURE_BYTES {
             return before;
         }
-        self.admitted = 0;
+        self.admitted_bytes = 0;
         // If the free space cannot be read, the last result remains.
         let space = match self.probe.free(&self.folder) {
             Ok(free) => {
@@ -85,7 +85,7 @@ impl OwnDisk {
 
     /// Counts the bytes of a command that will be written.
     pub fn count_admitted(&mut self, bytes: usize) {
-        self.admitted = self.admitted.saturating_add(bytes);
+        self.admitted_bytes = self.admitted_bytes.saturating_add(bytes);
     }
 
     /// Whether the disk is nearly full although much of the voter's file could be reused.
@@ -98,9 +98,9 @@ impl OwnDisk {
         self.headroom_above(self.reserve / 2)
     }
 
-    /// Like [`Self::headroom`], but for a defragmented copy of the state. The copy must not cause writes
-    /// to be refused. If they already are, it may use most of the reserve, since it frees space in
-    /// the end.
+    /// Like [`Self::headroom`], but for a defragmented copy of the state. The copy must not cause
+    /// writes to be refused. If writes are already refused, the copy may use most of the reserve,
+    /// since the defragmentation frees space in the end.
     pub fn headroom_to_defragment(&mut self, now: Instant) -> Headroom {
         let reserved = match self.space(now) {
             DiskSpace::Plenty if self.reusable.bytes() < self.reserve => self.reserve,
@@ -112,7 +112,7 @@ impl OwnDisk {
     }
 
     /// Whether the disk has space for entries of these sizes, in bytes. Always true until half of
-    /// the reserve is used. The last eighth of it stays reserved.
+    /// the reserve is used. After that, the entries must leave an eighth of the reserve free.
     pub fn has_space_for(&mut self, entries: impl Iterator<Item = usize>, now: Instant) -> bool {
         // Each entry is written to the log and then to the state.
         const COPIES: u64 = 2;
@@ -133,8 +133,8 @@ impl OwnDisk {
         }
     }
 
-    /// Reusable bytes that count as free: none if they are less than the reserve, and never more than are really
-    /// free.
+    /// The reusable bytes that count as free: none if they are fewer than the reserve, and never
+    /// more than the `free` bytes on the disk.
     fn reusable_space(&self, free: u64) -> u64 {
         let reusable = self.reusable.bytes();
         if reusable < self.reserve { 0 } else { reusable.min(free) }

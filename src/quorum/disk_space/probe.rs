@@ -24,7 +24,7 @@ struct Space {
 }
 
 impl FreeSpace {
-    /// `free` gives the free bytes for a folder, out of `total`.
+    /// A fake disk of `total` bytes, for which `free` returns the free bytes.
     pub fn from_fn(total: u64, free: impl Fn(&Path) -> u64 + Send + Sync + 'static) -> Self {
         Self(Arc::new(move |folder| Ok(Space { free: free(folder), total })))
     }

@@ -2,8 +2,8 @@ use super::{DiskSpace, FullDisks};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Tells the operator of the voter `own_id`, whose data is in `folder`, what the full disks prevent
-/// and what to do; `None` if no disk is full. `name` gives a member's name.
+/// Returns a message for the operator of the voter `own_id`, whose data are in `folder`: what the
+/// full disks prevent, and what to do. `None` if no disk is full. `name` returns a member's name.
 pub fn disk_problem(
     full: &FullDisks,
     own_id: u64,
@@ -16,7 +16,7 @@ pub fn disk_problem(
         let others = others.map(|id| name(*id).unwrap_or_else(|| format!("{id:x}")));
         others.collect::<Vec<_>>().join(", ")
     };
-    // The voters with space are a majority, so only those without it accept no writes.
+    // The voters with space are a majority, so only the paused voters refuse writes.
     if full.needed.is_empty() {
         let others = names(&full.paused);
         return match full.paused.contains_key(&own_id) {

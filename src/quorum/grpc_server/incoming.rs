@@ -29,24 +29,24 @@ pub fn incoming(
     address: SocketAddr,
     policy: HandshakePolicy,
 ) -> ReceiverStream<std::io::Result<Connection>> {
-    let (accepted, incoming) = mpsc::channel(16);
+    let (connection_sender, incoming) = mpsc::channel(16);
     tokio::spawn(async move {
         let handshakes = HandshakeSlots::new(MAX_HANDSHAKES, address);
         let policy = Arc::new(policy);
         loop {
             let connection = tokio::select! {
                 connection = accept_connection(&listener, &handshakes) => connection,
-                () = accepted.closed() => return,
+                () = connection_sender.closed() => return,
             };
             let Ok((stream, from, handshake)) = connection else {
                 tokio::time::sleep(ACCEPT_RETRY_INTERVAL).await;
                 continue;
             };
-            let (policy, accepted) = (policy.clone(), accepted.clone());
+            let (policy, connection_sender) = (policy.clone(), connection_sender.clone());
             tokio::spawn(async move {
                 match policy.accept_client(stream, handshake).await {
                     // The server may have stopped meanwhile.
-                    Ok(connection) => drop(accepted.send(Ok(connection)).await),
+                    Ok(connection) => drop(connection_sender.send(Ok(connection)).await),
                     Err(cause) => tracing::debug!(%from, cause, "a connection was refused"),
                 }
             });

@@ -1,4 +1,5 @@
-//! The server for both ports of a voter. It verifies the certificates of its clients.
+//! The gRPC server for a voter's client port and peer port. It verifies the certificates of its
+//! clients.
 
 mod caller;
 mod connection;

@@ -9,7 +9,8 @@ use tonic::service::Routes;
 use tonic::transport::Server;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// A lost client is detected after twice this time.
+/// The interval and the timeout of HTTP/2 pings, so a lost client is detected after twice this
+/// time.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 const STREAM_WINDOW: u32 = 2 << 20;
 const CONNECTION_WINDOW: u32 = 8 << 20;

@@ -16,7 +16,7 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 const NO_TIMEOUT: Duration = Duration::from_secs(1 << 30);
 
 #[tokio::test]
-async fn idle_handshakes_are_replaced() {
+async fn idle_handshakes_are_evicted_for_new_clients() {
     let keys = Keys::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
@@ -25,7 +25,7 @@ async fn idle_handshakes_are_replaced() {
     for _ in 0..MAX_HANDSHAKES + 100 {
         idle.push(connect(address, 1).await);
     }
-    // From another address, and from the address of the idle clients.
+    // A real client gets through from another address, and from the address of the idle clients.
     for host in [2, 1] {
         let connected = async {
             let stream = connect(address, host).await;

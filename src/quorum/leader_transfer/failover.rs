@@ -10,7 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Timeout of a connection attempt to the leader's address.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
-/// Number of attempts: a dying process may close its connections before its port.
+/// Number of connection attempts. One is not enough, since a dying process may close its
+/// connections before its listening port.
 const MAX_ATTEMPTS: usize = 6;
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
@@ -26,11 +27,13 @@ const ELECTION_DELAY: Duration = Duration::from_millis(25);
 pub struct Failover {
     pub peers: Peers,
     pub stop_token: CancellationToken,
-    /// The name of the host whose connection has ended. Its voter led when it opened the connection.
+    /// The name of the host whose connection has ended. The voter on that host was the leader when
+    /// the connection was opened.
     pub host: String,
 }
 
-/// Starts the [`Failover`] when it is dropped: together with the stream on which a leader sends its entries.
+/// Starts the [`Failover`] when it is dropped, which happens when the stream of entries from a
+/// leader ends.
 pub struct FailoverOnDrop(pub Option<Failover>);
 
 impl Drop for FailoverOnDrop {

@@ -1,8 +1,9 @@
 //! Transfers the leadership to another voter: on request, before the leader stops, when its disk is nearly
 //! full, and when its process has died. Writes then wait for milliseconds instead of an election timeout.
 //!
-//! A voter that has just heard from its leader votes for no other candidate. So once the successor has the
-//! whole log, the leader asks all voters to vote for it, and only then asks it to start an election.
+//! A voter that has just heard from its leader votes for no other candidate. So once the successor
+//! has the whole log, the leader asks all voters to promise their votes to the successor, and only
+//! then asks the successor to start an election.
 
 mod failover;
 mod full_disk;

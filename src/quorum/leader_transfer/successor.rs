@@ -1,8 +1,8 @@
 use crate::raft::{Member, Membership};
 use openraft::RaftMetrics;
 
-/// The next leader: of the voters for which `is_eligible` is true, the one with the longest log. If `requested` is
-/// set, only that voter.
+/// Chooses the next leader: of the voters for which `is_eligible` is true, the one with the longest
+/// log. If `requested` is set, only that voter is considered.
 pub fn successor(
     metrics: &RaftMetrics<u64, Member>,
     requested: Option<u64>,
@@ -64,7 +64,7 @@ mod tests {
     fn requested_successor_must_be_a_voter() {
         let metrics = metrics(&[(2, 7), (3, 9), (4, 8), (5, 9)]);
         assert_eq!(successor(&metrics, Some(2), |_| true), Some(2));
-        assert_eq!(successor(&metrics, Some(5), |_| true), None, "a learner");
-        assert_eq!(successor(&metrics, Some(1), |_| true), None, "itself");
+        assert_eq!(successor(&metrics, Some(5), |_| true), None, "a learner cannot lead");
+        assert_eq!(successor(&metrics, Some(1), |_| true), None, "the leader cannot succeed itself");
     }
 }

@@ -8,7 +8,7 @@ use thiserror::Error;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
-/// A voter that has answered within this time can lead next.
+/// Only a voter that has answered within this time can be the successor.
 const ALIVE_WITHIN: Duration = Duration::from_secs(1);
 /// Time for pending proposals to finish.
 const PROPOSALS_TIMEOUT: Duration = Duration::from_secs(1);
@@ -75,9 +75,10 @@ impl LeaderTransfer {
         }
     }
 
-    /// Asks the other voters to promise their votes to the successor, since a voter that has just heard from its leader
-    /// votes for no other candidate. Then sends the successor the same request, which makes it start the election. A
-    /// voter that does not answer in time may still vote for it.
+    /// Asks the other voters to promise their votes to the successor, since a voter that has just
+    /// heard from its leader votes for no other candidate. Then sends the same request to the
+    /// successor, which starts the election in response. A voter that does not answer in time may
+    /// still vote for the successor.
     async fn start_election(&self, successor: u64) {
         let metrics = self.peers.leadership.metrics();
         let vote = Vote::new(metrics.current_term + 1, successor);

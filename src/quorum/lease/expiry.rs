@@ -16,7 +16,7 @@ pub enum Renewal {
 
 /// Decides which leases have expired.
 ///
-/// It contains leases only while this voter leads. A new leader restarts the TTLs of all leases, so
+/// It tracks leases only while this voter leads. A new leader restarts the TTLs of all leases, so
 /// that no lease ends early because of a change of leaders.
 #[derive(Debug, Default)]
 pub struct LeaseExpiry {
@@ -56,8 +56,8 @@ impl LeaseExpiry {
         *self = Self::default();
     }
 
-    /// Whether the remaining times are valid in `term`. Those of an earlier term are not, since another
-    /// voter may have led in between.
+    /// Whether the remaining times are valid in `term`. Times from an earlier term are not, since
+    /// another voter may have led in between.
     pub fn is_valid_in(&self, term: u64) -> bool {
         self.term == Some(term)
     }
@@ -124,7 +124,8 @@ impl LeaseExpiry {
     }
 }
 
-/// Old leases can have a TTL that would overflow an [`Instant`], since their length was not limited.
+/// Adds `by` to `now` without overflowing the [`Instant`]. Earlier versions did not limit TTLs, so
+/// a stored lease can have any TTL.
 fn add_capped(now: Instant, by: Duration) -> Instant {
     const MAX: Duration = Duration::from_secs(9_000_000_000);
     now + by.min(MAX)
@@ -155,7 +156,8 @@ mod tests {
             self.expiry.take_expired(self.now)
         }
 
-        /// Returns the remaining seconds of a renewed lease.
+        /// Renews a lease and returns its TTL in seconds; `None` if the lease has expired or is
+        /// unknown.
         fn renew(&mut self, id: i64) -> Option<u64> {
             match self.expiry.renew(id, self.now) {
                 Renewal::Renewed(ttl) => Some(ttl.as_secs()),

@@ -22,10 +22,11 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(30);
 /// Largest number of leases that are revoked with one log entry.
 const MAX_REVOCATIONS_PER_ENTRY: usize = 256;
 
-/// For [`RenewRequest::peek`]: return the remaining time, but do not renew the lease.
+/// The value of [`RenewRequest::peek`] that returns the remaining time without renewing the lease.
 pub const PEEK: bool = true;
 
-/// A shared [`LeaseExpiry`], which the state machine updates, and a notification of changes.
+/// A shared [`LeaseExpiry`], which the state machine updates. `changed` wakes the task that revokes
+/// expired leases.
 #[derive(Clone, Default)]
 pub struct SharedLeaseExpiry {
     expiry: Arc<Mutex<LeaseExpiry>>,
@@ -98,7 +99,8 @@ impl Leases {
                     let call = client.renew(RenewRequest { envelope, lease, peek });
                     match tokio::time::timeout_at(deadline, call).await {
                         Ok(Ok(response)) => response.into_inner(),
-                        // Renewing twice is harmless.
+                        // Treat any error as `not_leader` and try again, since renewing twice is
+                        // harmless.
                         Ok(Err(_)) => RenewResponse { not_leader: true, ..Default::default() },
                         Err(_) => return Err(RenewError::TimedOut),
                     }
@@ -115,8 +117,9 @@ impl Leases {
         }
     }
 
-    /// Renews a lease, or only returns its remaining time ([`PEEK`]), if this voter leads. A majority must confirm
-    /// that after the request has arrived; otherwise a new leader could have revoked the lease already.
+    /// Renews a lease, or only returns its remaining time ([`PEEK`]), if this voter leads. A
+    /// majority must confirm the leadership after the request has arrived; otherwise a new leader
+    /// could have revoked the lease already.
     pub async fn renew_as_leader(&self, lease: i64, peek: bool) -> RenewResponse {
         let Some(index) = self.read_index.index_as_leader().await else {
             return RenewResponse { not_leader: true, ..Default::default() };
@@ -137,7 +140,8 @@ impl Leases {
         }
         let now = Instant::now().into_std();
         if !peek && expiry.renew(lease, now) == Renewal::Expired {
-            // Makes the asking voter try again: soon the lease is revoked, or a new leader has renewed it.
+            // `not_leader` makes the caller try again. By then the lease is revoked, or a new
+            // leader has restarted its TTL.
             return RenewResponse { not_leader: true, ..Default::default() };
         }
         // Zeros if there is no such lease.
@@ -172,9 +176,10 @@ impl Leases {
         metrics.state.is_leader().then_some(metrics.current_term)
     }
 
-    /// Restarts the TTLs of all leases if this voter has just started to lead in `term`; without a term this voter
-    /// does not lead. Returns whether `expiry` is valid in the term. The caller holds the lock, so leases that are
-    /// applied meanwhile are added afterwards.
+    /// Restarts the TTLs of all leases if this voter has just started to lead in `term`; `None`
+    /// means that this voter does not lead. Returns whether `expiry` is valid in the term. The
+    /// caller holds the lock of `expiry`, so a lease that the state machine grants meanwhile is
+    /// added afterwards.
     fn update_for_term(&self, expiry: &mut LeaseExpiry, term: Option<u64>) -> bool {
         let Some(term) = term else {
             expiry.clear();
@@ -204,8 +209,8 @@ impl Leases {
                 .map(|id| Kind::LeaseRevoke(LeaseRevokeRequest { id: *id }).into())
                 .collect();
             let proposer = self.proposer.clone();
-            // In the background, since other leases expire meanwhile. After an error `take_expired` returns the
-            // leases again.
+            // Propose in the background, since other leases may expire meanwhile. If the proposal
+            // fails, `take_expired` returns the leases again.
             tokio::spawn(async move {
                 match proposer.propose_as_leader(commands).await {
                     Ok(_) | Err(ProposeError::NoLeader | ProposeError::Stopped) => {}

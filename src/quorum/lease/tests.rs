@@ -13,7 +13,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Makes a voter the leader of a cluster with one member. Returns its leases, without the task that revokes them.
+/// Makes a voter the leader of a cluster with one member. Returns its [`Leases`], but does not
+/// start the task that revokes expired leases.
 async fn leases_of_new_leader(node: &RaftNode) -> Leases {
     let member = Member::from(&node.settings.voters[0]);
     node.peers.raft.initialize(BTreeMap::from([(node.peers.own_id, member)])).await.unwrap();
@@ -42,8 +43,8 @@ async fn new_leader_does_not_report_live_leases_as_expired() {
         assert_eq!((renewal.not_leader, renewal.granted), (false, 60));
         assert!(renewal.remaining_ms > 50_000, "{} ms", renewal.remaining_ms);
     }
-    let removed = leases.renew_as_leader(8, PEEK).await;
-    assert_eq!((removed.not_leader, removed.granted, removed.remaining_ms), (false, 0, 0));
+    let unknown_lease = leases.renew_as_leader(8, PEEK).await;
+    assert_eq!((unknown_lease.not_leader, unknown_lease.granted, unknown_lease.remaining_ms), (false, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]

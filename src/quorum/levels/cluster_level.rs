@@ -8,7 +8,8 @@ type Result<T, E = LevelError> = std::result::Result<T, E>;
 /// Stores, durably, the level that a version must support to read this voter's data.
 type StoreLevel = Box<dyn Fn(u32) -> std::result::Result<(), String> + Send + Sync>;
 
-/// The cluster's format level (see [`super`]), and the levels that each member supports. Clones share the same data.
+/// The cluster's level (version of the data format, see [`super`]), and the levels that each member
+/// supports. Clones share the same data.
 #[derive(Clone, Default)]
 pub struct ClusterLevel(Arc<Inner>);
 
@@ -17,7 +18,8 @@ struct Inner {
     /// The levels that this voter's version supports.
     own: LevelRange,
     store: OnceLock<StoreLevel>,
-    stored: AtomicU32,
+    /// The highest level that `store` has written to the disk.
+    stored_level: AtomicU32,
     /// The cluster's level according to the state; 0: the state is empty.
     cluster: AtomicU32,
     /// The levels that other members support, by member id. Missing for members that do not answer.
@@ -42,15 +44,16 @@ impl ClusterLevel {
         Self(Arc::new(Inner { own, ..Inner::default() }))
     }
 
-    /// From now on calls `store` before this voter writes data of a higher level.
+    /// Sets the function `store`, which is then called before this voter writes data of a higher
+    /// level.
     ///
     /// # Errors
     /// See [`Self::prepare_for`].
-    pub fn store_with(
+    pub fn set_store_function(
         &self,
         store: impl Fn(u32) -> std::result::Result<(), String> + Send + Sync + 'static,
     ) -> Result<()> {
-        // Fails only at a second call, which does not happen.
+        // `set` fails only if this function is called twice, which does not happen.
         let _ = self.0.store.set(Box::new(store));
         self.prepare_for(self.level())
     }
@@ -74,19 +77,20 @@ impl ClusterLevel {
     /// versions refuse the data.
     ///
     /// # Errors
-    /// This version does not support the level, so that the service must exit; or the level cannot be stored.
+    /// This version does not support the level, in which case the service must exit; or the level
+    /// cannot be stored.
     pub fn prepare_for(&self, level: u32) -> Result<()> {
         let known = self.0.own;
         if level > known.newest() {
             return Err(self.mark_outdated(LevelError::VersionTooOld { level, known }));
         }
-        if level <= self.0.stored.load(Ordering::Acquire) {
+        if level <= self.0.stored_level.load(Ordering::Acquire) {
             return Ok(());
         }
         if let Some(store) = self.0.store.get() {
             store(level).map_err(|cause| LevelError::NotRecorded { level, cause })?;
         }
-        self.0.stored.fetch_max(level, Ordering::AcqRel);
+        self.0.stored_level.fetch_max(level, Ordering::AcqRel);
         Ok(())
     }
 
@@ -133,8 +137,9 @@ impl ClusterLevel {
         self.others().get(&id).copied()
     }
 
-    /// The levels for the envelope of a message. Messages are encoded in the cluster's level even if the
-    /// receiver has announced a higher one, since it may have been downgraded since.
+    /// The levels for the envelope of a message. Messages are encoded in the cluster's level even
+    /// if the receiver has announced a higher one, since the receiver may have been downgraded
+    /// meanwhile.
     pub fn sender_levels(&self) -> SenderLevels {
         let level = self.level();
         SenderLevels { protocol: level, known: self.0.own, cluster: level }
@@ -147,7 +152,8 @@ impl ClusterLevel {
     /// This version or the sender's is too old for the cluster, or they have no level in common.
     pub fn check_sender(&self, sender: SenderLevels) -> Result<()> {
         const SENDER: &str = "the voter that sent this message";
-        // First, because an outdated voter must report that and nothing else.
+        // This check comes first, so that an outdated voter reports that it is outdated, and not
+        // one of the errors below.
         self.prepare_for(sender.cluster)?;
         self.check_member(SENDER, sender.known)?;
         let own = self.0.own;

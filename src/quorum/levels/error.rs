@@ -3,7 +3,8 @@ use thiserror::Error;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Why two voters, or a voter and a cluster, have incompatible format levels (see [`super`]).
+/// Why two voters, or a voter and a cluster, have incompatible levels (versions of the data format,
+/// see [`super`]).
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LevelError {
     #[error(

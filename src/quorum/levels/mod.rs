@@ -1,10 +1,11 @@
 //! Format levels: numbered versions of the messages between voters and of the stored data.
 //!
-//! During a rolling upgrade two versions of mesoform share one Raft log. So each encoding has a level, and
-//! voters use an encoding only when all members support its level. The *cluster's level* is part of the
-//! replicated state. The leader raises it with a command in the log once all members, including learners,
-//! have announced that they support a higher level. It never decreases: a version that does not support it is
-//! refused with an error that names the version to run.
+//! During a rolling upgrade two versions of mesoform share one Raft log. So each encoding has a
+//! level, and voters use an encoding only when all members support its level. The *cluster's level*
+//! is part of the replicated state. The leader raises it with a command in the log once all
+//! members, including learners, have announced that they support a higher level. The cluster's
+//! level never decreases: a version that does not support it is refused with an error that names
+//! the version to run.
 //!
 //! | level | change |
 //! |---|---|
@@ -28,8 +29,8 @@
 //! 5. When the level is complete, create its fixture with the ignored test in `tests/service/formats.rs`.
 //!    Never change the fixtures of earlier levels.
 //!
-//! To drop support for a level, increase [`OLDEST`]. A cluster below it must first run an intermediate
-//! version that raises its level.
+//! To drop support for a level, increase [`OLDEST`]. A cluster below that level must first run an
+//! intermediate version that raises the cluster's level.
 
 mod cluster_level;
 mod error;

@@ -1,8 +1,8 @@
 use super::{NEWEST, OLDEST};
 use std::fmt;
 
-/// The format levels that a version of mesoform supports. The default is the range of this version; tests use
-/// smaller ranges to simulate older versions.
+/// The levels (versions of the data format) that a version of mesoform supports. The default is the
+/// range of this version; tests use smaller ranges to simulate older versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LevelRange {
     oldest: u32,

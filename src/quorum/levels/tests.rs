@@ -20,7 +20,7 @@ fn highest_common_level_is_chosen() {
 }
 
 #[test]
-fn next_level_is_known_to_all_members() {
+fn next_level_is_supported_by_all_members() {
     let up_to = |newest| Some(LevelRange::up_to(newest));
     assert_eq!(next_level(1, [up_to(2), up_to(2), up_to(1)]), None);
     assert_eq!(next_level(1, [up_to(2), up_to(2), None]), None);
@@ -49,13 +49,14 @@ proptest! {
     }
 }
 
-/// The [`ClusterLevel`] of a voter that supports the levels `own`. It is stored in the returned data directory.
+/// The [`ClusterLevel`] of a voter that supports the levels (versions of the data format) `own`,
+/// and the data directory in which it stores the level.
 fn cluster_level(own: LevelRange) -> (ClusterLevel, tempfile::TempDir) {
     let dir = tempfile::tempdir().unwrap();
     let data_dir = Mutex::new(DataDir::open(dir.path(), "c").unwrap());
     let cluster_level = ClusterLevel::new(own);
     let store = move |level| data_dir.lock().unwrap().remember_format(level);
-    cluster_level.store_with(move |level| store(level).map_err(|e| e.to_string())).unwrap();
+    cluster_level.set_store_function(move |level| store(level).map_err(|e| e.to_string())).unwrap();
     (cluster_level, dir)
 }
 
@@ -121,7 +122,7 @@ fn missing_common_level_is_an_error() {
 }
 
 #[test]
-fn voter_may_return_with_an_older_version() {
+fn voter_may_be_downgraded_until_the_cluster_level_is_raised() {
     let (other, _other_dir) = cluster_level(LevelRange::up_to(2));
     other.record_levels(7, LevelRange::up_to(4));
     let (old, _old_dir) = cluster_level(LevelRange::up_to(1));

@@ -3,8 +3,8 @@ use tokio::time::{Instant, timeout_at};
 
 /// Makes proposals of clients wait while the log is too large.
 ///
-/// Entries of Raft itself (the first entry of a new leader, membership changes) never wait: the log may
-/// have to contain them before it can be purged.
+/// Entries of Raft itself (the first entry of a new leader, membership changes) never wait, since
+/// the log may not be purgeable until they are committed.
 #[derive(Debug, Clone)]
 pub struct LogBackpressure {
     /// The log's size in bytes.

@@ -11,9 +11,10 @@ use std::path::Path;
 impl LogStore {
     /// Checks that the log contains all entries after `applied`, the last one in the state.
     ///
-    /// Earlier entries may be missing if the power failed after a snapshot was installed and before the log
-    /// was purged; the purge is finished now. Later entries can be missing only if one of the files was
-    /// replaced or damaged (see [`LogStore::await_snapshot`]). This voter must not start then: it may have
+    /// Earlier entries may be missing if the power failed after a snapshot was installed and before
+    /// the log was purged; this function then finishes the purge. Later entries can be missing only
+    /// if the log's file or the state's file was replaced or damaged (see
+    /// [`LogStore::await_snapshot`]). In that case the voter must not start, since it may have
     /// acknowledged the missing entries.
     ///
     /// # Errors

@@ -25,7 +25,7 @@ use openraft::EntryPayload;
 pub struct Flushed {
     /// The last entry on disk.
     pub upto: Option<LogId>,
-    /// The error after which nothing is written any more.
+    /// The error that stopped the writer. Nothing is written after it.
     pub failed: Option<String>,
 }
 

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_follow_the_entries() {
+    fn total_and_purge_index_follow_pushes_truncations_and_purges() {
         let mut sizes = EntrySizes::default();
         for index in 5..10 {
             sizes.push(index, 10);

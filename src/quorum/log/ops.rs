@@ -19,7 +19,8 @@ pub enum LogOp {
         vote: Vote,
         done: ResultSender,
     },
-    /// The last committed entry. May be lost: it only speeds up the next startup.
+    /// Records the id of the last committed entry. This write may be lost, since it only speeds up
+    /// the next startup.
     Committed(LogId),
     /// Removes the entries from this index on.
     Truncate {

@@ -23,8 +23,9 @@ impl LogStore {
         }
     }
 
-    /// Must be called before an append, which may follow a snapshot that the state is still installing. If
-    /// the power failed before the installation was complete, the log would lack the entries in between.
+    /// Waits until the state has installed a pending snapshot, and finishes the purge. Must be
+    /// called before an append: if the power failed after the append but before the installation
+    /// was complete, the entries between the old state and the appended ones would be missing.
     /// openraft 0.9 waits too, but does not document it.
     pub(super) async fn await_snapshot(&self) -> Result<(), String> {
         let Some(id) = self.shared().pending_purge else { return Ok(()) };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// Time for Raft to make a snapshot or to purge the log before the next request.
+/// How long to wait for Raft to make a snapshot or to purge the log before it is asked again.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 type Metrics = RaftMetrics<u64, Member>;
@@ -32,7 +32,7 @@ impl LogSizeLimit {
         std::future::pending().await
     }
 
-    /// Purges entries, but only those that a snapshot contains. None: Raft has stopped.
+    /// Purges entries, but only those that a snapshot contains. Returns `None` if Raft has stopped.
     async fn purge(&self) -> Option<()> {
         let keep = self.keep_bytes.min(self.max_bytes);
         let Some(upto) = self.log.purge_index(keep) else { return Some(()) };
@@ -55,7 +55,7 @@ impl LogSizeLimit {
     }
 }
 
-/// Waits until `condition` holds, at most [`RETRY_AFTER`]. None: Raft has stopped.
+/// Waits until `condition` holds, at most for [`RETRY_AFTER`]. Returns `None` if Raft has stopped.
 async fn wait_for(
     metrics: &mut watch::Receiver<Metrics>,
     condition: impl FnMut(&Metrics) -> bool,

@@ -9,7 +9,8 @@ use openraft::{AnyError, ErrorSubject, ErrorVerb, OptionalSend, RaftLogReader, S
 use std::fmt::Debug;
 use std::ops::{Bound, RangeBounds};
 
-/// Approximate limit for the entries in one append. A follower must receive and flush them within a heartbeat.
+/// Approximate limit for the bytes of the entries in one append. A follower must receive and flush
+/// them within a heartbeat interval.
 const MESSAGE_BYTES: usize = 1024 * 1024;
 
 fn storage_error(verb: ErrorVerb) -> impl FnOnce(String) -> StorageError {

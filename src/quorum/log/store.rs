@@ -164,7 +164,7 @@ impl LogStore {
     }
 
     pub(super) fn shared(&self) -> MutexGuard<'_, Shared> {
-        // After a panic the log stays usable: everything here is a copy of what is on disk.
+        // A poisoned lock is ignored, since `Shared` only holds copies of what is on disk.
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

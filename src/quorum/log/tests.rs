@@ -111,7 +111,7 @@ async fn purged_entries_stay_until_the_state_has_them() {
 }
 
 #[tokio::test]
-async fn entries_after_a_snapshot_wait_for_it() {
+async fn append_after_a_snapshot_waits_until_it_is_installed() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
     let (state, state_failed) = attach_fake_state(&mut log);

@@ -11,8 +11,9 @@ pub struct AppliedWatermark {
 }
 
 impl AppliedWatermark {
-    /// Whether the state contains the entry. If Raft purges the entry, the state is also flushed up to it: Raft
-    /// first makes a snapshot, which flushes the state.
+    /// Whether the state contains the entry. For an entry that Raft purges, this also means that
+    /// the state is flushed up to the entry, since Raft first makes a snapshot, which flushes the
+    /// state.
     pub fn contains(&self, id: LogId) -> bool {
         self.progress.borrow().applied >= Some(id)
     }

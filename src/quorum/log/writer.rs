@@ -11,8 +11,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How often the id of the last committed entry is written. It only speeds up the next startup, and each
-/// write of it dirties one more page.
+/// How often the id of the last committed entry is written. The id only speeds up the next startup,
+/// and each write dirties one more page.
 const COMMITTED_HINT_INTERVAL: Duration = Duration::from_millis(500);
 
 type Log<'t> = Table<'t, u64, &'static [u8]>;
@@ -51,7 +51,8 @@ impl LogWriter {
             None => write(&self.database, &batch, &mut self.committed, &self.fsyncs),
         };
         self.error = result.as_ref().err().cloned();
-        // Before the callers receive the result, since they may then wait for `flushed`.
+        // Publish the progress before the callers receive the result, since they may then wait for
+        // `flushed`.
         self.publish_flushed(batch.iter().filter_map(LogOp::last_written).max());
         for op in batch {
             op.finish(result.clone());
@@ -75,7 +76,7 @@ impl LogWriter {
 #[derive(Default)]
 struct CommittedHint {
     committed: Option<LogId>,
-    written: Option<Instant>,
+    last_write_at: Option<Instant>,
 }
 
 impl CommittedHint {
@@ -83,12 +84,12 @@ impl CommittedHint {
         self.committed = batch.iter().rev().find_map(LogOp::committed).or(self.committed);
     }
 
-    /// Returns the entry if it is time to write it.
+    /// Returns the buffered id if it is time to write it.
     fn take_due(&mut self) -> Option<LogId> {
-        if self.written.is_some_and(|written| written.elapsed() < COMMITTED_HINT_INTERVAL) {
+        if self.last_write_at.is_some_and(|last_write_at| last_write_at.elapsed() < COMMITTED_HINT_INTERVAL) {
             return None;
         }
-        self.written = self.committed.map(|_| Instant::now());
+        self.last_write_at = self.committed.map(|_| Instant::now());
         self.committed.take()
     }
 }
@@ -99,7 +100,7 @@ fn write(
     committed: &mut CommittedHint,
     fsyncs: &Histogram,
 ) -> Result<(), String> {
-    // The last committed entry alone is not worth a flush: the next batch writes it.
+    // The id of the last committed entry alone is not worth a flush: a later batch writes it.
     if batch.iter().all(|op| op.committed().is_some()) {
         return Ok(());
     }

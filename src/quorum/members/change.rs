@@ -47,7 +47,8 @@ impl MembershipManager {
         }
         let change_lock = tokio::time::timeout(LEADER_TIMEOUT, self.change_lock.lock()).await;
         let _lock = change_lock.map_err(|_| Status::from(MemberError::TimedOut))?;
-        // Removed voters stay as learners, so that a repeated request to remove one of them still finds it.
+        // Removed voters stay as learners, so that a repeated request to remove such a voter still
+        // finds the member.
         self.finish_interrupted(RemovedVoters::BecomeLearners).await?;
         tracing::info!(?change, "changing the members");
         match change {
@@ -96,10 +97,10 @@ impl MembershipManager {
 
     /// Waits until a removed voter knows of its removal. Otherwise it would start elections.
     async fn await_replication(&self, id: u64) {
-        let changed = self.peers.leadership.metrics().membership_config.log_id().map(|id| id.index);
+        let removal_index = self.peers.leadership.metrics().membership_config.log_id().map(|id| id.index);
         let deadline = Instant::now() + REPLICATION_TIMEOUT;
         while self.alive_members().contains(&id)
-            && self.matching_index(id) < changed
+            && self.matching_index(id) < removal_index
             && Instant::now() < deadline
         {
             tokio::time::sleep(CHECK_INTERVAL).await;

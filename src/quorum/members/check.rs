@@ -12,8 +12,8 @@ fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// The voters after the promotion of the learner `id`. `in_sync` tells whether it has caught up with the leader; `alive` are the
-/// members that have answered recently.
+/// The voters after the promotion of the learner `id`. `in_sync` tells whether the learner has
+/// caught up with the leader; `alive` are the members that have answered recently.
 ///
 /// # Errors
 /// Like in etcd: the member is not a learner, it lags behind, or too few voters would be alive.
@@ -49,8 +49,8 @@ pub enum Removal {
 /// Checks that the member `id` may be removed.
 ///
 /// # Errors
-/// Like in etcd with `--strict-reconfig-check`: it is no member, it is the last voter, or too few of the
-/// remaining voters are alive.
+/// Like in etcd with `--strict-reconfig-check`: `id` is not a member or is the last voter, or too
+/// few of the remaining voters are alive.
 pub fn check_removal(
     membership: &Membership,
     id: u64,

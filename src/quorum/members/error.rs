@@ -22,7 +22,7 @@ pub enum MemberError {
     NoLeader,
     #[error("etcdserver: request timed out")]
     TimedOut,
-    /// Not in etcd, where the cluster chooses a member's id.
+    /// etcd has no such error, since there the cluster chooses a member's id.
     #[error(
         "etcdserver: a voter of mesoform chooses its member id itself and joins as a learner when it \
          starts; add its host to the inventory and run `mesoform up`"

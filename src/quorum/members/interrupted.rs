@@ -6,9 +6,10 @@ use tonic::Status;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A change of voters needs two log entries. Between them each decision needs a majority of both the old and
-/// the new voters. If the leader fails in between, the new leader must finish the change, since some of the
-/// old voters may no longer exist.
+/// A change of voters needs two log entries. Between them the cluster is in a joint configuration,
+/// where each decision needs a majority of both the old and the new voters. If the leader fails in
+/// between, the new leader must finish the change, since some of the old voters may no longer
+/// exist.
 impl MembershipManager {
     /// Finishes interrupted changes while this voter leads. Never returns.
     pub async fn finish_interrupted_changes(self) {

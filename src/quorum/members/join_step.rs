@@ -1,23 +1,24 @@
 use crate::raft::{Member, Membership};
 use std::collections::BTreeSet;
 
-/// The next change that makes a voter a member with its current address.
+/// The next membership change for a joining node, whose goal is to be a voting member with its
+/// current address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum JoinStep {
     UpToDate,
     /// An interrupted membership change must be finished first. Contains its target set of voters.
     Finish(BTreeSet<u64>),
-    /// The voter is not a member yet. As a learner it receives the log.
+    /// The node is not a member yet. It is added as a learner, which receives the log.
     AddLearner,
     UpdateAddress,
-    /// The voter replaces a member with the same name, which has lost its data. Contains the new set of
-    /// voters.
+    /// The node replaces a member with the same name, which has lost its data. Contains the new set
+    /// of voters.
     Replace(BTreeSet<u64>),
-    /// The voter stays a learner until an operator promotes it.
+    /// The node stays a learner until an operator promotes it.
     AwaitPromotion,
 }
 
-/// Decides the next change for the voter `id`.
+/// Decides the next change for the joining node `id`.
 pub fn next_join_step(membership: &Membership, id: u64, member: &Member) -> JoinStep {
     let configs = membership.membership().get_joint_config();
     let voters = configs.last().cloned().unwrap_or_default();
@@ -39,7 +40,8 @@ pub fn next_join_step(membership: &Membership, id: u64, member: &Member) -> Join
     }
 }
 
-/// `voters` with `id`, and without other members of the same name, since a host has one voter.
+/// Returns `voters` with `id` added and all other members named `name` removed, since a host has
+/// only one voter.
 pub(super) fn with_replacement(
     membership: &Membership,
     voters: &BTreeSet<u64>,

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Raises the cluster's format level (see [`crate::levels`]) while this voter leads.
+/// Raises the cluster's level (version of the data format, see [`crate::levels`]) while this voter
+/// leads.
 #[derive(Clone)]
 pub struct LevelRaiser {
     pub members: MembershipManager,
@@ -35,8 +36,9 @@ impl LevelRaiser {
         }
     }
 
-    /// The highest level that all members support, if above the cluster's. Uses the latest membership even before it is
-    /// committed, so that a learner that is being added counts too.
+    /// The highest level that all members support, if it is above the cluster's level. Uses the
+    /// latest membership even before it is committed, so that a learner that is being added counts
+    /// too.
     fn next_level(&self) -> Option<u32> {
         let peers = &self.members.peers;
         let cluster_level = peers.directory.cluster_level();

@@ -35,14 +35,14 @@ pub struct MembershipManager {
 }
 
 impl MembershipManager {
-    /// Applies the next membership change for a voter that wants to join. The voter repeats the request until it is a
-    /// member.
+    /// Applies the next membership change for a node that wants to join. The node repeats the
+    /// request until it is a voting member.
     ///
     /// The request is trusted, since its sender has a voter's certificate and could send Raft messages too.
     ///
     /// # Errors
-    /// The slot is invalid, the voter's version does not support the cluster's format level, or it has data of
-    /// another cluster.
+    /// The node's slot (number in the inventory) is invalid, its version does not support the
+    /// cluster's level (version of the data format), or it has data of another cluster.
     pub async fn join(&self, request: JoinRequest) -> Result<JoinOutcome, Status> {
         let own_cluster_id = self.peers.directory.cluster_id();
         if request.cluster_id != 0 && own_cluster_id != 0 && request.cluster_id != own_cluster_id {
@@ -84,7 +84,8 @@ impl MembershipManager {
         }
     }
 
-    /// Forwards the request to the leader: the joining voter may not know the leader, so it asks any member.
+    /// Forwards the request to the leader: the joining node may not know the leader, so it asks any
+    /// member.
     async fn forward_join(
         &self,
         leader: &Member,
@@ -102,7 +103,8 @@ impl MembershipManager {
         match step {
             JoinStep::UpToDate | JoinStep::AwaitPromotion => Ok(()),
             JoinStep::AddLearner => {
-                // The voter repeats its request until it has received the log.
+                // There is no need to wait: the node repeats its request until it has received the
+                // log.
                 let wait_for_log = false;
                 let added = self.peers.raft.add_learner(id, member, wait_for_log);
                 change_result(tokio::time::timeout(CHANGE_TIMEOUT, added).await)

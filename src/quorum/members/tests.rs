@@ -34,7 +34,8 @@ fn new_voter_stays_learner_until_promoted() {
     let nodes = [(11, member(1, "a")), (12, member(2, "b"))];
     let with_learner = membership(&[BTreeSet::from([11])], &nodes);
     assert_eq!(next_join_step(&with_learner, 12, &member(2, "b")), JoinStep::AwaitPromotion);
-    // The slot of another voter does not make it a replacement: the names differ.
+    // A learner that takes the slot (number in the inventory) of a voter does not replace that
+    // voter, since their names differ.
     let renumbered = Member { slot: 1, ..member(2, "b") };
     assert_eq!(next_join_step(&with_learner, 12, &renumbered), JoinStep::UpdateAddress);
 }
@@ -59,7 +60,7 @@ fn named_members(names: &[&str], voters: u64) -> Membership {
     membership(&[set(1..=voters)], &nodes)
 }
 
-/// For [`check_promotion`]: the learner has nearly the whole log.
+/// The `in_sync` argument of [`check_promotion`]: the learner has nearly the whole log.
 const IN_SYNC: bool = true;
 
 #[test]
@@ -70,13 +71,13 @@ fn learner_in_sync_is_promoted() {
     assert_eq!(check_promotion(&one, 2, IN_SYNC, &set([1])), Err(MemberError::LearnerNotReady));
     assert_eq!(check_promotion(&one, 1, IN_SYNC, &set([1, 2])), Err(MemberError::NotLearner));
     assert_eq!(check_promotion(&one, 9, IN_SYNC, &set([1, 2])), Err(MemberError::NotFound));
-    // It replaces the dead member with the same name.
+    // The learner replaces the dead member with the same name.
     let three = named_members(&["a", "b", "c", "c"], 3);
     assert_eq!(check_promotion(&three, 4, IN_SYNC, &set([1, 2, 4])), Ok(set([1, 2, 4])));
 }
 
 #[test]
-fn needed_member_cannot_be_removed() {
+fn removal_is_refused_if_no_live_majority_would_remain() {
     let three = named_members(&["a", "b", "c"], 3);
     assert_eq!(check_removal(&three, 3, &set([1, 2, 3])), Ok(Removal::OfVoter));
     assert_eq!(check_removal(&three, 3, &set([1, 2])), Ok(Removal::OfVoter));

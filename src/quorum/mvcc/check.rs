@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 
 /// etcd's default for `--max-txn-ops`.
 const MAX_TXN_OPS: usize = 128;
-/// Largest depth of nested transactions. prost cannot decode messages with more than 100 levels, and each
-/// nested transaction adds two: the operation and the transaction in it.
+/// Largest depth of nested transactions. prost cannot decode messages that are nested more than 100
+/// deep, and each nested transaction adds two messages: the operation and the transaction in it.
 const MAX_DEPTH: usize = 32;
 
 /// Why a request is invalid in any state. Checked before the request is proposed.
@@ -103,7 +103,7 @@ fn check_operations(
     })
 }
 
-/// For [`ChangedKeys::put`]: another operation may put the same key.
+/// The `may_repeat` argument of [`ChangedKeys::put`]: another operation may put the same key.
 const MAY_REPEAT: bool = true;
 
 /// The keys that the operations of a branch change.
@@ -127,7 +127,8 @@ fn check_changed_keys(ops: &[RequestOp]) -> Result<ChangedKeys, InvalidRequest> 
     let mut changed = ChangedKeys::default();
     for op in ops {
         if let Some(Request::RequestDeleteRange(delete)) = &op.request {
-            // Like etcd, ignores deletions of all keys from `key` on. Clients may rely on that.
+            // Like etcd, this check ignores deletions of all keys from `key` on. Clients may rely
+            // on that.
             if delete.range_end.as_ref() != [0] {
                 changed.deletes.push(Interval::new(&delete.key, &delete.range_end));
             }

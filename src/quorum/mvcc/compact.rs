@@ -9,8 +9,8 @@ use mesoform_etcd::pb::{
 use prost::Message;
 use redb::ReadableTable;
 
-/// Removes the events that are needed only to read older revisions: versions of a key that a later event up to the
-/// revision has replaced, and deletions below the revision.
+/// Removes the events that are needed only to read revisions before `request.revision`: versions of
+/// a key that a later event up to that revision has replaced, and deletions before that revision.
 ///
 /// Reads only the revisions since the last compaction. So the cost depends on their number, not on the size
 /// of the store.
@@ -37,7 +37,8 @@ pub(super) fn compact(
 }
 
 impl Writer<'_> {
-    /// Adds `by` to the revision, revokes all leases, and compacts everything before. Returns the revision.
+    /// Adds `by` to the revision, revokes all leases, and compacts all earlier revisions. Returns
+    /// the new revision.
     ///
     /// The leases must end, since a service that became the leader with a lease from before the restore must
     /// not remain the leader.

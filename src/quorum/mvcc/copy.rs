@@ -9,8 +9,9 @@ use redb::{
 
 /// Bytes that are copied in one transaction, which limits the amount of unflushed data.
 const CHUNK_BYTES: usize = 4 * 1024 * 1024;
-/// redb splits a full page into halves, so rows that are inserted in order leave all pages half empty.
-/// Therefore the first pass copies 5 of 9 rows, and the second pass fills the pages with the others.
+/// redb splits a full page into halves, so rows that are inserted in order leave all pages half
+/// empty. Therefore the first pass copies 5 of every 9 rows, and the second pass fills the pages
+/// with the other 4.
 const FILL_PERIOD: usize = 9;
 const FIRST_PASS_ROWS: usize = 5;
 

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 /// The revision is compacted or in the future, or the storage failed.
 pub fn hash_history(tables: &impl Tables, revision: i64) -> Result<u32> {
     range::check_revision(tables, revision)?;
-    // Like in etcd 3.4: the events at the revision of a compaction are not complete.
+    // Like etcd 3.4, refuse the revision of the last compaction, since its events are not complete.
     if revision > 0 && revision <= tables.compacted() {
         return Err(Refusal::Compacted.into());
     }

@@ -28,7 +28,7 @@ pub fn events_since(
         last = revision;
         let size = event.value().len();
         let event = Event::decode(event.value())?;
-        // Skipped events take time too, so they count a little.
+        // Reading a skipped event takes time too, so it counts with a sixteenth of its size.
         bytes_read += if event.kv.as_ref().is_some_and(|kv| wanted(&kv.key)) {
             events.push((revision, event));
             size

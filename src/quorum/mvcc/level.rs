@@ -3,7 +3,8 @@ use super::{Result, Writer, meta};
 use crate::commands::command::RaiseLevel;
 use crate::levels::FIRST;
 
-/// The key of the cluster's format level (see [`crate::levels`]) in the table `meta`.
+/// The key of the cluster's level (version of the data format, see [`crate::levels`]) in the table
+/// `meta`.
 const LEVEL: &str = "level";
 
 /// The cluster's level according to this state.

@@ -62,7 +62,7 @@ pub enum MvccError {
     /// Fatal: the stored data are damaged.
     #[error("the stored state is damaged: {0}")]
     Damaged(String),
-    /// Fatal: this version does not support the state's format level.
+    /// Fatal: this version does not support the state's level (version of the data format).
     #[error(transparent)]
     Level(#[from] LevelError),
 }

@@ -29,28 +29,29 @@ fn check_lease(tables: &WriteTables<'_>, request: &PutRequest) -> Result<()> {
 }
 
 pub(super) fn put(writer: &mut Writer<'_>, request: &PutRequest) -> Result<PutResponse> {
-    // If both are missing, etcd reports the lease here, but the key in a transaction.
+    // If both the lease and the key are missing, etcd reports the lease for a single put, but the
+    // key for a put in a transaction.
     check_lease(&writer.tables, request)?;
     check_key(&writer.tables, request)?;
     let previous = get(&writer.tables, &request.key)?;
     let kv = next_version(request, previous.as_ref(), writer.next_revision());
     move_lease(&mut writer.tables, &kv, previous.as_ref().map_or(0, |kv| kv.lease))?;
     writer.tables.current.insert(kv.key.as_ref(), kv.encode_to_vec().as_slice())?;
-    let returned = previous.clone().filter(|_| request.prev_kv);
+    let returned_prev_kv = previous.clone().filter(|_| request.prev_kv);
     let event = Event { r#type: EventType::Put as i32, kv: Some(kv), prev_kv: None };
     writer.record(event, previous)?;
-    Ok(PutResponse { header: writer.header(), prev_kv: returned })
+    Ok(PutResponse { header: writer.header(), prev_kv: returned_prev_kv })
 }
 
 fn next_version(request: &PutRequest, previous: Option<&KeyValue>, revision: i64) -> KeyValue {
-    let kept = |ignore: bool| previous.filter(|_| ignore);
+    let previous_if = |ignore: bool| previous.filter(|_| ignore);
     KeyValue {
         key: request.key.clone(),
         create_revision: previous.map_or(revision, |kv| kv.create_revision),
         mod_revision: revision,
         version: previous.map_or(0, |kv| kv.version) + 1,
-        value: kept(request.ignore_value).map_or(&request.value, |kv| &kv.value).clone(),
-        lease: kept(request.ignore_lease).map_or(request.lease, |kv| kv.lease),
+        value: previous_if(request.ignore_value).map_or(&request.value, |kv| &kv.value).clone(),
+        lease: previous_if(request.ignore_lease).map_or(request.lease, |kv| kv.lease),
     }
 }
 

@@ -10,7 +10,7 @@ use redb::ReadableTable;
 use std::cmp::Ordering;
 use std::ops::Bound;
 
-/// For [`read`]: all keys.
+/// The `limit` argument of [`read`] that reads all keys.
 const NO_LIMIT: usize = 0;
 
 /// The result of a read at one revision.
@@ -64,8 +64,9 @@ pub(super) fn read_interval(tables: &impl Tables, interval: &Interval) -> Result
     Ok(read(tables, interval, tables.revision(), NO_LIMIT, count_only)?.kvs)
 }
 
-/// The number of keys to read for a request: one more than its limit, which shows whether there are more. If the keys
-/// must be filtered or sorted, or there is no limit: [`NO_LIMIT`].
+/// The number of keys to read for a request: one more than its limit, which shows whether there are
+/// more. Returns [`NO_LIMIT`] if the keys must be filtered or sorted, or if the request has no
+/// limit.
 fn fetch_limit(request: &RangeRequest) -> usize {
     let filtered = request.min_mod_revision != 0
         || request.max_mod_revision != 0

@@ -47,7 +47,7 @@ pub trait Access {
     ) -> Result<Self::Table<K, V>>;
 }
 
-/// Access to a consistent view, without later changes.
+/// Read access to a consistent view, which does not see later changes.
 pub struct Reading;
 
 impl Access for Reading {

@@ -7,8 +7,8 @@ use mesoform_etcd::pb::{
     RangeRequest, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
 };
 
-/// The first format level (see [`crate::levels`]) at which a transaction that writes handles a negative
-/// revision like etcd.
+/// The first level (version of the data format, see [`crate::levels`]) at which a transaction that
+/// writes handles a negative revision like etcd.
 const NEGATIVE_REVISION_LEVEL: u32 = 3;
 
 /// Applies a transaction. Checks all operations first, so that it applies all or none of them.
@@ -91,8 +91,8 @@ fn check(writer: &Writer<'_>, branch: &ChosenBranch<'_>) -> Result<()> {
     })?;
     check_ranges(branch, &|revision| {
         let tables = &writer.tables;
-        // Voters of older versions do not check this. So the rule depends on the level in the state, which
-        // changes at the same log entry for all voters.
+        // Older versions do not check negative revisions. So the check depends on the level in the
+        // state, which changes at the same log entry for all voters.
         if revision < 0 && level(tables)? < NEGATIVE_REVISION_LEVEL {
             return Ok(());
         }

@@ -6,7 +6,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-/// Maximum number of queued appends. Raft sends the next one after the response or time-out of the last one.
+/// Maximum number of queued appends. A few are enough, since Raft sends the next append only after
+/// the previous one was answered or has timed out.
 const QUEUE_CAPACITY: usize = 4;
 
 /// One gRPC stream that carries all appends to a voter. This saves the headers of a call per append. If
@@ -66,7 +67,7 @@ async fn receive(mut responses: Streaming<AppendResponse>, pending: &PendingAppe
     }
 }
 
-/// The appends that wait for a response, by number.
+/// The appends that wait for a response, by their sequence number (`AppendRequest::call`).
 #[derive(Clone, Default)]
 struct PendingAppends(Arc<Mutex<Inner>>);
 

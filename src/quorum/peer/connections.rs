@@ -20,7 +20,8 @@ const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
 /// Far above the size of any message (see `MESSAGE_BYTES` in `log::storage`).
 pub const MAX_MESSAGE_BYTES: usize = 32 * 1024 * 1024;
-/// The response to a forwarded transaction contains all the keys that it reads, without a limit.
+/// Larger than [`MAX_MESSAGE_BYTES`], since the response to a forwarded transaction contains all
+/// the keys that the transaction reads.
 const MAX_RESPONSE_BYTES: usize = 512 * 1024 * 1024;
 
 #[cfg(not(test))]
@@ -142,15 +143,15 @@ impl Connections {
         let channel = endpoint.connect_with_connector_lazy(tower::service_fn(move |uri: Uri| {
             let (tls, failures, address) = (tls.clone(), failures.clone(), address.clone());
             async move {
-                let opened = tokio::time::timeout(CONNECT_TIMEOUT, open(&tls, &uri)).await;
-                let opened =
-                    opened.unwrap_or_else(|_| Err(NotConnected::new("the host does not answer")));
-                if opened.is_ok() {
+                let connect_result = tokio::time::timeout(CONNECT_TIMEOUT, open(&tls, &uri)).await;
+                let connect_result =
+                    connect_result.unwrap_or_else(|_| Err(NotConnected::new("the host does not answer")));
+                if connect_result.is_ok() {
                     forget_failure(&failures, &address);
                 } else {
                     record_failure(&failures, &address);
                 }
-                opened.map(TokioIo::new)
+                connect_result.map(TokioIo::new)
             }
         }));
         #[cfg(test)]

@@ -25,9 +25,9 @@ impl MemberDirectory {
 
     /// The addresses (`host:port`) at which a member may be, the likeliest first.
     ///
-    /// The address in the settings is usually newer than the one in the log: if all addresses have changed,
-    /// there is no leader that could update the log. But it is older if another voter has moved and the
-    /// local settings were not updated yet.
+    /// The address in the settings is usually newer than the one in the log: if all addresses have
+    /// changed, there is no leader that could update the log. But the settings are outdated if the
+    /// member has moved and this voter's settings were not updated yet.
     pub fn addresses(&self, member: &Member) -> Vec<String> {
         let voter = self.voters.iter().find(|voter| voter.name == member.name);
         let mut addresses: Vec<String> =

@@ -31,8 +31,8 @@ impl InflightAppend {
         Self { vote: rpc.vote, previous: rpc.prev_log_id, last: last_of(rpc), address, response }
     }
 
-    /// Whether `rpc` starts with the same entry. It may have more or fewer entries, but a leader never
-    /// changes an entry.
+    /// Whether `rpc` starts with the same entry as this append. `rpc` may have more or fewer
+    /// entries, but those that both have are equal, since a leader never changes an entry.
     pub fn starts_like(&self, rpc: &AppendEntriesRequest<Config>) -> bool {
         self.vote == rpc.vote && self.previous == rpc.prev_log_id
     }

@@ -3,8 +3,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The time of each member's last response to an append of this voter. A leader sends each of them several
-/// appends a second.
+/// The time of each member's last response to an append of this voter. A leader sends each member
+/// several appends a second.
 #[derive(Debug, Clone, Default)]
 pub struct LastResponses(Arc<Mutex<HashMap<u64, Instant>>>);
 

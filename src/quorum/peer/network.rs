@@ -27,9 +27,10 @@ pub struct Network {
     pub last_responses: LastResponses,
     pub alarms: Alarms,
     pub log: LogStore,
-    /// Receives the vote of each response that is higher than this leader's vote, since a later term has begun.
-    /// openraft gets an error instead (see [`crate::raft::follow_higher_votes`]). If the channel is full, the vote is
-    /// dropped; the next response reports it again.
+    /// Receives the vote from each response whose vote is higher than this leader's, which means
+    /// that a later term has begun. openraft gets an error instead of the response (see
+    /// [`crate::raft::follow_higher_votes`]). If the channel is full, the vote is dropped; the next
+    /// response reports it again.
     pub higher_votes: mpsc::Sender<Vote>,
 }
 
@@ -61,12 +62,13 @@ impl RaftNetwork<Config> for Connection {
         rpc: AppendEntriesRequest<Config>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
-        // The append tells the voter what is committed. That may not be on this leader's own disk yet (see
-        // `log::early_ack`).
+        // The append tells the voter which entries are committed. These entries may not be on this
+        // leader's own disk yet (see `log::early_ack`).
         self.log.wait_until_flushed(rpc.leader_commit).await.map_err(unreachable_error)?;
         if !rpc.entries.is_empty() {
-            // A new leader does not know yet whether the voter has disk space for the entries. It asks with an empty
-            // append. If the voter refuses that, for example because its log differs, it would refuse `rpc` too.
+            // A new leader does not know yet whether the voter has disk space for the entries, so
+            // it asks with an empty append. If the voter refuses the empty append, for example
+            // because its log differs, it would refuse `rpc` too.
             let mut may_send = self.alarms.may_send_to(self.target);
             if may_send.is_none() {
                 if let Some(answer) = self.query_disk_space(&rpc).await? {

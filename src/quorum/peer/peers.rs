@@ -16,8 +16,8 @@ pub enum IfNotLeader {
     Refuse,
 }
 
-/// Everything that a voter needs to send messages to the other voters: its Raft, the current leader, and their
-/// addresses.
+/// Everything that a voter needs to send messages to the other voters: its Raft instance, the
+/// current leader, and the other voters' addresses.
 #[derive(Clone)]
 pub struct Peers {
     pub own_id: u64,

@@ -66,8 +66,8 @@ impl Connection {
         rpc_error(status)
     }
 
-    /// Reports a higher vote to [`crate::raft::follow_higher_votes`]. openraft gets the returned error
-    /// instead.
+    /// Reports a higher vote to [`crate::raft::follow_higher_votes`]. Returns the error that
+    /// openraft gets instead of the response.
     pub(super) fn report_higher_vote(&self, vote: Vote) -> Unreachable {
         let _ = self.higher_votes.try_send(vote);
         Unreachable::new(&AnyError::error(format!("the voter has a higher vote: {vote}")))
@@ -149,8 +149,8 @@ impl Connection {
         }
     }
 
-    /// Asks the voter for its free disk space, by an append without entries. Returns `Some` if the
-    /// answer already decides the append of `rpc`.
+    /// Asks the voter for its free disk space with an append without entries. Returns `Some` if the
+    /// voter refuses this append; the response then also answers `rpc`.
     pub(super) async fn query_disk_space(
         &mut self,
         rpc: &AppendEntriesRequest<Config>,
@@ -170,8 +170,8 @@ impl Connection {
     /// Sends an append without entries to a voter whose disk is nearly full, so that it still hears
     /// from its leader.
     ///
-    /// After `pause` an error ends the append, since openraft does not purge its log while one is in
-    /// progress.
+    /// Returns an error after `pause`, which ends the append: openraft does not purge its log while
+    /// an append is in progress.
     pub(super) async fn append_empty_then_fail(
         &mut self,
         mut rpc: AppendEntriesRequest<Config>,
@@ -220,7 +220,8 @@ impl Connection {
     }
 }
 
-/// openraft waits before it retries after `Unreachable`, but not after other errors.
+/// Converts a gRPC error for openraft, which waits before it retries after `Unreachable`, but not
+/// after other errors.
 pub(super) fn rpc_error(status: &Status) -> RaftRpcError {
     match status.code() {
         Code::Unavailable

@@ -133,9 +133,9 @@ async fn write(
     mut data: Box<SnapshotData>,
     chunk: SnapshotChunk,
 ) -> Result<Box<SnapshotData>, Status> {
-    let written = blocking(move || data.receive(&chunk.data).map(|()| data)).await;
-    let written = written.map_err(|e| Status::internal(e.to_string()))?;
-    written.map_err(|e| disk_full(&e))
+    let write_result = blocking(move || data.receive(&chunk.data).map(|()| data)).await;
+    let write_result = write_result.map_err(|e| Status::internal(e.to_string()))?;
+    write_result.map_err(|e| disk_full(&e))
 }
 
 fn disk_full(error: &dyn std::fmt::Display) -> Status {

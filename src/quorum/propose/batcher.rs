@@ -34,7 +34,7 @@ pub async fn run(
 ) {
     let in_flight = Arc::new(Semaphore::new(MAX_BATCHES_IN_FLIGHT));
     let mut next_proposal = None;
-    // Acquire the permit first, so that all commands that arrive before it are in one batch.
+    // Acquire the permit first, so that all commands that arrive during the wait go into one batch.
     while let Ok(permit) = in_flight.clone().acquire_owned().await {
         let previous_was_full = next_proposal.is_some();
         let Some(first) = (match next_proposal.take() {

@@ -17,9 +17,9 @@ use thiserror::Error;
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Maximum number of queued commands. More are refused.
+/// Maximum number of queued proposals. Further ones are refused.
 const QUEUE_CAPACITY: usize = 8192;
-/// Largest total size of commands without a response, in KiB.
+/// Largest total size of the commands that wait for a response, in KiB.
 const QUEUE_KIB: usize = 32 * 1024;
 
 /// Why a command has no result.
@@ -65,7 +65,8 @@ pub struct Proposer {
 }
 
 impl Proposer {
-    /// Starts the task that proposes commands. It ends with the last clone of this value.
+    /// Starts the task that proposes commands. The task ends when the last clone of this value is
+    /// dropped.
     pub fn start(peers: Peers, state: Arc<State>, backpressure: LogBackpressure) -> Self {
         let (queue, waiting) = mpsc::channel(QUEUE_CAPACITY);
         let sender = ProposalSender { peers, state, backpressure };

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::sync::OwnedRwLockReadGuard;
 use tokio::time::{Instant, timeout};
 
-/// The same as etcd's.
+/// Timeout for a proposal, the same as in etcd.
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A proposal fails if its leader has not led for this time.
@@ -24,7 +24,7 @@ const LOG_SPACE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Delays a transfer of the leadership until it is dropped.
+/// While a permit exists, a transfer of the leadership waits.
 pub type ProposalPermit = OwnedRwLockReadGuard<()>;
 
 /// Proposes batches at the leader.
@@ -98,9 +98,9 @@ impl ProposalSender {
     /// Proposes commands at this voter, which must lead.
     pub async fn propose(&self, batch: &Batch, _permit: ProposalPermit) -> ProposeResult {
         let proposal = Proposal(encode_batch(batch, self.peers.directory.cluster_level().level()));
-        let written =
+        let write_result =
             self.while_leader(Leader::ThisVoter, self.peers.raft.client_write(proposal)).await?;
-        match written {
+        match write_result {
             Ok(done) => Ok(CommittedBatch {
                 replies: done.data.replies,
                 term: done.log_id.leader_id.term,
@@ -132,7 +132,8 @@ impl ProposalSender {
             Err(status) if status.code() == tonic::Code::FailedPrecondition => {
                 Err(ProposeError::NoLeader)
             }
-            // The message shows that the leader sent this status: a lost connection has the same code.
+            // Compare the message and not the code, since a lost connection can have the same code
+            // as this refusal by the leader.
             Err(status) if status.message() == TOO_MANY_REQUESTS => Err(ProposeError::TooMany),
             Err(_) => Err(ProposeError::LeaderLost),
         }
@@ -152,9 +153,9 @@ impl ProposalSender {
         }
     }
 
-    /// Waits until this voter has applied the write, so that a serializable read of the same client sees it.
-    /// The wait ends after a while, or when this voter is paused because its disk is nearly full, since the write is
-    /// committed anyway.
+    /// Waits until this voter has applied the write, so that a serializable read of the same client
+    /// sees it. Gives up after [`LEADER_TIMEOUT`], or when this voter is paused because its disk is
+    /// nearly full. That is not an error, since the write is committed anyway.
     async fn catch_up(&self, index: u64) {
         let mut progress = self.state.progress();
         let applied =

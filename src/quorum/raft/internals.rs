@@ -8,8 +8,9 @@ use openraft::storage::RaftLogStorage;
 use std::fmt::Display;
 use tokio::sync::mpsc::Receiver;
 
-/// Helps the voter in `vote` to become the next leader. If that is this voter (`own_id`), it starts
-/// an election; otherwise it promises not to vote for others in that term.
+/// Helps the candidate in `vote` to become the next leader. If the candidate is this voter
+/// (`own_id`), starts an election; otherwise this voter promises not to vote for other candidates
+/// in that term.
 ///
 /// # Errors
 /// Raft has stopped.
@@ -39,9 +40,9 @@ fn error_text(error: impl Display) -> String {
 /// Makes the voter `own_id` stop leading when another voter has answered with a higher vote. Never
 /// returns.
 ///
-/// openraft 0.9 would do this itself if the response contained the vote. But it then first ends the
-/// replication to that voter, and Raft stops with `replication channel closed` if a snapshot for that voter
-/// is ready at the same time. So `peer::network` sends the votes here instead.
+/// openraft 0.9 would step down by itself if the response contained the vote. But it first ends the
+/// replication to that voter, and Raft stops with `replication channel closed` if a snapshot for
+/// that voter is ready at the same time. So `peer::network` sends the votes to this task instead.
 pub async fn follow_higher_votes(mut higher_votes: Receiver<Vote>, raft: Raft, own_id: u64) {
     while let Some(vote) = higher_votes.recv().await {
         if let Err(cause) = support_candidate(&raft, own_id, vote).await {
@@ -52,8 +53,8 @@ pub async fn follow_higher_votes(mut higher_votes: Receiver<Vote>, raft: Raft, o
     std::future::pending().await
 }
 
-/// Marks the stored vote as uncommitted, before Raft starts. The term and the voter stay, so this voter
-/// cannot vote twice in a term.
+/// Marks the stored vote as uncommitted, before Raft starts. The vote keeps its term and its
+/// candidate, so this voter cannot vote twice in a term.
 ///
 /// With a committed vote for itself, openraft would keep leading in the old term, and answer reads before it
 /// knows which entries of that term are committed. With a committed vote for another voter, openraft refuses
@@ -72,9 +73,9 @@ pub async fn uncommit_vote(log: &mut impl RaftLogStorage<Config>) -> Result<(), 
 
 /// openraft's shortest and longest election timeout, in milliseconds.
 ///
-/// A voter that has heard from its leader refuses to vote for the longest timeout, and then waits a random
-/// time between the two before it starts an election. So an election starts after 1 to 1.5 times the
-/// timeout in the settings (etcd: 1 to 2 times).
+/// A voter that has heard from its leader refuses to vote for as long as the longest timeout. It
+/// then waits a random time between the two timeouts before it starts an election. So an election
+/// starts after 1 to 1.5 times the timeout in the settings (etcd: 1 to 2 times).
 pub fn election_timeouts(settings: &QuorumSettings) -> (u64, u64) {
     let timeout = settings.election_timeout_ms;
     let shortest = (timeout / 4).max(settings.heartbeat_ms + 1);

@@ -11,7 +11,7 @@ pub struct ApplyNotifier {
 }
 
 impl ApplyListener for ApplyNotifier {
-    fn changed(&self, changes: Vec<Change>) {
+    fn changes_applied(&self, changes: Vec<Change>) {
         let mut revisions = Vec::new();
         for change in changes {
             match change {
@@ -24,7 +24,7 @@ impl ApplyListener for ApplyNotifier {
         self.event_buffer.publish(revisions);
     }
 
-    fn replaced(&self, revision: i64) {
+    fn snapshot_installed(&self, revision: i64) {
         // The leases need no reset: only a leader tracks them, and it reads them when its term starts.
         self.event_buffer.reset(revision);
     }

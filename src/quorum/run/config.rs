@@ -68,8 +68,8 @@ pub fn raft_config(settings: &QuorumSettings, tuning: &Tuning) -> Result<Config>
     })
 }
 
-/// The shortest TTL of a lease, computed like in etcd: a lease must not expire before an election starts. After
-/// the election its TTL restarts.
+/// The shortest TTL of a lease, computed like in etcd: a lease must not expire before an election
+/// starts. After the election the new leader restarts the TTL.
 pub fn min_ttl(settings: &QuorumSettings) -> Duration {
     let ticks = settings.election_timeout_ms / settings.heartbeat_ms.max(1);
     let shortest = ticks * 3 / 2 * settings.heartbeat_ms;

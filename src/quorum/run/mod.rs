@@ -77,8 +77,8 @@ pub async fn serve(
         }
         error = cluster_level.wait_until_outdated() => Err(error.into()),
         cause = stopped => Err(stop_reason(&cluster_level, cause)),
-        Some(ended) = servers.join_next() => flatten(ended),
-        Some(ended) = tasks.join_next() => flatten(ended),
+        Some(join_result) = servers.join_next() => flatten(join_result),
+        Some(join_result) = tasks.join_next() => flatten(join_result),
     };
     status.stopping();
     stop_token.cancel();
@@ -124,6 +124,6 @@ async fn transfer_leadership(leader_transfer: &LeaderTransfer) {
     }
 }
 
-fn flatten(ended: std::result::Result<Result<()>, JoinError>) -> Result<()> {
-    ended.unwrap_or_else(|e| Err(QuorumError::Raft { cause: format!("a task failed: {e}") }))
+fn flatten(join_result: std::result::Result<Result<()>, JoinError>) -> Result<()> {
+    join_result.unwrap_or_else(|e| Err(QuorumError::Raft { cause: format!("a task failed: {e}") }))
 }

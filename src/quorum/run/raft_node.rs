@@ -53,8 +53,9 @@ impl RaftNode {
         let (state, event_buffer) =
             open_state(&data_dir, &tuning, lease_expiry.clone(), cluster_level.clone())?;
         let mut log = open_log(&data_dir, &tuning, &state).await?;
-        // Before Raft starts: once a voter may have voted, it must not start again with an empty database.
-        data_dir.remember_databases()?;
+        // This must be stored before Raft starts: once a voter may have voted, it must not start
+        // again with an empty database.
+        data_dir.mark_databases_created()?;
         // Otherwise a restarted leader would keep leading without an election.
         uncommit_vote(&mut log).await.map_err(raft_error)?;
         let directory =
@@ -72,10 +73,10 @@ impl RaftNode {
         };
         let folder = data_dir.path().to_owned();
         let data_dir = Arc::new(Mutex::new(data_dir));
-        // A new format level is stored in the data directory before data of that level are written, which Raft may do
-        // as soon as it starts.
+        // A new level (version of the data format) must be stored in the data directory before data
+        // of that level are written, which Raft may do as soon as it starts.
         let shared_data_dir = data_dir.clone();
-        cluster_level.store_with(move |level| {
+        cluster_level.set_store_function(move |level| {
             let mut data_dir = shared_data_dir.lock().unwrap_or_else(PoisonError::into_inner);
             data_dir.remember_format(level).map_err(|e| e.to_string())
         })?;

@@ -23,7 +23,8 @@ pub struct Services {
     read_index: ReadIndex,
     leases: Leases,
     pub members: MembershipManager,
-    /// Raises the cluster's level (see [`crate::levels`]) after an upgrade.
+    /// Raises the cluster's level (version of the data format, see [`crate::levels`]) after an
+    /// upgrade.
     pub level_raiser: LevelRaiser,
     pub leader_transfer: LeaderTransfer,
 }

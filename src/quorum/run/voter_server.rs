@@ -136,7 +136,7 @@ impl VoterServer {
         let join = bootstrap::join_or_create_cluster(self.discovery, self.peers.raft, self.status);
         tasks.spawn(async move {
             join.await?;
-            // The voter stops when one of its tasks ends.
+            // Never finish, since the voter stops when one of its tasks ends.
             std::future::pending().await
         });
     }

@@ -14,7 +14,8 @@ pub enum SimulatedBug {
     IgnoredFlushes,
     /// Voters answer linearizable reads from their own state.
     StaleReads,
-    /// Leaders raise the cluster's level (see [`crate::levels`]) although not all members support it.
+    /// Leaders raise the cluster's level (version of the data format, see [`crate::levels`])
+    /// although not all members support the new level.
     UnconfirmedLevel,
 }
 

@@ -25,12 +25,12 @@ pub struct Simulation {
     /// Free bytes on the voters' disks, by folder. Disks that are not listed have plenty.
     free_bytes: Mutex<BTreeMap<PathBuf, u64>>,
     /// Renames that a power cut can still undo.
-    renamed: Mutex<Vec<Renamed>>,
+    renamed: Mutex<Vec<PendingRename>>,
     /// Number of renames, and how many of them a power cut undid.
     rename_counts: Mutex<(u32, u32)>,
 }
 
-struct Renamed {
+struct PendingRename {
     from: PathBuf,
     to: PathBuf,
     /// The file that the rename has overwritten.
@@ -103,13 +103,13 @@ impl Simulation {
         let content = files.remove(from).ok_or(io::ErrorKind::NotFound)?;
         let overwritten = files.insert(to.to_owned(), content);
         let (from, to) = (from.to_owned(), to.to_owned());
-        self.renamed.lock().unwrap().push(Renamed { from, to, overwritten });
+        self.renamed.lock().unwrap().push(PendingRename { from, to, overwritten });
         self.rename_counts.lock().unwrap().0 += 1;
         Ok(())
     }
 
     /// Number of renames so far, and how many of them a power cut undid.
-    pub fn renamed_and_undone(&self) -> (u32, u32) {
+    pub fn total_and_undone_renames(&self) -> (u32, u32) {
         *self.rename_counts.lock().unwrap()
     }
 
@@ -153,16 +153,16 @@ impl Simulation {
         std::fs::remove_dir_all(folder).unwrap();
     }
 
-    /// A power cut: loses some of the unflushed writes and renames below `folder`.
+    /// Simulates a power cut: loses some of the unflushed writes and renames below `folder`.
     pub fn lose_unflushed(&self, folder: &Path) {
         let mut files = self.files.lock().unwrap();
-        let undone = self
+        let pending_renames = self
             .renamed
             .lock()
             .unwrap()
             .extract_if(.., |renamed| renamed.to.starts_with(folder))
             .collect::<Vec<_>>();
-        for Renamed { from, to, overwritten } in undone.into_iter().rev() {
+        for PendingRename { from, to, overwritten } in pending_renames.into_iter().rev() {
             if self.percent(50) {
                 self.rename_counts.lock().unwrap().1 += 1;
                 files.remove(&to).map(|content| files.insert(from, content));

@@ -13,7 +13,7 @@ pub struct FileContent {
     view: Vec<u8>,
     /// Writes since the last flush.
     pending: Vec<Write>,
-    /// Counts how often the file was opened. Only the last [`OpenFile`] can use it.
+    /// Incremented by each open and each power cut. An [`OpenFile`] of an older generation fails.
     generation: u64,
 }
 
@@ -41,7 +41,7 @@ impl Write {
 }
 
 impl FileContent {
-    /// A power cut: applies a random subset of the unflushed writes.
+    /// Simulates a power cut: keeps only a random subset of the unflushed writes.
     pub fn lose_unflushed(&mut self, rng: &mut SeededRng) {
         let kept_percent = match rng.between(0, 4) {
             0 | 1 => 0,

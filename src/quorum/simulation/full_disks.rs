@@ -24,8 +24,8 @@ fn leader(scenario: &Scenario) -> Option<usize> {
     (0..scenario.grpc_channels.len()).find(|index| scenario.leads(*index))
 }
 
-/// Fills each voter's disk in turn, including the leader's. The other voters go on, and the full
-/// one catches up by itself once it has space.
+/// Fills each voter's disk in turn, including the leader's. The other voters continue, and the
+/// voter with the full disk catches up by itself once it has space.
 #[test]
 fn majority_continues_without_a_full_disk() {
     // Free MiB: slightly less than the reserve of 16 MiB, and none at all.

@@ -32,7 +32,8 @@ fn log_size_stays_within_its_limit() {
     .unwrap();
 }
 
-/// The states are locked, so that the logs cannot be purged. Each write waits for some seconds, and is then refused.
+/// The test holds the write locks of the states, so that the logs cannot be purged. Each write
+/// waits for some seconds, and is then refused.
 #[test]
 fn writes_are_refused_while_the_log_cannot_be_purged() {
     run_with_seed(2, async |mut scenario: Scenario| {
@@ -68,8 +69,9 @@ fn writes_are_refused_while_the_log_cannot_be_purged() {
     .unwrap();
 }
 
-/// A leader writes nothing for clients while its log has more than twice the size at which it is purged. But each
-/// client may have one write in progress when the log reaches that size.
+/// The largest size that a log can reach. A leader accepts no writes of clients while its log has
+/// more than twice the size at which it is purged. But each client may have one write in progress
+/// when the log reaches that size.
 fn max_log_size() -> u64 {
     let in_flight = u64::try_from(WRITERS * (VALUE_BYTES + ENTRY_OVERHEAD)).unwrap();
     2 * tuning().bytes_to_snapshot + in_flight

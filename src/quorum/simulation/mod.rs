@@ -1,7 +1,8 @@
 //! Runs a whole cluster in one thread with a simulated clock, network and disks: thousands of short runs in
 //! minutes, each with its own seed.
 //!
-//! The voters run the real code (see [`crate::run`]), including Raft and redb. Simulated are:
+//! The voters run the real code (see [`crate::run`]), including Raft and redb. These parts are
+//! simulated:
 //!
 //! - the time, with tokio's paused clock;
 //! - the network ([`network::Network`]), which can lose, delay, duplicate and reorder messages;
@@ -38,7 +39,8 @@ pub fn is_running() -> bool {
     Simulation::current().is_some()
 }
 
-/// In a simulation makes Raft's election timeout depend only on the settings, so that it is repeatable.
+/// In a simulation, makes Raft's election timeout depend only on the settings, so that runs are
+/// repeatable.
 pub fn without_random_timeouts(config: openraft::Config) -> openraft::Config {
     if !is_running() {
         return config;

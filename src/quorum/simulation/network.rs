@@ -122,8 +122,8 @@ impl Dialler {
         let (parts, body) = request.into_parts();
         let body = body.collect().await?.to_bytes();
         let twice = self.transmit(self.from, port.voter).await?;
-        // Raft tolerates messages that arrive twice. A forwarded command would be applied twice, but TCP never delivers
-        // it twice.
+        // Raft tolerates messages that arrive twice. Forwarded commands are not duplicated: they
+        // would be applied twice, and a real TCP connection never delivers a message twice.
         if twice && !parts.uri.path().ends_with("/Forward") {
             let (dialler, again) = (self.clone(), message(&parts, &body));
             let port = port.clone();
@@ -150,7 +150,7 @@ impl Dialler {
     }
 }
 
-/// The error that a real channel returns.
+/// The error that a real channel returns if the connection is refused.
 fn connection_refused() -> Status {
     let mut status = Status::unavailable("connection refused");
     status.set_source(Arc::new(NotConnected::new("connection refused")));

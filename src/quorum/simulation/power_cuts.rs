@@ -32,8 +32,8 @@ fn first_read_after_a_power_cut_is_current() {
     .unwrap();
 }
 
-/// Cuts a voter's power in one of the flushes in which it installs a snapshot, purges its log and
-/// continues. It must start again, whichever flush it is.
+/// Cuts a voter's power in one of the flushes while it installs a snapshot, purges its log and
+/// appends further entries. The voter must start again, whichever flush was interrupted.
 #[test]
 fn power_cut_in_any_flush_of_a_snapshot_is_safe() {
     let run_with_cut_after = |flushes| {
@@ -73,7 +73,7 @@ fn power_cut_in_any_flush_of_a_member_change_is_safe() {
             retry(&scenario.grpc_channels[0], &put(1)).await;
             scenario.await_voters().await?;
             scenario.cut_power_after(index, flushes);
-            scenario.wipe_at_once(0).await;
+            scenario.wipe_and_restart(0).await;
             sleep(Duration::from_secs(5)).await;
             let was_cut = !scenario.is_up(index);
             scenario.repair_and_start_all().await?;
@@ -88,8 +88,9 @@ fn power_cut_in_any_flush_of_a_member_change_is_safe() {
     assert!(cuts >= 10, "{cuts} voters lost their power");
 }
 
-/// Cuts a voter's power in one of the flushes during and after a defragmentation. It must start
-/// again, whichever flush it is and whether or not the new file has replaced the old one.
+/// Cuts a voter's power in one of the flushes during and after a defragmentation. The voter must
+/// start again, whichever flush was interrupted, and whether or not the new file has replaced the
+/// old one.
 #[test]
 fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
     let run_with_cut_after = |seed, flushes| {
@@ -106,13 +107,14 @@ fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
             let was_cut = !scenario.is_up(0);
             scenario.repair_and_start_all().await?;
             expect_read(&scenario.grpc_channels[0], 79).await?;
-            Ok((was_cut, scenario.simulation.renamed_and_undone()))
+            Ok((was_cut, scenario.simulation.total_and_undone_renames()))
         })
         .map_err(|failure| format!("seed {seed}, cut in flush {flushes}: {failure}"))
     };
-    // The numbers of renames, and of renames that the power cut has undone. The power cut comes before the
-    // new file is renamed, after that, or in between, where it undoes the rename. The last case needs a flush
-    // of another file at that moment, which not every seed has.
+    // Each pair is the number of renames, and the number of renames that the power cut has undone.
+    // The power cut comes before the new file is renamed (0, 0), after the rename is durable (1,
+    // 0), or in between, where it undoes the rename (1, 1). The last case needs a flush of another
+    // file at that moment, which not every seed has.
     let all = BTreeSet::from([(0, 0), (1, 0), (1, 1)]);
     let mut seen = BTreeSet::new();
     for seed in 13..33 {

@@ -3,7 +3,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use tokio_util::sync::CancellationToken;
 
-/// For [`PowerSwitch::fail_after`]: no flush makes the power fail.
+/// The argument of [`PowerSwitch::fail_after`] with which the power never fails.
 pub const NEVER: i64 = -1;
 
 /// The power switch of a voter; each start gets a new one. When it is off, the voter's disks and connections fail.
@@ -39,7 +39,8 @@ impl PowerSwitch {
         self.0.token.cancelled().await;
     }
 
-    /// Makes the power fail during a flush, after this number of successful ones, or [`NEVER`].
+    /// Makes the power fail during a flush, after this number of successful flushes. [`NEVER`]
+    /// disables the failure.
     pub fn fail_after(&self, flushes: i64) {
         self.0.flushes_left.store(flushes, Ordering::SeqCst);
     }

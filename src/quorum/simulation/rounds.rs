@@ -1,4 +1,5 @@
-//! Writes the number of a round to one key, and reads it again.
+//! Helpers for tests that run in rounds: each round writes its number to the same key, and a read
+//! checks the number.
 
 use mesoform_checks::{Change, ClientRequest, ClientResponse, GrpcChannel, Keys, send_request};
 use std::time::Duration;
@@ -9,7 +10,8 @@ pub fn is_long() -> bool {
     std::env::var_os("MESOFORM_LONG").is_some_and(|long| long != "0")
 }
 
-/// The step of a loop over similar cases: it tries one of `every` cases, or all if [`is_long`].
+/// The step size for a loop over similar cases, so that the loop tries one in `every` cases, or all
+/// cases if [`is_long`].
 pub fn sample_step(every: usize) -> usize {
     if is_long() { 1 } else { every }
 }
@@ -31,7 +33,7 @@ pub async fn expect_read(grpc_channel: &GrpcChannel, round: usize) -> Result<(),
     Err(format!("{value:?} was read after {round} was written"))
 }
 
-/// Repeats a request until it succeeds. It may be applied twice.
+/// Repeats a request until it succeeds. The request may be applied twice.
 pub async fn retry(grpc_channel: &GrpcChannel, request: &ClientRequest) -> ClientResponse {
     loop {
         if let Ok(answer) = send_request(grpc_channel, request).await {

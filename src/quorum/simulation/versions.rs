@@ -1,5 +1,5 @@
-//! Voters are upgraded and downgraded, and lose their power, while the cluster's level is raised (see
-//! [`crate::levels`]).
+//! Tests in which voters are upgraded and downgraded, and lose their power, while the cluster's
+//! level (version of the data format, see [`crate::levels`]) is raised.
 
 use super::rounds::{expect_read, put, retry, sample_step};
 use super::scenario::{Scenario, run_with_seed};
@@ -33,7 +33,7 @@ fn power_cut_in_any_flush_of_a_level_raise_is_safe() {
                 scenario.start_voter(last).await;
                 scenario.cut_power_after(index, flushes);
                 sleep(LEVEL_RAISE_TIME).await;
-                // These are encoded in the new level.
+                // These two writes are encoded in the new level.
                 retry(&scenario.grpc_channels[(index + 1) % 3], &put(2)).await;
                 retry(&scenario.grpc_channels[(index + 1) % 3], &put(3)).await;
                 let was_cut = !scenario.is_up(index);
@@ -85,7 +85,8 @@ fn downgrade_after_the_level_raise_is_refused() {
     assert!(refused.contains(&true) && refused.contains(&false), "{refused:?}");
 }
 
-/// Upgrades all voters except one, which it returns. The cluster stays at the old level.
+/// Upgrades all voters except one, and returns the index of that one. The cluster stays at the old
+/// level.
 async fn upgrade_all_but_one(scenario: &mut Scenario) -> Result<usize, String> {
     let count = scenario.grpc_channels.len();
     (0..count).for_each(|index| scenario.set_version(index, previous_version()));

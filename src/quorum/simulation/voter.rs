@@ -52,7 +52,7 @@ impl SimulatedVoter {
     /// that version can pause while its disk is nearly full.
     ///
     /// # Errors
-    /// The version does not support the format level of the data.
+    /// The version does not support the level (version of the data format) of the data.
     pub async fn start(
         simulation: &Arc<Simulation>,
         home: &Path,
@@ -153,7 +153,7 @@ impl SimulatedVoter {
     }
 
     /// Whether this voter is one of exactly `count` voting members.
-    pub fn is_one_of(&self, count: usize) -> bool {
+    pub fn is_voter_in_cluster_of(&self, count: usize) -> bool {
         let metrics = self.raft.metrics().borrow().clone();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
         voters.contains(&metrics.id) && voters.len() == count

@@ -25,7 +25,8 @@ mod record {
 
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct Header {
-        /// The state's format level (see [`crate::levels`]), which a version must support to read the records.
+        /// The state's level (version of the data format, see [`crate::levels`]), which a version
+        /// of mesoform must support to read the records.
         #[prost(uint32, tag = "1")]
         pub format: u32,
         #[prost(int64, tag = "2")]
@@ -104,7 +105,7 @@ struct Chunks<F> {
 }
 
 impl<F: FnMut(Bytes) -> bool> Chunks<F> {
-    /// Adds a record. Returns false if `send` did.
+    /// Adds a record. Returns false if `send` has returned false.
     fn push(&mut self, kind: Kind) -> bool {
         /// The longest encoding of the record's length.
         const MAX_PREFIX: usize = 10;
@@ -121,8 +122,8 @@ impl<F: FnMut(Bytes) -> bool> Chunks<F> {
     }
 }
 
-/// Decodes records from the file's current position into empty tables, for a version with the format levels
-/// `supported`.
+/// Decodes records from the file's current position into empty tables. `supported` are the levels
+/// that this version can read.
 ///
 /// # Errors
 /// The records are damaged or have a higher level, or the storage failed.

@@ -15,7 +15,8 @@ impl State {
         let last = *last;
         let raised_level = decoded.raised_level();
         if let Some(level) = raised_level {
-            // Before any change, so that versions that do not support the new format level refuse the data.
+            // Store the new level (version of the data format) before any change, so that versions
+            // that do not support it refuse the data.
             self.cluster_level.prepare_for(level)?;
         }
         let flush = self.must_flush();
@@ -31,8 +32,9 @@ impl State {
         if let Some(level) = raised_level {
             self.raise_level(level);
         }
-        // Before the client gets its response, so that watches are never behind what a client has seen.
-        self.listener.changed(result.changes);
+        // Notify before the client gets its response, so that watches are never behind what a
+        // client has seen.
+        self.listener.changes_applied(result.changes);
         self.set_progress(Progress { applied: Some(last), revision: result.revision });
         Ok(result.replies)
     }

@@ -10,8 +10,8 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Pause after a defragmentation, which may have failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
-/// While the disk is nearly full, measures the unused part of the state's file. Defragments the file if only
-/// that allows writes again. Never returns.
+/// While the disk is nearly full, measures the unused part of the state's file. Defragments the
+/// file if there is too little space for writes although much of the file is unused. Never returns.
 pub async fn defragment_when_full(
     alarms: Alarms,
     state: Arc<State>,
@@ -25,9 +25,10 @@ pub async fn defragment_when_full(
         if !alarms.is_disk_low() {
             continue;
         }
-        let measured = state.clone();
-        // Stores the result, which `would_defragmentation_help` uses. Other tasks report disk errors.
-        let _ = blocking(move || measured.measure_in_use()).await;
+        let state_to_measure = state.clone();
+        // This updates the measurement that `would_defragmentation_help` uses. An error is ignored
+        // here, since other tasks report disk errors.
+        let _ = blocking(move || state_to_measure.measure_in_use()).await;
         let helps = alarms.would_defragmentation_help() && !state.is_being_defragmented();
         if helps && Instant::now() >= not_before {
             defragment_state(&alarms, &state, &stop_token).await;

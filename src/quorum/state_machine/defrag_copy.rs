@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 type Result<T, E = DefragmentError> = std::result::Result<T, E>;
 
-/// A copy of the state in a new file, which replaces the state's file in the end. If it is dropped earlier,
-/// the file is removed.
+/// A copy of the state in a new file, which replaces the state's file in the end. If this value is
+/// dropped before that, the new file is removed.
 pub struct DefragCopy {
     state: Arc<State>,
     path: PathBuf,
@@ -29,8 +29,8 @@ impl DefragCopy {
         Ok(Self { state, path, database: Some(database) })
     }
 
-    /// Returns a view of the state, and starts to record what is applied after it. The caller must hold
-    /// `write_lock`.
+    /// Returns a view of the state, and starts to record the entries that are applied from now on.
+    /// The caller must hold `write_lock`.
     pub fn start_recording(&self) -> Result<ReadTables> {
         let view = self.state.read()?;
         self.state.start_recording();
@@ -56,7 +56,8 @@ impl DefragCopy {
         Ok(self)
     }
 
-    /// Applies the entries that were applied to the state meanwhile. Returns false if there were none.
+    /// Applies to the copy the entries that were applied to the state meanwhile. Returns the copy,
+    /// and whether there were any such entries.
     pub fn catch_up(self) -> Result<(Self, bool)> {
         let batches = self.state.take_recorded()?;
         if !batches.is_empty() {
@@ -78,11 +79,12 @@ impl DefragCopy {
             copy.database = Some(database);
             return Err(error.into());
         }
-        // The copy has the file's name now, so all later writes must go to it, even after an error.
+        // The copy now has the name of the state's file, so all later writes must go to the copy,
+        // even after an error.
         let old = copy.state.replace_database(Arc::new(database));
         if let Err(error) = files::sync_folder(&copy.state.path) {
-            // After a power cut the rename may be undone, which would lose all later writes. So refuse
-            // them.
+            // After a power cut the rename may be undone, which would lose all later writes. So
+            // mark the state as failed, which refuses these writes.
             copy.state.failure_token().cancel();
             return Err(error.into());
         }
@@ -93,8 +95,8 @@ impl DefragCopy {
     fn copy_meta(&self) -> Result<()> {
         let original = self.state.read()?;
         let transaction = self.begin_write()?;
-        let copied = mvcc::WriteTables::open(&transaction)?.revision();
-        if copied != original.revision() {
+        let copy_revision = mvcc::WriteTables::open(&transaction)?.revision();
+        if copy_revision != original.revision() {
             return Err(DefragmentError::Different);
         }
         mvcc::copy_meta(&original, &transaction)?;

@@ -5,13 +5,13 @@ use std::sync::{MutexGuard, PoisonError};
 /// Memory limit for the recorded entries. A defragmentation fails if more is written while it copies.
 const MAX_BYTES: usize = 64 * 1024 * 1024;
 
-/// The log entries that were applied since a defragmentation has started its copy. Applied to the copy, they
-/// have the same result, since that depends only on the state and the entry.
+/// The log entries that were applied since a defragmentation has started its copy. Applying them to
+/// the copy gives the same results, since a result depends only on the state and the entry.
 #[derive(Default)]
 pub struct DefragReplay {
     batches: Vec<DecodedEntries>,
     bytes: usize,
-    lost: Option<LossReason>,
+    loss_reason: Option<LossReason>,
 }
 
 /// Why the entries are not complete.
@@ -24,7 +24,7 @@ enum LossReason {
 
 impl DefragReplay {
     fn check(&self) -> Result<(), DefragmentError> {
-        match self.lost {
+        match self.loss_reason {
             None => Ok(()),
             Some(LossReason::TooManyWrites) => Err(DefragmentError::TooManyWrites),
             Some(LossReason::Replaced) => Err(DefragmentError::Replaced),
@@ -49,19 +49,19 @@ impl State {
     /// Records applied entries if a defragmentation needs them.
     pub(super) fn record_for_defragmentation(&self, decoded: DecodedEntries) {
         let mut replay = self.replay_buffer();
-        let Some(replay) = replay.as_mut().filter(|replay| replay.lost.is_none()) else { return };
+        let Some(replay) = replay.as_mut().filter(|replay| replay.loss_reason.is_none()) else { return };
         replay.bytes += decoded.memory_size();
         replay.batches.push(decoded);
         if replay.bytes > MAX_BYTES {
             *replay =
-                DefragReplay { lost: Some(LossReason::TooManyWrites), ..DefragReplay::default() };
+                DefragReplay { loss_reason: Some(LossReason::TooManyWrites), ..DefragReplay::default() };
         }
     }
 
     /// Must be called when a snapshot has replaced the state.
     pub(super) fn mark_replaced(&self) {
         if let Some(replay) = self.replay_buffer().as_mut() {
-            *replay = DefragReplay { lost: Some(LossReason::Replaced), ..DefragReplay::default() };
+            *replay = DefragReplay { loss_reason: Some(LossReason::Replaced), ..DefragReplay::default() };
         }
     }
 
@@ -80,7 +80,8 @@ impl State {
     pub(super) fn take_recorded(&self) -> Result<Vec<DecodedEntries>, DefragmentError> {
         let mut replay = self.replay_buffer();
         let Some(replay) = replay.as_mut() else { return Ok(Vec::new()) };
-        // Under the same lock, so that no error between the check and the next lines is lost.
+        // Check and take under the same lock, so that entries cannot be discarded unnoticed in
+        // between.
         replay.check()?;
         replay.bytes = 0;
         Ok(std::mem::take(&mut replay.batches))

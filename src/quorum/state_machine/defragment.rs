@@ -19,9 +19,11 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
-/// Attempts to apply all recorded entries before writes have to wait.
+/// Maximum number of rounds in which recorded entries are applied to the copy while writes
+/// continue.
 const CATCH_UP_ROUNDS: usize = 8;
-/// Number of checks whether readers still use the old file. Its space is freed when the last of them ends.
+/// How often to check whether readers still use the old file. Its space is freed when the last
+/// reader ends.
 const READER_CHECKS: usize = 200;
 const READER_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 

@@ -28,7 +28,8 @@ pub enum EntryContent {
 }
 
 impl DecodedEntries {
-    /// Decodes entries for a version that supports the format levels `known`.
+    /// Decodes entries for a version that supports the levels (versions of the data format)
+    /// `known`.
     ///
     /// # Errors
     /// An entry is damaged, or has a higher level. This voter must then stop.
@@ -106,7 +107,8 @@ fn decode(entry: Entry, known: LevelRange) -> mvcc::Result<EntryContent> {
     })
 }
 
-/// Whether the time to apply the command is limited: it names each key that it reads or changes, and these are few.
+/// Whether the time to apply the command is limited, which is the case if the command names each
+/// key that it reads or changes, and these keys are few.
 fn takes_bounded_time(command: &Command) -> bool {
     match &command.kind {
         Some(Kind::Put(_) | Kind::LeaseGrant(_)) | None => true,
@@ -114,7 +116,7 @@ fn takes_bounded_time(command: &Command) -> bool {
         Some(Kind::Txn(request)) => txn_takes_bounded_time(request),
         // The number of keys is unknown.
         Some(Kind::Compact(_) | Kind::LeaseRevoke(_)) => false,
-        // This also writes to `voter.json`, which can take long.
+        // Raising the level also writes `voter.json`, which can take long.
         Some(Kind::RaiseLevel(_)) => false,
     }
 }

@@ -21,9 +21,9 @@ pub use usage::Size;
 /// Receives applied changes, after readers can see them and before the client gets its response. Must not
 /// block.
 pub trait ApplyListener: Send + Sync + 'static {
-    fn changed(&self, changes: Vec<crate::mvcc::Change>);
+    fn changes_applied(&self, changes: Vec<crate::mvcc::Change>);
     /// A snapshot has replaced the whole state, which is now at `revision`.
-    fn replaced(&self, revision: i64);
+    fn snapshot_installed(&self, revision: i64);
 }
 
 #[cfg(test)]

@@ -7,9 +7,10 @@ use std::sync::{MutexGuard, PoisonError};
 
 /// A transaction with applied entries that stays open until the next read.
 ///
-/// A commit takes as long as several puts, and the next change of a page after it copies the page again. So
-/// entries are applied in one transaction until a reader, or another kind of write, needs the commit. After
-/// a crash the log replays them, like all other entries that were not flushed.
+/// A commit takes as long as several puts, and after a commit redb must copy each page again before
+/// changing it. So entries are applied in one transaction until a reader, or another kind of write,
+/// needs the commit. After a crash the entries are replayed from the log, like all other entries
+/// that were not flushed.
 #[derive(Default)]
 pub struct OpenTransaction {
     transaction: Option<WriteTransaction>,
@@ -49,7 +50,7 @@ impl State {
             Some(transaction) => transaction,
             None => self.begin_unflushed()?,
         };
-        // Stays set if the next line returns an error.
+        // The flag stays set if the next line returns an error.
         open.failed = true;
         let result = apply_all(&transaction, std::slice::from_ref(decoded))?;
         *open = OpenTransaction { transaction: Some(transaction), failed: false };

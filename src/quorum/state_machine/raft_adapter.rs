@@ -54,7 +54,8 @@ impl StateMachine {
         done
     }
 
-    /// After an unsupported format level the service must exit, since another start of this version would fail too.
+    /// If `error` is about an unsupported level (version of the data format), records that this
+    /// version is too old, so that the service exits. Another start of this version would fail too.
     fn mark_outdated(&self, error: MvccError) -> MvccError {
         match error {
             MvccError::Level(error) => self.state.cluster_level.mark_outdated(error).into(),

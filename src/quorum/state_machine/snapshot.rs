@@ -44,14 +44,15 @@ impl State {
         clear(&transaction)?;
         let supported = self.cluster_level.own_levels();
         let (revision, level) = restore(&transaction, snapshot_meta, data, owner, supported)?;
-        // Before the commit, so that versions that do not support the format level refuse the data.
+        // Store the level (version of the data format) before the commit, so that versions that do
+        // not support it refuse the data.
         self.cluster_level.prepare_for(level)?;
         transaction.commit()?;
         self.raise_level(level);
         self.mark_replaced();
         self.usage.discard_measurement();
         tracing::info!(revision, "installed a snapshot");
-        self.listener.replaced(revision);
+        self.listener.snapshot_installed(revision);
         self.set_progress(Progress { applied: snapshot_meta.last_log_id, revision });
         Ok(())
     }
@@ -109,10 +110,11 @@ fn read_file(
     read_records(tables, &mut file, supported)
 }
 
-/// For a new quorum from a backup or old data, before any service uses the state.
+/// Methods that create the state of a new quorum from a backup or old data, before any service uses
+/// the state.
 impl State {
-    /// Replaces the state with the records from the file's current position. Then adds `bump` to the
-    /// revision, and returns it.
+    /// Replaces the state with the records from the file's current position. Then adds `bump` to
+    /// the revision, and returns the new revision.
     ///
     /// # Errors
     /// The records are damaged, or the storage failed.

@@ -31,15 +31,15 @@ pub struct State {
     pub(super) cache_bytes: usize,
     /// See [`OpenTransaction`]. Declared before the database, so that it is dropped first.
     pub(super) open_transaction: sync::Mutex<OpenTransaction>,
-    /// A defragmentation replaces it while it holds `write_lock`.
+    /// A defragmentation replaces the database while it holds `write_lock`.
     database: RwLock<Arc<Database>>,
     pub(super) listener: Arc<dyn ApplyListener>,
     progress: watch::Sender<Progress>,
     /// The number of applied batches since the last flush.
     unflushed_batches: AtomicU32,
-    /// The size of their commands.
+    /// The size of the commands in these batches.
     unflushed_bytes: AtomicUsize,
-    /// Held by each writer. redb would make writers wait too, but would block their threads.
+    /// Held by each writer. redb serialises writers too, but blocks their threads while they wait.
     pub write_lock: Arc<Mutex<()>>,
     pub(super) commits: Histogram,
     pub(super) usage: Usage,
@@ -47,7 +47,7 @@ pub struct State {
     pub(super) replay_buffer: sync::Mutex<Option<DefragReplay>>,
     /// Held during a defragmentation.
     pub(super) defragmenting: Arc<Mutex<()>>,
-    /// Set by [`crate::disk_space::Alarms`].
+    /// Whether the disk is nearly full. Set by [`crate::disk_space::Alarms`].
     pub disk_is_low: Arc<AtomicBool>,
     /// Cancelled after an error, when nothing is applied any more.
     failure_token: CancellationToken,
@@ -63,7 +63,8 @@ impl State {
         Self::open_with_level(path, cache_bytes, listener, ClusterLevel::default())
     }
 
-    /// Like [`Self::open`], and sets the cluster's level (see [`crate::levels`]) from the state.
+    /// Like [`Self::open`], and sets the cluster's level (version of the data format, see
+    /// [`crate::levels`]) from the state.
     ///
     /// # Errors
     /// See [`Self::open`]; or this version does not support the state's level.

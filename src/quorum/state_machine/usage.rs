@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// A measurement reads all pages of the database. The pause after it is this many times its duration.
+/// A measurement reads all pages of the database. So the next one starts only after this many times
+/// the duration of the last one.
 const MEASURE_INTERVAL_FACTOR: u32 = 30;
 /// An upper bound for the bytes that a command adds to the file, per byte of the command: a value is stored in
 /// two tables, on pages whose sizes are powers of two.
@@ -18,8 +19,8 @@ const BLOCK_BYTES: u64 = 512;
 /// The measured usage of the state's file.
 #[derive(Default)]
 pub struct Usage {
-    /// Bytes of commands that were applied, since the start.
-    written: AtomicU64,
+    /// Total bytes of the commands that were applied since the process started.
+    written_bytes: AtomicU64,
     measurements: Mutex<Measurements>,
     /// Held during a measurement. Reading the last result does not wait for it.
     measuring: Mutex<()>,
@@ -35,8 +36,8 @@ struct Measurements {
 #[derive(Clone, Copy)]
 struct Measurement {
     in_use: u64,
-    /// The value of [`Usage::written`] when the measurement started.
-    written: u64,
+    /// The value of [`Usage::written_bytes`] when the measurement started.
+    written_bytes: u64,
     /// The start of the measurement.
     at: Instant,
     duration: Duration,
@@ -52,8 +53,8 @@ pub struct Size {
 }
 
 impl Size {
-    /// The size according to the last measurement. Starts another one in the background if that is too old.
-    /// Before the first measurement the whole file counts as in use.
+    /// The size according to the last measurement. Starts a new measurement in the background if
+    /// the last one is too old. Before the first measurement the whole file counts as in use.
     pub fn last_measured(state: &Arc<State>) -> Self {
         if !state.usage.is_fresh() && state.usage.measuring.try_lock().is_ok() {
             let state = state.clone();
@@ -68,9 +69,10 @@ impl Size {
 }
 
 impl Usage {
-    /// Must be called after the commit, so that a measurement that started before it counts as outdated.
+    /// Counts applied bytes. Must be called after the commit, so that a measurement that started
+    /// before the commit counts as outdated.
     pub(super) fn add_written(&self, bytes: usize) {
-        self.written.fetch_add(bytes as u64, Ordering::Relaxed);
+        self.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
     /// Discards the last measurement, and the one in progress.
@@ -92,9 +94,9 @@ impl Usage {
     }
 
     fn is_fresh(&self) -> bool {
-        let written = self.written.load(Ordering::Relaxed);
+        let written_bytes = self.written_bytes.load(Ordering::Relaxed);
         self.last_measurement().is_some_and(|measured| {
-            measured.written == written
+            measured.written_bytes == written_bytes
                 || measured.at.elapsed() < measured.duration * MEASURE_INTERVAL_FACTOR
         })
     }
@@ -122,18 +124,18 @@ impl State {
             return Ok(measured.in_use);
         }
         let (generation, at) = (self.usage.measurements().generation, Instant::now());
-        let written = self.usage.written.load(Ordering::Relaxed);
+        let written_bytes = self.usage.written_bytes.load(Ordering::Relaxed);
         let in_use = mvcc::used_bytes(&self.read()?)?;
-        self.usage.record(generation, Measurement { in_use, written, at, duration: at.elapsed() });
+        self.usage.record(generation, Measurement { in_use, written_bytes, at, duration: at.elapsed() });
         Ok(in_use)
     }
 
     /// A lower bound for the bytes that can be written before the file grows; 0 before the first measurement.
     pub fn reusable(&self) -> u64 {
         let Some(measured) = self.usage.last_measurement() else { return 0 };
-        let written = self.usage.written.load(Ordering::Relaxed);
+        let written_bytes = self.usage.written_bytes.load(Ordering::Relaxed);
         let max_growth =
-            written.saturating_sub(measured.written).saturating_mul(WRITE_AMPLIFICATION);
+            written_bytes.saturating_sub(measured.written_bytes).saturating_mul(WRITE_AMPLIFICATION);
         self.size().saturating_sub(measured.in_use + max_growth)
     }
 }

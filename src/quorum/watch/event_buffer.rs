@@ -47,8 +47,8 @@ impl EventBuffer {
         self.newest.send_replace(revision);
     }
 
-    /// Must be called after a compaction. Earlier events are not served any more even if they are in the
-    /// buffer, so that all voters give the same response.
+    /// Must be called after a compaction at `revision`. Earlier events are not served any more even
+    /// if they are in the buffer, so that all voters give the same response.
     pub fn record_compaction(&self, revision: i64) {
         let mut ring = self.ring();
         ring.complete_from = ring.complete_from.max(revision);

@@ -17,7 +17,8 @@ pub struct KeyEvents {
     event_buffer: Arc<EventBuffer>,
     watcher: Watcher,
     newest: watch::Receiver<i64>,
-    read: VecDeque<Event>,
+    /// Events that were read, but not returned yet.
+    pending_events: VecDeque<Event>,
 }
 
 impl KeyEvents {
@@ -32,7 +33,7 @@ impl KeyEvents {
             Watcher::new(NO_WATCH_ID, interval, revision + 1, &WatchCreateRequest::default());
         let (state, event_buffer, newest) =
             (state.clone(), event_buffer.clone(), event_buffer.newest_revision());
-        Self { state, event_buffer, watcher, newest, read: VecDeque::new() }
+        Self { state, event_buffer, watcher, newest, pending_events: VecDeque::new() }
     }
 
     /// Waits for the next event; none if a compaction has removed it.
@@ -41,7 +42,7 @@ impl KeyEvents {
     /// The storage failed, or the voter is shutting down.
     pub async fn next(&mut self) -> Result<Option<Event>, Status> {
         loop {
-            if let Some(event) = self.read.pop_front() {
+            if let Some(event) = self.pending_events.pop_front() {
                 return Ok(Some(event));
             }
             let newest = *self.newest.borrow_and_update();
@@ -56,7 +57,7 @@ impl KeyEvents {
             };
             let WatchUpdate::Events(events, upto) = update else { return Ok(None) };
             self.watcher.next_revision = self.watcher.next_revision.max(upto + 1);
-            self.read = events.into();
+            self.pending_events = events.into();
         }
     }
 }

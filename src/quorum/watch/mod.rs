@@ -1,6 +1,6 @@
-//! Watches. For each watcher a voter stores only the next revision to send. It reads events from there when the
-//! client has received the earlier ones, so that a slow client needs no memory. The newest events are in a
-//! buffer that all watchers share.
+//! Watches. For each watcher a voter stores only the next revision to send. The voter reads the
+//! events from that revision on only when the client has received the earlier ones, so that a slow
+//! client needs no memory. The newest events are in a buffer that all watchers share.
 
 mod event_buffer;
 mod key_events;

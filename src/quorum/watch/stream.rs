@@ -76,8 +76,8 @@ impl WatchStream {
         out: BatchSender,
         end: impl Future<Output = Status>,
     ) {
-        // Reserved, so that the final status reaches a slow client, too: clients resume their watches only after some
-        // statuses.
+        // Reserve a slot, so that the final status also reaches a slow client. A client needs the
+        // status, since its code decides whether the client resumes its watches.
         let Ok(last_slot) = out.clone().try_reserve_owned() else { return };
         let mut tick = tokio::time::interval(self.progress_interval / 4);
         let mut end = pin!(end);
@@ -161,8 +161,8 @@ impl WatchStream {
         });
     }
 
-    /// The first revision to send. Like in etcd, -1 means new events only, but counts as compacted if there
-    /// was a compaction.
+    /// The first revision to send. Like in etcd, a requested revision of -1 means new events only,
+    /// but counts as compacted if there was a compaction.
     fn first_revision(&self, requested: i64, newest: i64) -> i64 {
         let never_compacted =
             || self.state.read().is_ok_and(|tables| tables.compacted() == NEVER_COMPACTED);
@@ -174,10 +174,10 @@ impl WatchStream {
     async fn queue_next_events(&mut self) -> Result<(), Status> {
         let newest = *self.newest.borrow_and_update();
         let behind = self.watchers.by_id.values().filter(|watcher| watcher.next_revision <= newest);
-        let outdated_ids: Vec<i64> = behind.map(|watcher| watcher.id).collect();
+        let lagging_ids: Vec<i64> = behind.map(|watcher| watcher.id).collect();
         let event_buffer = self.event_buffer.clone();
         let mut cache = RevisionCache::new(&event_buffer);
-        for id in outdated_ids {
+        for id in lagging_ids {
             let Some(watcher) = self.watchers.by_id.get(&id) else { continue };
             let update = match read_memory(&mut cache, watcher) {
                 Some(update) => update,
@@ -238,7 +238,8 @@ impl WatchStream {
         }
     }
 
-    /// Queues a response without events for each watcher that wants them regularly.
+    /// Queues a progress notification (a response without events) for each watcher that has asked
+    /// for them and is due for one.
     fn queue_progress_notifications(&mut self) {
         let newest = *self.newest.borrow();
         let now = Instant::now();

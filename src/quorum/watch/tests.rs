@@ -62,7 +62,7 @@ fn watcher_gets_matching_events_once_in_order() {
 }
 
 #[test]
-fn watch_filters_and_previous_values() {
+fn filters_and_prev_kv_are_applied_to_events() {
     let event_buffer = event_buffer(&[(2, "a")]);
     event_buffer.publish(vec![(3, vec![event("a", 3, EventType::Delete)].into())]);
     let with_filter = |filter: FilterType| WatchCreateRequest {

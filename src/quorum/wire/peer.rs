@@ -23,7 +23,8 @@ pub struct HelloResponse {
     pub from: Option<VoterInfo>,
 }
 
-/// What a voter reports about itself and its cluster. Format levels are explained in [`crate::levels`].
+/// What a voter reports about itself and its cluster. A level is a version of the data format; see
+/// [`crate::levels`].
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct VoterInfo {
     /// The cluster's name.
@@ -34,35 +35,35 @@ pub struct VoterInfo {
     pub slot: u32,
     #[prost(uint64, tag = "3")]
     pub node_id: u64,
-    /// Whether its log contains a membership.
+    /// Whether the voter's log contains a membership.
     #[prost(bool, tag = "4")]
     pub initialized: bool,
-    /// The Raft cluster that it has joined or discovered; 0: none.
+    /// The Raft cluster that the voter has joined or discovered; 0: none.
     #[prost(uint64, tag = "5")]
     pub cluster_id: u64,
-    /// The Raft id of the leader that it knows; 0: none.
+    /// The Raft id of the leader that the voter knows; 0: none.
     #[prost(uint64, tag = "6")]
     pub leader: u64,
     #[prost(message, optional, tag = "7")]
     pub last_log: Option<LogId>,
-    /// The slots of all voters that its settings list.
+    /// The slots of all voters that are listed in the voter's settings.
     #[prost(uint32, repeated, tag = "8")]
     pub voters: Vec<u32>,
     /// The host's name in the inventory.
     #[prost(string, tag = "9")]
     pub name: String,
-    /// The ids of all members according to its log.
+    /// The ids of all members according to the voter's log.
     #[prost(uint64, repeated, tag = "10")]
     pub members: Vec<u64>,
     /// The index of the log entry with that membership.
     #[prost(uint64, tag = "11")]
     pub membership_index: u64,
-    /// The oldest and the newest level that it supports.
+    /// The oldest and the newest level that the voter supports.
     #[prost(uint32, tag = "12")]
     pub oldest: u32,
     #[prost(uint32, tag = "13")]
     pub newest: u32,
-    /// The cluster's level according to its state.
+    /// The cluster's level according to the voter's state.
     #[prost(uint32, tag = "14")]
     pub level: u32,
 }
@@ -181,19 +182,19 @@ pub struct WireVote {
     pub term: u64,
     #[prost(uint64, tag = "2")]
     pub node_id: u64,
-    /// Whether a majority has granted it, so that the voter leads.
+    /// Whether a majority has granted the vote, so that the voter `node_id` leads.
     #[prost(bool, tag = "3")]
     pub committed: bool,
 }
 
-/// The receiver and the levels of a message. The receiver checks its id, since another voter may use the
-/// address by now.
+/// The receiver and the levels of a message. The receiver checks that `target` is its own id, since
+/// another voter may use the address by now.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct Envelope {
     /// The level in which the message is encoded.
     #[prost(uint32, tag = "1")]
     pub protocol: u32,
-    /// 0: the sender does not know it yet.
+    /// The id of the Raft cluster; 0 if the sender does not know the id yet.
     #[prost(uint64, tag = "2")]
     pub cluster_id: u64,
     #[prost(uint64, tag = "3")]
@@ -268,7 +269,7 @@ pub struct AppendResponse {
     /// The `call` of the request.
     #[prost(uint64, tag = "7")]
     pub call: u64,
-    /// Whether the responder's version can pause.
+    /// Whether the responder's version can pause while its disk is nearly full.
     #[prost(bool, tag = "8")]
     pub can_pause: bool,
 }
@@ -353,8 +354,8 @@ pub struct ForwardResponse {
     pub index: u64,
 }
 
-/// Sent by a leader that transfers its leadership to the voter in `vote`. The receiver starts an election
-/// if it is that voter; otherwise it promises not to vote for others.
+/// Sent by a leader that transfers its leadership to the candidate in `vote`. If the receiver is
+/// that candidate, it starts an election; otherwise it promises not to vote for other candidates.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct SupportRequest {
     #[prost(message, optional, tag = "1")]
@@ -395,7 +396,8 @@ pub struct RenewRequest {
 
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct RenewResponse {
-    /// The sender must try again: the receiver does not lead, or the lease to renew has expired but is not revoked yet.
+    /// The caller must try again, because the responder does not lead, or because the lease to
+    /// renew has expired but is not revoked yet.
     #[prost(bool, tag = "1")]
     pub not_leader: bool,
     /// The remaining milliseconds; 0: the lease has expired, or does not exist if `granted` is 0 too.

@@ -22,7 +22,7 @@ impl Fixture {
         verified_unlisted_host(&self.root, &self.token, host, address)
     }
 
-    /// Joins this number of minutes after noon. Returns false if nothing has changed.
+    /// Records `join` at `minutes` minutes after `now()`. Returns false if nothing has changed.
     fn join(&mut self, join: &VerifiedJoin, minutes: i64) -> Result<bool, JoinRefusal> {
         self.tokens.record_use(join, now() + SignedDuration::from_mins(minutes))
     }
@@ -48,8 +48,8 @@ fn masters_wait_until_all_have_joined() {
     }
     // Neither a repeated request nor a restart of the server changes the group.
     assert!(!fixture.join(&n3, 3).unwrap());
-    let kept = serde_json::to_string(&fixture.tokens).unwrap();
-    fixture.tokens = serde_json::from_str(&kept).unwrap();
+    let json = serde_json::to_string(&fixture.tokens).unwrap();
+    fixture.tokens = serde_json::from_str(&json).unwrap();
     fixture.join(&n2, 4).unwrap();
     assert_eq!(fixture.tokens.master_group(&n1).unwrap().hosts, ["n3", "n1", "n2"]);
     assert!(fixture.tokens.master_group(&n1).unwrap().is_complete());
@@ -59,7 +59,7 @@ fn masters_wait_until_all_have_joined() {
     assert!(matches!(fixture.join(&fourth, 5), Err(JoinRefusal::TokenExhausted(3))));
     let joined_hosts = fixture.tokens.joined_hosts();
     fixture.tokens.mark_listed(&joined_hosts);
-    assert_eq!(fixture.joined_hosts(), "", "they are in the inventory");
+    assert_eq!(fixture.joined_hosts(), "", "listed hosts are not returned again");
     assert!(!fixture.join(&n1, 6).unwrap(), "the same request again");
 }
 

@@ -6,7 +6,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use std::time::Duration;
 
-/// The same as in etcd 3.4.0.
+/// Timeout for the linearizable read, the same as in etcd 3.4.0.
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
 /// etcd's name for the alarm of a full disk.
 const NOSPACE: &str = "NOSPACE";
@@ -32,7 +32,8 @@ struct Health {
     reason: String,
 }
 
-/// Reports whether writes are accepted, this voter knows a leader, and it can make a linearizable read.
+/// Reports whether writes are accepted, this voter knows a leader, and a linearizable read
+/// succeeds.
 pub async fn health(
     State(api): State<Api>,
     Query(query): Query<Vec<(String, String)>>,

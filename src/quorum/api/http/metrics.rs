@@ -9,8 +9,8 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use openraft::RaftMetrics;
 
-/// Metrics for Prometheus. Those with the same meaning as in etcd have etcd's names; the others start with
-/// `mesoform_`.
+/// Serves the metrics for Prometheus. Metrics with the same meaning as in etcd have etcd's names;
+/// the others start with `mesoform_`.
 pub async fn metrics(State(api): State<Api>) -> Response {
     let text = add_storage_metrics(&api, add_server_metrics(&api, Exposition::default())).text();
     ([(header::CONTENT_TYPE, CONTENT_TYPE)], text).into_response()

@@ -36,7 +36,8 @@ async fn version() -> Response {
 
 /// Refuses cross-origin requests of browsers, and replaces tonic's own errors by etcd's.
 async fn refuse_cross_origin_and_reword_errors(request: Request, next: Next) -> Response {
-    // A browser may have the operator's certificate, and tonic does not check the request's content type.
+    // A browser may have the operator's certificate, and tonic does not check the request's content
+    // type, so any web page could otherwise make gRPC calls as the operator.
     let (method, uri, headers) = (request.method(), request.uri(), request.headers());
     if let Some(refusal) = mesoform_http::refuse_cross_origin(method, uri, headers) {
         return refusal;
@@ -73,7 +74,7 @@ async fn unknown_path(request: Request) -> Response {
     }
     let path = request.uri().path();
     if path == "/etcdserverpb.Auth/Authenticate" {
-        // After this error a client with a password continues without it.
+        // After this error an etcd client that has a password continues without authentication.
         let message = "etcdserver: authentication is not enabled";
         return Status::failed_precondition(message).into_http::<Body>().into_response();
     }

@@ -3,7 +3,7 @@ use crate::commands::command::RaiseLevel;
 use crate::levels::{LevelRange, NEWEST};
 use sha2::{Digest, Sha256};
 
-/// A backup of a quorum at the newest format level that this version supports.
+/// A backup at the newest level (version of the data format) that this build supports.
 fn backup_at_newest_level(dir: &Path) -> File {
     let state = open_state(&dir.join("newest.redb"));
     let put = PutRequest { key: "k".into(), value: "v".into(), ..Default::default() };

@@ -68,7 +68,7 @@ fn backup(dir: &Path, puts: usize) -> File {
     file
 }
 
-/// The content of the file. It is leaked, so that tests can pass it on as a reader.
+/// Returns the content of the file. The buffer is leaked, so that tests can pass it on as a reader.
 fn read_all(file: &mut File) -> &'static [u8] {
     let mut bytes = Vec::new();
     file.rewind().unwrap();
@@ -91,7 +91,7 @@ fn backup_has_header_and_checksum() {
     let mut file = backup(dir.path(), 5);
     let info = check(&mut file).unwrap();
     assert_eq!((info.revision, info.cluster.as_str(), info.cluster_id.as_str()), (6, "c", "abc"));
-    // `etcdctl` checks this.
+    // `etcdctl snapshot save` refuses files of another length.
     assert_eq!(file.metadata().unwrap().len() % 512, 32);
 }
 

@@ -1,4 +1,5 @@
-//! A new quorum from the data of a single voter, after its quorum was lost.
+//! Tests for creating a new Raft cluster from the data of a single voter, after the majority was
+//! lost.
 
 use super::*;
 use crate::data_dir::activate;
@@ -30,7 +31,7 @@ async fn create_voter(settings: &QuorumSettings) {
     log.set_or_check_owner(&data_dir.log_path(), &data_dir.owner()).unwrap();
     log.blocking_append((1..6).map(entry)).await.unwrap();
     drop(log);
-    data_dir.remember_databases().unwrap();
+    data_dir.mark_databases_created().unwrap();
     data_dir.remember_cluster(7).unwrap();
     wait_until_closed(&data_dir.log_path()).await;
 }

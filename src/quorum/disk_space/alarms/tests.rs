@@ -5,10 +5,11 @@ use mesoform_etcd::pb::{CompactionRequest, DeleteRangeRequest, PutRequest};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 const MIB: u64 = 1024 * 1024;
-/// For [`Alarms::connect_raft`].
+/// The `can_pause` argument of [`Alarms::connect_raft`].
 const CAN_PAUSE: bool = true;
 
-/// The alarms of voter 1, the only one, with a reserve of 16 MiB; and its free bytes.
+/// Returns the alarms of voter 1, which is the only voter and has a reserve of 16 MiB, and a handle
+/// that sets its free bytes.
 fn alarms_with_free_space(free: u64) -> (Alarms, Arc<AtomicU64>) {
     let (alarms, free, _) = alarms_with_reusable_space(free);
     (alarms, free)
@@ -45,7 +46,7 @@ fn expire_measurement(alarms: &Alarms) {
 }
 
 /// Whether a put, a deletion and a compaction may be proposed.
-fn admitted(alarms: &Alarms) -> [bool; 3] {
+fn allowed_commands(alarms: &Alarms) -> [bool; 3] {
     let put = Kind::Put(PutRequest::default()).into();
     let delete = Kind::DeleteRange(DeleteRangeRequest::default()).into();
     let compact = Kind::Compact(CompactionRequest::default()).into();
@@ -55,39 +56,39 @@ fn admitted(alarms: &Alarms) -> [bool; 3] {
 #[test]
 fn fewer_commands_are_accepted_as_the_disk_fills() {
     let (alarms, free) = alarms_with_free_space(100 * MIB);
-    assert_eq!(admitted(&alarms), [true, true, true]);
+    assert_eq!(allowed_commands(&alarms), [true, true, true]);
     free.store(15 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
-    assert_eq!(admitted(&alarms), [false, true, true]);
+    assert_eq!(allowed_commands(&alarms), [false, true, true]);
     free.store(7 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
-    assert_eq!(admitted(&alarms), [false, false, true]);
+    assert_eq!(allowed_commands(&alarms), [false, false, true]);
     free.store(100 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
-    assert_eq!(admitted(&alarms), [true, true, true]);
+    assert_eq!(allowed_commands(&alarms), [true, true, true]);
 }
 
 #[test]
 fn reusable_pages_count_up_to_the_free_space() {
     let (alarms, free, reusable) = alarms_with_reusable_space(15 * MIB);
-    assert_eq!(admitted(&alarms), [false, true, true]);
+    assert_eq!(allowed_commands(&alarms), [false, true, true]);
     assert!(alarms.is_disk_low());
-    // They count only if they are at least as large as the reserve.
+    // Reusable bytes count only if they are at least as many as the reserve.
     for (bytes, may_propose) in [(15 * MIB, false), (16 * MIB, true)] {
         reusable.store(bytes, Ordering::Relaxed);
         expire_measurement(&alarms);
-        assert_eq!(admitted(&alarms), [may_propose, true, true]);
+        assert_eq!(allowed_commands(&alarms), [may_propose, true, true]);
         assert!(!alarms.would_defragmentation_help());
     }
     // Half of the reserve must really be free.
     reusable.store(1000 * MIB, Ordering::Relaxed);
     free.store(7 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
-    assert_eq!(admitted(&alarms), [false, true, true]);
+    assert_eq!(allowed_commands(&alarms), [false, true, true]);
     assert!(alarms.would_defragmentation_help());
     free.store(3 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
-    assert_eq!(admitted(&alarms), [false, false, true]);
+    assert_eq!(allowed_commands(&alarms), [false, false, true]);
     free.store(100 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
     assert!(!alarms.is_disk_low() && !alarms.would_defragmentation_help());
@@ -110,7 +111,7 @@ fn defragmentation_leaves_part_of_the_reserve_free() {
 #[test]
 fn free_space_is_measured_again_after_many_writes() {
     let (alarms, free) = alarms_with_free_space(100 * MIB);
-    assert_eq!(admitted(&alarms), [true, true, true]);
+    assert_eq!(allowed_commands(&alarms), [true, true, true]);
     // A measurement that does not expire during the test.
     alarms.state().disk.last_measurement.0 = Some(Instant::now() + Duration::from_secs(3600));
     free.store(15 * MIB, Ordering::Relaxed);
@@ -126,14 +127,14 @@ fn reports_of_other_voters_expire() {
     alarms.record_member(3, member(DiskSpace::Plenty));
     alarms.record_member(2, member(DiskSpace::Scarce));
     assert!(alarms.is_member_paused(2) && !alarms.may_have_space(2) && alarms.all().is_empty());
-    assert_eq!(admitted(&alarms), [true, true, true]);
-    // Without voter 3, the quorum needs voter 2.
+    assert_eq!(allowed_commands(&alarms), [true, true, true]);
+    // Once the report of voter 3 has expired, voter 2 is needed for a majority.
     alarms.state().others.get_mut(&3).unwrap().0 -= REPORT_LIFETIME;
     assert!(!alarms.is_member_paused(2));
     assert_eq!(alarms.all(), BTreeMap::from([(2, DiskSpace::Scarce)]));
-    assert_eq!(admitted(&alarms), [false, true, true]);
+    assert_eq!(allowed_commands(&alarms), [false, true, true]);
     alarms.record_member(2, member(DiskSpace::Plenty));
-    assert_eq!(admitted(&alarms), [true, true, true]);
+    assert_eq!(allowed_commands(&alarms), [true, true, true]);
 }
 
 #[test]
@@ -163,14 +164,14 @@ fn leader_with_full_disk_transfers_if_majority_has_space() {
     free.store(15 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
     assert!(alarms.should_transfer_leadership());
-    assert_eq!(admitted(&alarms), [true, true, true]);
+    assert_eq!(allowed_commands(&alarms), [true, true, true]);
     alarms.record_member(2, member(DiskSpace::Scarce));
     assert!(!alarms.should_transfer_leadership());
-    assert_eq!(admitted(&alarms), [false, true, true]);
+    assert_eq!(allowed_commands(&alarms), [false, true, true]);
 }
 
 #[test]
-fn only_small_entries_fit_into_the_reserve() {
+fn only_small_entries_fit_once_half_the_reserve_is_used() {
     let (alarms, free) = alarms_with_free_space(8 * MIB);
     let fits = |bytes: u64| alarms.has_space_for(std::iter::once(bytes as usize));
     assert!(fits(100 * MIB), "half of the reserve is left");
@@ -187,7 +188,7 @@ fn full_disk_message_names_voters_and_fix() {
     let folder = PathBuf::from("/data");
     let reusable = ReusableBytes::from_fn(|| 0);
     let alarms = Alarms::new(1, folder, probe, reusable, Arc::default()).unwrap();
-    // The message shows the name of voter 2, and the id of the last one, ab.
+    // The message shows voter 2 by its name, and voter 0xab, whose name is unknown, by its id.
     make_leader(&alarms, &[1, 2, 0xab]);
     let problem =
         || alarms.disk_problem(|id| (id == 2).then(|| "h2".to_owned())).unwrap_or_default();

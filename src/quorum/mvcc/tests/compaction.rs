@@ -1,5 +1,5 @@
-//! Compactions. `a=2 c1 m3 v2 l7` is a key with its value, create revision,
-//! mod revision, version and lease.
+//! Tests of compactions. In the expected values, `a=2 c1 m3 v2 l7` is a key with its value, create
+//! revision, mod revision, version and lease.
 
 use super::*;
 use crate::mvcc::events_since;

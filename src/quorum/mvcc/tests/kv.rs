@@ -1,5 +1,5 @@
-//! Puts, deletions and reads. `a=2 c1 m3 v2 l7` is a key with its value, create revision,
-//! mod revision, version and lease.
+//! Tests of puts, deletions and reads. In the expected values, `a=2 c1 m3 v2 l7` is a key with its
+//! value, create revision, mod revision, version and lease.
 
 use super::*;
 use mesoform_etcd::pb::{EventType, SortOrder, SortTarget};

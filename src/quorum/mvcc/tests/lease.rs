@@ -1,5 +1,5 @@
-//! Leases and their keys. `a=2 c1 m3 v2 l7` is a key with its value, create revision,
-//! mod revision, version and lease.
+//! Tests of leases and their keys. In the expected values, `a=2 c1 m3 v2 l7` is a key with its
+//! value, create revision, mod revision, version and lease.
 
 use super::*;
 use crate::mvcc::{keys_of_lease, leases};
@@ -23,13 +23,13 @@ fn revoked_lease_deletes_its_keys_in_one_revision() {
     store.revoke(7).unwrap();
     assert_eq!(store.all(0).unwrap(), ["c= c4 m6 v2", "d= c5 m5 v1"]);
     assert_eq!(store.revision(), 7);
-    // The end of the lease, and the revision with both deletions.
+    // One change for the revoked lease, and one for the revision with both deletions.
     assert_eq!(store.changes.len(), 2);
     assert_eq!(leases(&store.read()).unwrap(), []);
 }
 
 #[test]
-fn existing_and_missing_leases_are_refused() {
+fn duplicate_grant_and_use_of_missing_lease_are_refused() {
     let mut store = Store::new();
     assert_eq!(put_with_lease(&mut store, "a", 7), Err(Refusal::LeaseNotFound));
     assert_eq!(store.revoke(7), Err(Refusal::LeaseNotFound));

@@ -137,7 +137,8 @@ proptest! {
     }
 }
 
-/// The state at the compacted revision and all later events result in the current state.
+/// Checks that applying all later events to the state at the compacted revision gives the current
+/// state.
 fn replay(store: &Store, model: &Model) -> Result<(), TestCaseError> {
     let from = model.compacted.max(1);
     let mut state = model.states[from as usize - 1].clone();

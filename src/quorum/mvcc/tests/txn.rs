@@ -1,5 +1,5 @@
-//! Transactions. `a=2 c1 m3 v2 l7` is a key with its value, create revision,
-//! mod revision, version and lease.
+//! Tests of transactions. In the expected values, `a=2 c1 m3 v2 l7` is a key with its value, create
+//! revision, mod revision, version and lease.
 
 use super::*;
 use crate::commands::command::RaiseLevel;
@@ -79,8 +79,9 @@ fn key_can_be_created_and_deleted_in_one_revision() {
     assert_eq!(store.all(3).unwrap(), Vec::<String>::new());
 }
 
-/// A log entry must have the same result on all voters. So it depends on the cluster's format level (see
-/// [`crate::levels`]), which the state contains, and not on the version of mesoform that applies the entry.
+/// A log entry must have the same result on all voters. So the result depends on the cluster's
+/// level (version of the data format, see [`crate::levels`]), which the state contains, and not on
+/// the version of mesoform that applies the entry.
 #[test]
 fn negative_revision_reads_newest_below_level_3() {
     let negative = RangeRequest { key: b("a"), revision: -1, ..Default::default() };

@@ -73,13 +73,15 @@ pub struct Scenario {
     pub simulation: Arc<Simulation>,
     home: PathBuf,
     voters: Vec<Option<SimulatedVoter>>,
-    /// The version that each voter runs at its next start, as the format levels that it supports.
+    /// The version that each voter runs at its next start, given as the levels (versions of the
+    /// data format) that it supports.
     versions: Vec<LevelRange>,
     /// The newest level that each voter has ever supported.
     newest_known_levels: Vec<u32>,
     /// Whether each voter's version can pause while its disk is nearly full.
     can_pause: Vec<bool>,
-    /// Set when a voter met a level that none of its versions has supported.
+    /// An error message, set when the cluster has reached a level that some voter has never
+    /// supported.
     unsupported_level: Option<String>,
     pub grpc_channels: Vec<GrpcChannel>,
     faults: Vec<String>,
@@ -110,8 +112,9 @@ impl Scenario {
         }
     }
 
-    /// Deletes a voter's data, so that it joins again under a new id.
-    pub async fn wipe_at_once(&mut self, index: usize) {
+    /// Deletes a voter's data and restarts it, without waiting for the other voters to be healthy.
+    /// It joins again under a new id.
+    pub async fn wipe_and_restart(&mut self, index: usize) {
         self.crash(index);
         // Lets the tasks of the stopped voter end.
         sleep(Duration::from_millis(50)).await;
@@ -142,7 +145,7 @@ impl Scenario {
     pub async fn await_voters(&self) -> Result<(), String> {
         let count = self.voters.len();
         let all_vote = async {
-            while !self.voters.iter().flatten().all(|voter| voter.is_one_of(count)) {
+            while !self.voters.iter().flatten().all(|voter| voter.is_voter_in_cluster_of(count)) {
                 sleep(Duration::from_millis(50)).await;
             }
         };
@@ -212,7 +215,8 @@ impl Scenario {
         self.versions[index] = version;
     }
 
-    /// The version that a voter runs. If the version that was set was refused, this is the newest version.
+    /// The version that a voter runs. If the version from [`Self::set_version`] was too old for the
+    /// cluster, the voter runs the newest version instead.
     pub fn running_version(&mut self, index: usize) -> Result<LevelRange, String> {
         self.handle_stopped_voters()?;
         Ok(self.versions[index])
@@ -264,7 +268,8 @@ impl Scenario {
         self.voters[index] = Some(voter);
     }
 
-    /// Upgrades a voter that does not support `level`. It must have supported that level before a downgrade.
+    /// Upgrades a voter that does not support `level`. Records an error unless the voter has
+    /// supported that level before a downgrade.
     fn use_newest_version(&mut self, index: usize, level: u32) {
         if self.newest_known_levels[index] < level {
             self.unsupported_level =

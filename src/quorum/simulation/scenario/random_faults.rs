@@ -128,16 +128,17 @@ impl Scenario {
         self.repair(rng).await
     }
 
-    /// Deletes a voter's data, so that it joins again under a new id. Repairs all other voters first, since
-    /// data may be lost with the disks of a majority.
+    /// Deletes a voter's data, so that it joins again under a new id. Repairs all other voters
+    /// first, since committed data may be lost if a majority of the voters lose their disks.
     async fn wipe(&mut self, index: usize) -> Result<(), String> {
         self.repair_and_start_all().await?;
         self.await_voters().await?;
-        self.wipe_at_once(index).await;
+        self.wipe_and_restart(index).await;
         Ok(())
     }
 
-    /// Stops a voter until it needs a snapshot, and cuts its power in one of the flushes after its restart.
+    /// Stops a voter for so long that it needs a snapshot, and cuts its power in one of the flushes
+    /// after its restart.
     async fn crash_in_snapshot(&mut self, index: usize, rng: &mut SeededRng) -> Result<(), String> {
         self.crash(index);
         sleep(rng.millis(1500, 4000)).await;
@@ -147,7 +148,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// Repairs most of what is broken.
+    /// Ends most faults at random, and leaves some in place.
     async fn repair(&mut self, rng: &mut SeededRng) -> Result<(), String> {
         self.handle_stopped_voters()?;
         if rng.percent(80) {

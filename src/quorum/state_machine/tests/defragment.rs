@@ -92,7 +92,7 @@ async fn defragmentation_shrinks_the_file_and_keeps_the_data() {
     // Transactions that began earlier still read the old file.
     assert_eq!(crate::mvcc::hash_all(&view).unwrap(), before.hash);
     drop(view);
-    // New writes are also there after a restart.
+    // Writes after the defragmentation survive a restart.
     machine.apply([entry(7, puts(0..10, 100))]).await.unwrap();
     let after = content_of(&state);
     assert_ne!(after, before);
@@ -128,7 +128,8 @@ async fn writes_during_defragmentation_are_kept() {
     assert_eq!(content_of(&state).applied, Some(log_id(10)));
 }
 
-/// A copy of the files at any step is what a new process would find after SIGKILL.
+/// After each step, the test copies the files and opens the copy, which is what a new process would
+/// find after SIGKILL.
 #[tokio::test]
 async fn sigkill_during_defragmentation_keeps_the_state() {
     let dir = tempfile::tempdir().unwrap();
@@ -160,9 +161,9 @@ async fn sigkill_during_defragmentation_keeps_the_state() {
     machine.apply([entry(7, puts(0..10, 100))]).await.unwrap();
     let (copy_file, _) = copy_file.catch_up().unwrap();
     check_after_kill(&flushed, "before the new file replaces the old one");
-    let written = content_of(&state);
+    let after_writes = content_of(&state);
     copy_file.replace_original().unwrap();
-    check_after_kill(&written, "after the new file has replaced the old one");
+    check_after_kill(&after_writes, "after the new file has replaced the old one");
 }
 
 #[tokio::test]
@@ -197,16 +198,16 @@ async fn defragmentation_fails_after_a_snapshot_or_too_many_writes() {
     let view = copy_file.start_recording().unwrap();
     let snapshot = machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     machine.install_snapshot(&snapshot.meta, snapshot.snapshot).await.unwrap();
-    let ended = copy_file.copy(&view, || Ok(())).map(drop).unwrap_err();
-    assert!(matches!(ended, DefragmentError::Replaced), "{ended}");
+    let defragment_error = copy_file.copy(&view, || Ok(())).map(drop).unwrap_err();
+    assert!(matches!(defragment_error, DefragmentError::Replaced), "{defragment_error}");
     drop(view);
     let copy_file = DefragCopy::create(state.clone()).unwrap();
     let view = copy_file.start_recording().unwrap();
     for index in 7..20 {
         machine.apply([entry(index, puts(0..6, 1 << 20))]).await.unwrap();
     }
-    let ended = copy_file.copy(&view, || Ok(())).map(drop).unwrap_err();
-    assert!(matches!(ended, DefragmentError::TooManyWrites), "{ended}");
+    let defragment_error = copy_file.copy(&view, || Ok(())).map(drop).unwrap_err();
+    assert!(matches!(defragment_error, DefragmentError::TooManyWrites), "{defragment_error}");
     drop(view);
     assert_eq!(file_names(dir.path()), ["state.redb"]);
     defragment_state(&state, unlimited_space()).await.unwrap();
@@ -220,8 +221,8 @@ async fn defragmentation_stops_on_shutdown_and_can_be_requested_twice_at_once() 
     let before = content_of(&state);
     let stop_token = CancellationToken::new();
     stop_token.cancel();
-    let ended = defragment(state.clone(), unlimited_space(), stop_token).await.unwrap_err();
-    assert!(matches!(ended, DefragmentError::ShuttingDown), "{ended}");
+    let defragment_error = defragment(state.clone(), unlimited_space(), stop_token).await.unwrap_err();
+    assert!(matches!(defragment_error, DefragmentError::ShuttingDown), "{defragment_error}");
     let (first, second) = tokio::join!(
         defragment_state(&state, unlimited_space()),
         defragment_state(&state, unlimited_space())

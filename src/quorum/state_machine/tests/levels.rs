@@ -1,5 +1,6 @@
-//! The state machine stores the cluster's level (see [`crate::levels`]), and refuses entries and snapshots of
-//! levels that its version does not support.
+//! The state machine stores the cluster's level (version of the data format, see
+//! [`crate::levels`]), and refuses entries and snapshots of levels that its version does not
+//! support.
 
 use super::*;
 use crate::commands::command::RaiseLevel;
@@ -61,7 +62,7 @@ async fn level_is_stored_and_never_decreases() {
 async fn batches_of_all_known_levels_are_applied() {
     let dir = tempfile::tempdir().unwrap();
     let (mut machine, state) = machine_of_version(dir.path(), LevelRange::up_to(2));
-    // Also before the entry that raises the level is applied.
+    // A batch of level 2 is accepted even before the entry that raises the level is applied.
     machine.apply([entry_encoded_in(1, 2), entry_encoded_in(2, 1)]).await.unwrap();
     assert_eq!(state.current().revision, 3);
     let Entry { log_id, payload } = entry_encoded_in(3, 2);

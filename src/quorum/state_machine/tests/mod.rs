@@ -27,9 +27,9 @@ const CACHE_BYTES: usize = 1 << 20;
 struct NoListener;
 
 impl ApplyListener for NoListener {
-    fn changed(&self, _: Vec<Change>) {}
+    fn changes_applied(&self, _: Vec<Change>) {}
 
-    fn replaced(&self, _: i64) {}
+    fn snapshot_installed(&self, _: i64) {}
 }
 
 fn state(dir: &Path) -> Arc<State> {
@@ -137,7 +137,7 @@ async fn installed_snapshot_gives_an_equal_state() {
     assert_eq!(crate::mvcc::leases(&sent).unwrap(), crate::mvcc::leases(&installed).unwrap());
     let keys = |tables| crate::mvcc::keys_of_lease(tables, 7).unwrap();
     assert_eq!(keys(&sent), keys(&installed));
-    // Both apply the next entries with the same result.
+    // Both state machines apply the next entry with the same result.
     for machine in [&mut source, &mut target] {
         machine.apply([entry(2, vec![put("a", "3")])]).await.unwrap();
     }

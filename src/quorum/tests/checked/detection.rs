@@ -64,7 +64,7 @@ async fn run_and_check(
     }
     test_run.stop.cancel();
     candidates.join_all().await;
-    // The history is read from the member itself.
+    // The history is read directly from the member, not through the faulty server.
     workload.check(&[cluster.grpc_channel(0)]).await
 }
 
@@ -162,7 +162,7 @@ async fn missing_lease_expiry_is_detected() {
             other => results.push(other),
         }
     }
-    panic!("it was not detected: {results:?}");
+    panic!("leases that never expire were not detected: {results:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

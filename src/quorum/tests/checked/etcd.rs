@@ -6,8 +6,9 @@ use mesoform_checks::{SeededRng, TestRun, Workload, WorkloadConfig};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Without leases and progress notifications, since etcd 3.4 has known bugs there: notifications can arrive before the
-/// events (etcd-io/etcd#15220), and a paused leader confirms renewals of leases that then expire.
+/// A workload without leases and progress notifications, since etcd 3.4 has known bugs in both:
+/// notifications can arrive before the events (etcd-io/etcd#15220), and a paused leader confirms
+/// renewals of leases that then expire.
 const WORKLOAD: WorkloadConfig = WorkloadConfig {
     clients: 10,
     watchers: 3,

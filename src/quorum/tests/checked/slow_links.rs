@@ -1,4 +1,5 @@
-//! Large values over slow links. The transfer of each takes longer than the heartbeat interval or election timeout.
+//! Tests with large values over slow links. The transfer of each value takes longer than the
+//! heartbeat interval or the election timeout.
 
 use crate::support::{Cluster, Kind, TEST_TIMEOUT};
 use mesoform_checks::{Change, ClientRequest, send_request};
@@ -29,10 +30,10 @@ async fn write_without_leader_change(transfer_time: Duration) {
         let value = number.to_string().repeat(VALUE_BYTES);
         let put = Change::Put { key: format!("k/{number}"), value, lease: 0 };
         let put = ClientRequest::Write { guard: None, changes: vec![put] };
-        let written =
+        let write_result =
             timeout(TEST_TIMEOUT, send_request(&cluster.grpc_channel(leader), &put)).await;
-        let written = written.expect("a write has timed out");
-        assert!(written.is_ok(), "value {number}: {written:?}; {}", cluster.log_tail(leader));
+        let write_result = write_result.expect("a write has timed out");
+        assert!(write_result.is_ok(), "value {number}: {write_result:?}; {}", cluster.log_tail(leader));
     }
     assert_eq!(cluster.status(leader).await.raft_term, term, "{}", cluster.log_tail(leader));
     cluster.expect_alive();

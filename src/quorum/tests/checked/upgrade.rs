@@ -39,7 +39,7 @@ async fn upgrade(name: &str, count: usize, old: LevelRange) {
     let seed = SeededRng::seed();
     eprintln!("{name}: MESOFORM_SEED={seed}");
     let mut rng = SeededRng::new(seed);
-    let mut cluster = Cluster::up_as(count, old).await;
+    let mut cluster = Cluster::up_with_levels(count, old).await;
     let test_run = TestRun::new();
     let grpc_channels = cluster.grpc_channels();
     let workload = Workload::start(&test_run, WORKLOAD, &mut rng, &grpc_channels);
@@ -50,17 +50,17 @@ async fn upgrade(name: &str, count: usize, old: LevelRange) {
     let (last, others) = order.split_last().unwrap();
     // A member can be downgraded again while others still run the old version.
     for levels in [new_version(), old] {
-        restart_as(&mut cluster, order[0], levels).await;
+        restart_with_levels(&mut cluster, order[0], levels).await;
         await_calls(&test_run).await;
     }
     for index in others {
-        restart_as(&mut cluster, *index, new_version()).await;
+        restart_with_levels(&mut cluster, *index, new_version()).await;
         await_calls(&test_run).await;
         // One member still has the old version.
         assert_eq!(reported_levels(&mut cluster).await, vec![old.newest(); count], "{name}");
     }
     cluster.kill(*last);
-    cluster.start_as(*last, new_version());
+    cluster.start_with_levels(*last, new_version());
     kill_member_that_raises_level(&mut cluster).await;
     await_newest_level(&mut cluster).await;
     await_calls(&test_run).await;
@@ -92,9 +92,9 @@ async fn await_calls(test_run: &Arc<TestRun>) {
 }
 
 /// Restarts a member as another version.
-async fn restart_as(cluster: &mut Cluster, index: usize, levels: LevelRange) {
+async fn restart_with_levels(cluster: &mut Cluster, index: usize, levels: LevelRange) {
     cluster.kill(index);
-    cluster.start_as(index, levels);
+    cluster.start_with_levels(index, levels);
     cluster.wait_until_ready().await;
 }
 
@@ -107,8 +107,8 @@ async fn reported_levels(cluster: &mut Cluster) -> Vec<u32> {
     levels
 }
 
-/// Kills and restarts the leader just after it has logged that it raises the level. At that time, any number of members
-/// may have the Raft entry.
+/// Kills and restarts the leader just after it has logged that it raises the level. At that time,
+/// any number of members may have received the log entry that raises the level.
 async fn kill_member_that_raises_level(cluster: &mut Cluster) {
     let logged = async {
         loop {
@@ -136,20 +136,20 @@ async fn await_newest_level(cluster: &mut Cluster) {
     timeout(TEST_TIMEOUT, raised).await.expect("not all voters are at the newest level");
 }
 
-/// Restarts a member as the old version, with its data and without: it is refused with a clear message. With the new
-/// version it can join again.
+/// Restarts a member as the old version, first with its data and then without, and checks that the
+/// member exits with a clear message. With the new version the member can join again.
 async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: LevelRange) {
     cluster.kill(index);
-    cluster.start_as(index, old);
+    cluster.start_with_levels(index, old);
     let knows = format!("knows formats up to {}", old.newest());
     expect_exit(cluster, index, &[&format!("is in format {NEWEST_LEVEL}"), &knows]).await;
 
     cluster.wipe(index);
-    cluster.start_as(index, old);
+    cluster.start_with_levels(index, old);
     let message = format!("the cluster is at level {NEWEST_LEVEL}, but this version of mesoform");
     expect_exit(cluster, index, &[&message, "run the version that the other voters run"]).await;
     cluster.wipe(index);
-    cluster.start_as(index, new_version());
+    cluster.start_with_levels(index, new_version());
     await_newest_level(cluster).await;
 }
 

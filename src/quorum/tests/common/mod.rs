@@ -27,7 +27,8 @@ pub struct Cluster {
     voters: Vec<Voter>,
     /// Keeps the ports reserved, also while their members are stopped.
     _ports: Vec<Port>,
-    /// The slots (numbers from 1) of the voters in the settings of members that start next.
+    /// The slots (inventory numbers, from 1) of the voters that are listed in the settings of
+    /// members that start from now on.
     configured_slots: Vec<u8>,
     running: Vec<Option<RunningMember>>,
     tuning: Tuning,
@@ -62,7 +63,7 @@ impl Cluster {
 
     /// Like [`Self::new`], with this tuning.
     pub async fn tuned(count: u8, tuning: Tuning) -> Self {
-        // Fails for the second cluster in a process, which is harmless.
+        // `try_init` fails for the second cluster in a process, which is harmless.
         let _ = tracing_subscriber::fmt()
             .with_env_filter(tracing_subscriber::EnvFilter::from_default_env())
             .with_writer(std::io::stderr)
@@ -146,14 +147,14 @@ impl Cluster {
         let voter = runtime.spawn(async move {
             loop {
                 let (peer, client) = (reopen(&peer), reopen(&client));
-                let ran = mesoform_quorum::serve(
+                let serve_future = mesoform_quorum::serve(
                     settings.clone(),
                     tuning.clone(),
                     peer,
                     client,
                     token.clone(),
                 );
-                match ran.await {
+                match serve_future.await {
                     // The killed member may still hold its lock.
                     Err(
                         mesoform_quorum::QuorumError::Locked { .. }
@@ -199,8 +200,8 @@ impl Cluster {
         std::mem::replace(&mut self.voters[usize::from(slot) - 1].peer, peer.to_owned())
     }
 
-    /// Changes a member's name in the settings of members that start next. The member itself has no keys for this name,
-    /// and cannot start with it.
+    /// Changes a member's name in the settings of members that start next. The renamed member
+    /// cannot restart, since it has no keys for the new name.
     pub fn rename(&mut self, slot: u8, name: &str) {
         name.clone_into(&mut self.voters[usize::from(slot) - 1].name);
     }

@@ -35,7 +35,7 @@ fn field(name: &[u8], wanted: &Bytes, base: i64) -> (i32, Option<TargetUnion>) {
         b"mod" => (CompareTarget::Mod, Some(TargetUnion::ModRevision(wanted_number()))),
         b"lease" => (CompareTarget::Lease, Some(TargetUnion::Lease(wanted_number()))),
         b"value" => (CompareTarget::Value, Some(TargetUnion::Value(wanted.clone()))),
-        // Invalid: without a value, or with that of another field.
+        // Invalid comparisons: without a value, or with the value of another field.
         b"version-with-nothing" => (CompareTarget::Version, None),
         b"value-with-nothing" => (CompareTarget::Value, None),
         b"mod-with-version" => (CompareTarget::Mod, Some(TargetUnion::Version(wanted_number()))),

@@ -1,5 +1,6 @@
 //! A full database, and the recovery that etcd's documentation describes: compact, defragment,
-//! disarm the alarm. etcd is full at its quota, a mesoform voter when its disk is.
+//! disarm the alarm. etcd is full when it reaches its quota; a mesoform voter is full when its disk
+//! is full.
 
 use super::common::{Client, TEST_TIMEOUT, b};
 use super::engine::Engine;
@@ -73,8 +74,8 @@ async fn delete_and_compact_all(client: &mut Client) {
     client.kv.compact(request).await.unwrap();
 }
 
-/// Counts the keys. It retries, since a mesoform voter may be paused for a moment when the others
-/// have space first.
+/// Counts the keys. Retries on errors, since a mesoform voter may be paused for a moment if the
+/// other voters get disk space back before it does.
 async fn count(client: &mut Client) -> i64 {
     let start = Instant::now();
     loop {
@@ -89,7 +90,7 @@ async fn count(client: &mut Client) -> i64 {
 async fn wait_until(what: &str, mut done: impl AsyncFnMut() -> bool) {
     let start = Instant::now();
     while !done().await {
-        assert!(start.elapsed() < TEST_TIMEOUT * 2, "never: {what}");
+        assert!(start.elapsed() < TEST_TIMEOUT * 2, "timed out while waiting for: {what}");
         sleep(Duration::from_millis(50)).await;
     }
 }
@@ -136,11 +137,13 @@ async fn fill_and_recover(engine: Engine) {
     let (puts, refused) = fill(&mut client).await;
     assert_eq!(refused.message(), "etcdserver: mvcc: database space exceeded");
     wait_until("an alarm", async || !alarms(&mut client).await.is_empty()).await;
-    let kept = count(&mut client).await;
-    // etcd may refuse a put that it has applied: that is how it notices that it is full.
-    assert!(kept == puts || engine.is_etcd() && kept == puts + 1, "{kept} keys of {puts} puts");
+    let stored_keys = count(&mut client).await;
+    // etcd notices that it is full only after it has applied a put, so it may have applied the put
+    // that it refused.
+    assert!(stored_keys == puts || engine.is_etcd() && stored_keys == puts + 1, "{stored_keys} keys of {puts} puts");
     check_alarm_reports(&engine, &mut client).await;
-    // Ask before anything is deleted: a mesoform voter may defragment by itself.
+    // Read the size before anything is deleted, since a mesoform voter may defragment by itself
+    // afterwards.
     let full = client.status().await;
     delete_and_compact_all(&mut client).await;
     assert_eq!(count(&mut client).await, 0);
@@ -200,7 +203,7 @@ async fn paused_voter_reports_no_leader() {
     let members = engine.client().members().await;
     let tested = members.into_iter().find(|member| member.id == id).unwrap();
     *full.lock().unwrap() = tested.name;
-    wait_until("the health check misses the leader", async || {
+    wait_until("the health check reports no leader", async || {
         let health = http_request(&engine, "GET", "/health?exclude=NOSPACE").await;
         health.status == 503 && health.body.contains("RAFT NO LEADER")
     })
@@ -213,7 +216,8 @@ async fn paused_voter_reports_no_leader() {
     .await;
 }
 
-/// A mesoform voter reuses its free pages, so a compaction is enough.
+/// A mesoform voter reuses its free pages, so a compaction is enough to accept writes again,
+/// without a defragmentation.
 #[tokio::test]
 async fn mesoform_accepts_writes_after_compaction() {
     let engine = Engine::one_voter_with(small_disks()).await;
@@ -223,6 +227,6 @@ async fn mesoform_accepts_writes_after_compaction() {
     wait_until("no alarm", async || alarms(&mut client).await.is_empty()).await;
     let (second, refused) = fill(&mut client).await;
     assert_eq!(refused.message(), "etcdserver: mvcc: database space exceeded");
-    // Fewer than before, since the log needs space too.
+    // The second round may fit fewer puts than the first, since the log needs space too.
     assert!(first > 10 && second > 5, "{second} puts after {first}");
 }

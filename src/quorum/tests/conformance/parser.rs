@@ -49,7 +49,7 @@ fn read_plain(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Bytes {
     while let Some(next) = chars.next_if(|c| !c.is_whitespace() && !"()".contains(*c)) {
         word.push(next);
     }
-    // `x^1000` is repeated a thousand times.
+    // `x^1000` stands for `x` repeated a thousand times.
     match word.split_once('^') {
         Some((one, times)) => one.repeat(times.parse().unwrap()).into(),
         None => word.into(),

@@ -170,47 +170,47 @@ impl EtcdRequest {
             Self::Delete(request) => show.delete(message(kv.delete_range(request).await)?),
             Self::Range(request) => show.range(message(kv.range(request).await)?),
             Self::Txn(request) => show.txn(message(kv.txn(request).await)?),
-            Self::Compact(request) => show.head(message(kv.compact(request).await)?.header),
+            Self::Compact(request) => show.header_line(message(kv.compact(request).await)?.header),
             Self::Grant(request) => {
                 show.grant(request.id, message(lease.lease_grant(request).await)?)
             }
-            Self::Revoke(request) => show.head(message(lease.lease_revoke(request).await)?.header),
+            Self::Revoke(request) => show.header_line(message(lease.lease_revoke(request).await)?.header),
             Self::TimeToLive(request) => {
                 show.time_to_live(message(lease.lease_time_to_live(request).await)?)
             }
             Self::Leases => show.leases(message(lease.lease_leases(LeaseLeasesRequest {}).await)?),
             Self::Members(request) => show.members(message(cluster.member_list(request).await)?),
             Self::MemberAdd(request) => {
-                show.head(message(cluster.member_add(request).await)?.header)
+                show.header_line(message(cluster.member_add(request).await)?.header)
             }
             Self::MemberRemove(request) => {
-                show.head(message(cluster.member_remove(request).await)?.header)
+                show.header_line(message(cluster.member_remove(request).await)?.header)
             }
             Self::MemberUpdate(request) => {
-                show.head(message(cluster.member_update(request).await)?.header)
+                show.header_line(message(cluster.member_update(request).await)?.header)
             }
             Self::MemberPromote(request) => {
-                show.head(message(cluster.member_promote(request).await)?.header)
+                show.header_line(message(cluster.member_promote(request).await)?.header)
             }
-            Self::Status => show.health(message(maintenance.status(StatusRequest {}).await)?),
+            Self::Status => show.member_status(message(maintenance.status(StatusRequest {}).await)?),
             Self::Alarm(request) => show.alarms(message(maintenance.alarm(request).await)?),
             Self::Defragment => {
-                show.head(message(maintenance.defragment(DefragmentRequest {}).await)?.header)
+                show.header_line(message(maintenance.defragment(DefragmentRequest {}).await)?.header)
             }
             Self::Hash => show.hash(message(maintenance.hash(HashRequest {}).await)?),
             Self::HashKv(request) => show.hash_kv(message(maintenance.hash_kv(request).await)?),
             Self::MoveLeader(request) => {
-                show.head(message(maintenance.move_leader(request).await)?.header)
+                show.header_line(message(maintenance.move_leader(request).await)?.header)
             }
             Self::Downgrade(request) => {
-                show.head(message(maintenance.downgrade(request).await)?.header)
+                show.header_line(message(maintenance.downgrade(request).await)?.header)
             }
             Self::Campaign(request) => show.campaign(message(election.campaign(request).await)?),
-            Self::Proclaim(request) => show.head(message(election.proclaim(request).await)?.header),
+            Self::Proclaim(request) => show.header_line(message(election.proclaim(request).await)?.header),
             Self::Leader(request) => show.leader(message(election.leader(request).await)?),
-            Self::Resign(request) => show.head(message(election.resign(request).await)?.header),
+            Self::Resign(request) => show.header_line(message(election.resign(request).await)?.header),
             Self::Lock(request) => show.lock(message(lock.lock(request).await)?),
-            Self::Unlock(request) => show.head(message(lock.unlock(request).await)?.header),
+            Self::Unlock(request) => show.header_line(message(lock.unlock(request).await)?.header),
             Self::Call(path) => {
                 client.call(&path).await?;
                 vec!["answered".to_owned()]

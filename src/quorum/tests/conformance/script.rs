@@ -22,8 +22,8 @@ const REASON_MARKER: &str = "because: ";
 /// The number of attempts with a follower, if there are elections.
 const ATTEMPTS: usize = 10;
 
-/// After this time a change of the members is sent to etcd again. Its raft drops a change that follows another one too
-/// quickly, and etcd never answers it.
+/// After this time a membership change is sent to etcd again. etcd's Raft drops a change that
+/// follows another one too quickly, and then never answers the request.
 const MEMBER_CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A placeholder for the id of the tested member.

@@ -33,7 +33,7 @@ impl Show {
 
     /// The header's revision. Also shows whether other fields are missing, since etcd's headers within transactions are
     /// incomplete.
-    pub fn at(self, header: Option<ResponseHeader>) -> String {
+    pub fn header(self, header: Option<ResponseHeader>) -> String {
         let Some(header) = header else { return "no header".to_owned() };
         let revision = self.revision(header.revision);
         let known = [header.cluster_id, header.member_id, header.raft_term].map(|id| id != 0);
@@ -45,8 +45,8 @@ impl Show {
         }
     }
 
-    pub fn head(self, header: Option<ResponseHeader>) -> Vec<String> {
-        vec![self.at(header)]
+    pub fn header_line(self, header: Option<ResponseHeader>) -> Vec<String> {
+        vec![self.header(header)]
     }
 
     fn kv(self, kv: &KeyValue) -> String {
@@ -66,13 +66,13 @@ impl Show {
     }
 
     pub fn put(self, response: PutResponse) -> Vec<String> {
-        let mut lines = self.head(response.header);
+        let mut lines = self.header_line(response.header);
         lines.extend(response.prev_kv.map(|kv| self.previous(&kv)));
         lines
     }
 
     pub fn delete(self, response: DeleteRangeResponse) -> Vec<String> {
-        let mut lines = vec![format!("{} deleted {}", self.at(response.header), response.deleted)];
+        let mut lines = vec![format!("{} deleted {}", self.header(response.header), response.deleted)];
         lines.extend(response.prev_kvs.iter().map(|kv| self.previous(kv)));
         lines
     }
@@ -80,14 +80,14 @@ impl Show {
     pub fn range(self, response: RangeResponse) -> Vec<String> {
         let more = if response.more { ", and more" } else { "" };
         let mut lines =
-            vec![format!("{} count {}{more}", self.at(response.header), response.count)];
+            vec![format!("{} count {}{more}", self.header(response.header), response.count)];
         lines.extend(response.kvs.iter().map(|kv| format!("  {}", self.kv(kv))));
         lines
     }
 
     pub fn txn(self, response: TxnResponse) -> Vec<String> {
         let taken = if response.succeeded { "then" } else { "else" };
-        let mut lines = vec![format!("{} {taken}", self.at(response.header))];
+        let mut lines = vec![format!("{} {taken}", self.header(response.header))];
         for inner in response.responses {
             let inner = match inner.response {
                 None => vec!["nothing".to_owned()],
@@ -108,13 +108,13 @@ impl Show {
             id => format!("a bad id: {id}"),
         };
         let LeaseGrantResponse { ttl, error, .. } = response;
-        vec![format!("{} lease {id} ttl {ttl}{error}", self.at(response.header))]
+        vec![format!("{} lease {id} ttl {ttl}{error}", self.header(response.header))]
     }
 
     pub fn time_to_live(self, response: LeaseTimeToLiveResponse) -> Vec<String> {
         let LeaseTimeToLiveResponse { id, ttl, granted_ttl, .. } = response;
         let left = if ttl >= 0 && ttl <= granted_ttl { "some".to_owned() } else { ttl.to_string() };
-        let head = self.at(response.header);
+        let head = self.header(response.header);
         let mut lines = vec![format!("{head} lease {id} granted {granted_ttl} left {left}")];
         // etcd returns the keys in random order.
         let mut keys: Vec<String> = response.keys.iter().map(|key| bytes(key)).collect();
@@ -128,11 +128,11 @@ impl Show {
         let mut ids: Vec<i64> = response.leases.iter().map(|lease| lease.id).collect();
         ids.sort_unstable();
         let ids: Vec<String> = ids.into_iter().map(lease).collect();
-        vec![format!("{} leases {}", self.at(response.header), ids.join(" "))]
+        vec![format!("{} leases {}", self.header(response.header), ids.join(" "))]
     }
 
-    pub fn kept_alive(self, response: LeaseKeepAliveResponse) -> String {
-        format!("{} lease {} ttl {}", self.at(response.header), response.id, response.ttl)
+    pub fn keep_alive_response(self, response: LeaseKeepAliveResponse) -> String {
+        format!("{} lease {} ttl {}", self.header(response.header), response.id, response.ttl)
     }
 
     pub fn members(self, response: MemberListResponse) -> Vec<String> {
@@ -149,10 +149,10 @@ impl Show {
         let mut header = response.header.unwrap_or_default();
         header.revision = self.base;
         let all_complete = response.members.iter().all(is_complete) && !response.members.is_empty();
-        vec![format!("{} members, complete: {all_complete}", self.at(Some(header)))]
+        vec![format!("{} members, complete: {all_complete}", self.header(Some(header)))]
     }
 
-    pub fn health(self, response: StatusResponse) -> Vec<String> {
+    pub fn member_status(self, response: StatusResponse) -> Vec<String> {
         let term = response.header.map_or(0, |header| header.raft_term);
         let is_plausible = response.leader != 0
             && response.db_size > 0
@@ -162,7 +162,7 @@ impl Show {
             && response.raft_applied_index > 0
             && !response.version.is_empty();
         let StatusResponse { errors, is_learner, .. } = response;
-        let head = self.at(response.header);
+        let head = self.header(response.header);
         vec![format!("{head} plausible: {is_plausible}, errors {errors:?}, learner: {is_learner}")]
     }
 
@@ -170,27 +170,27 @@ impl Show {
         // etcd 3.4 sends no header here. mesoform sends a complete one, like etcd 3.5.
         let head = match response.header {
             None => self.revision(self.base),
-            header => self.at(header),
+            header => self.header(header),
         };
         let alarms: Vec<i32> = response.alarms.iter().map(|alarm| alarm.alarm).collect();
         vec![format!("{head} alarms {alarms:?}")]
     }
 
     pub fn hash(self, response: HashResponse) -> Vec<String> {
-        vec![format!("{} has a hash: {}", self.at(response.header), response.hash != 0)]
+        vec![format!("{} has a hash: {}", self.header(response.header), response.hash != 0)]
     }
 
     pub fn hash_kv(self, response: HashKvResponse) -> Vec<String> {
         let compacted = self.revision(response.compact_revision);
         let hash = response.hash != 0;
-        vec![format!("{} has a hash: {hash}, compacted {compacted}", self.at(response.header))]
+        vec![format!("{} has a hash: {hash}, compacted {compacted}", self.header(response.header))]
     }
 
     pub fn campaign(self, response: CampaignResponse) -> Vec<String> {
         let Some(leader) = response.leader else { return vec!["no leader".to_owned()] };
         vec![format!(
             "{} elected in {} with {} of {} lease {}",
-            self.at(response.header),
+            self.header(response.header),
             bytes(&leader.name),
             bytes(&leader.key),
             self.revision(leader.rev),
@@ -200,17 +200,17 @@ impl Show {
 
     pub fn leader(self, response: LeaderResponse) -> Vec<String> {
         let kv = response.kv.map_or("nobody".to_owned(), |kv| self.kv(&kv));
-        vec![format!("{} {kv}", self.at(response.header))]
+        vec![format!("{} {kv}", self.header(response.header))]
     }
 
     pub fn lock(self, response: LockResponse) -> Vec<String> {
-        vec![format!("{} locked with {}", self.at(response.header), bytes(&response.key))]
+        vec![format!("{} locked with {}", self.header(response.header), bytes(&response.key))]
     }
 
     /// Shows a watch response: each event, or the creation or cancellation of the watch.
-    pub fn watched(self, response: WatchResponse) -> Vec<String> {
+    pub fn watch_response(self, response: WatchResponse) -> Vec<String> {
         let id = response.watch_id;
-        let head = self.at(response.header);
+        let head = self.header(response.header);
         if !response.events.is_empty() {
             let newest = response.header.map_or(0, |header| header.revision);
             return response.events.iter().map(|event| self.event(id, newest, event)).collect();

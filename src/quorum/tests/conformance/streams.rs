@@ -127,7 +127,7 @@ impl Streams {
             let request = LeaseKeepAliveRequest { id: args.number_at(0) };
             keep.requests.as_ref().unwrap().send(request).await.unwrap();
         }
-        vec![keep.answers.next().await.map_or_else(|end| end, |answer| show.kept_alive(answer))]
+        vec![keep.answers.next().await.map_or_else(|end| end, |answer| show.keep_alive_response(answer))]
     }
 
     /// The next response to an observer of an election.
@@ -156,7 +156,7 @@ impl Watch {
         for _ in 0..count {
             while self.received.is_empty() {
                 match self.stream.responses.next().await {
-                    Ok(response) => self.received.extend(show.watched(response)),
+                    Ok(response) => self.received.extend(show.watch_response(response)),
                     Err(end) => self.received.push_back(end),
                 }
             }

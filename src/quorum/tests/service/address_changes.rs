@@ -43,7 +43,7 @@ async fn voter_reports_its_new_address_to_the_leader() {
     move_leader_to(&cluster, 3).await;
     let port = Port::reserve();
     cluster.set_peer_address(2, &port.address().to_string());
-    // The moved member finds the leader even if its settings have another name for it.
+    // The moved member finds the leader even if its settings have another name for the leader.
     cluster.rename(3, "another");
     cluster.start(2).await;
     let mut moved = cluster.client(2);
@@ -54,7 +54,7 @@ async fn voter_reports_its_new_address_to_the_leader() {
 
 /// After a crash, a member may start with old settings.
 #[tokio::test]
-async fn settings_may_be_older_than_the_log() {
+async fn voters_with_outdated_address_in_settings_still_reach_a_moved_member() {
     let mut cluster = Cluster::up(3).await;
     cluster.client(2).ready().await;
     cluster.stop(2).await;
@@ -107,7 +107,8 @@ async fn all_voters_change_address_in_turn() {
     assert_eq!(cluster.client(1).get("a").await.unwrap().as_deref(), Some("3"));
 }
 
-/// This happens, for example, if a member still has its data from before a restore.
+/// A voter with the data of another Raft cluster must not join. A voter has such data, for example,
+/// if it was not wiped after a restore.
 #[tokio::test]
 async fn voter_of_another_quorum_cannot_join() {
     let mut cluster = Cluster::up(3).await;

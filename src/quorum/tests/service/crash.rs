@@ -88,9 +88,9 @@ async fn acknowledged_writes_survive_sigkill() {
     let keys: Vec<Arc<Key>> = (0..WRITERS).map(|_| Arc::default()).collect();
     let newest = Arc::new(AtomicI64::new(0));
     let mut restarts = 0;
-    let written = || keys.iter().map(|key| key.acknowledged.load(Ordering::SeqCst)).sum::<u64>();
+    let acknowledged_writes = || keys.iter().map(|key| key.acknowledged.load(Ordering::SeqCst)).sum::<u64>();
     // On a slow machine, the test is extended until there are enough restarts and writes.
-    let has_enough = |restarts| restarts > 3 && written() > 50;
+    let has_enough = |restarts| restarts > 3 && acknowledged_writes() > 50;
     while begin.elapsed() < budget || (!has_enough(restarts) && begin.elapsed() < budget * 10) {
         let voter = Voter::start(&file);
         restarts += 1;
@@ -107,8 +107,8 @@ async fn acknowledged_writes_survive_sigkill() {
         let length = Duration::from_millis(random.up_to(700));
         write_then_kill(length, voter, &cluster, &keys, &newest).await;
     }
-    eprintln!("{restarts} restarts, {} writes acknowledged", written());
-    assert!(has_enough(restarts), "{restarts} restarts, {} writes", written());
+    eprintln!("{restarts} restarts, {} writes acknowledged", acknowledged_writes());
+    assert!(has_enough(restarts), "{restarts} restarts, {} writes", acknowledged_writes());
 }
 
 /// Checks that each key has its last acknowledged value, or a later one that was sent.

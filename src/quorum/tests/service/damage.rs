@@ -34,13 +34,13 @@ impl StoppedMember {
         self
     }
 
-    /// Waits until the databases are closed, which redb locks until then. A separate thread closes them after the
-    /// member has stopped.
+    /// Waits until the databases are closed, by trying to take the file locks that redb holds while
+    /// they are open. A separate thread closes the databases after the member has stopped.
     async fn wait_until_closed(&self) {
         for name in ["log.redb", "state.redb"] {
             let Ok(mut file) = fs::File::open(self.file(name)) else { continue };
-            while let Err((back, _)) = Flock::lock(file, FlockArg::LockExclusiveNonblock) {
-                file = back;
+            while let Err((unlocked_file, _)) = Flock::lock(file, FlockArg::LockExclusiveNonblock) {
+                file = unlocked_file;
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
         }
@@ -62,7 +62,7 @@ impl StoppedMember {
         let run = mesoform_quorum::serve(settings, Tuning::default(), peer, client, shutdown);
         let ended = tokio::time::timeout(common::TEST_TIMEOUT, run).await;
         self.wait_until_closed().await;
-        ended.expect("the member starts").expect_err("the member starts")
+        ended.expect("the member should have refused to start").expect_err("expected an error")
     }
 
     async fn expect_start(mut self) -> Self {
@@ -88,7 +88,7 @@ async fn damaged_files_are_refused() {
     let voter = StoppedMember::new().await.expect_start().await;
     for name in ["log.redb", "state.redb"] {
         let path = voter.file(name);
-        // The header, where each change is an error.
+        // Damage the file's header, where every change is detected.
         let good = edit_file(&path, |bytes| bytes[64..320].iter_mut().for_each(|byte| *byte ^= 4));
         let error = voter.start_error().await;
         assert!(matches!(error, QuorumError::Database { .. }), "{error}");
@@ -114,8 +114,8 @@ async fn changed_member_record_is_detected() {
         // The highest bit is never changed, so the text remains ASCII.
         let good = edit_file(&path, |bytes| bytes[position] ^= 1 << (position % 7));
         let text = fs::read_to_string(&path).unwrap();
-        // A record without a checksum is accepted, since the oldest versions wrote none. So a changed name of that field
-        // is not detected.
+        // A record without a checksum is accepted, since the oldest versions wrote none. So a
+        // flipped bit in the key `checksum` is not detected.
         if text.contains("\"checksum\":") {
             let error = voter.start_error().await;
             let message = error.to_string();

@@ -1,6 +1,7 @@
-//! The data of all released formats can be read. `tests/fixtures/format-N` contains a member's compressed data in format
-//! N. These files must never be changed. A format is numbered after the cluster's level at which it was written, and a
-//! cluster raises its level once all members support a newer one.
+//! The data of all released formats can be read. `tests/fixtures/format-N` contains a member's
+//! compressed data in format N. These files must never be changed. The number of a format is the
+//! cluster's level (version of the data format) at which the data were written. A cluster raises
+//! its level once all members support a newer one.
 
 // Only tests use this code.
 #![allow(clippy::unwrap_used, clippy::expect_used)]

@@ -49,7 +49,7 @@ async fn transfer_to(cluster: &Cluster, to: u8) -> Duration {
         .expect("the member does not become the leader")
 }
 
-/// Several attempts, since a transfer can time out on a busy machine.
+/// The test makes several attempts, since a transfer can time out on a busy machine.
 #[tokio::test]
 async fn stopping_leader_transfers_leadership() {
     let mut puts = Vec::new();
@@ -70,24 +70,24 @@ async fn stop_leader_during_writes() -> Result<Duration, Status> {
     let leader_stopped = Arc::new(AtomicBool::new(false));
     let stopped = leader_stopped.clone();
     let writing = tokio::spawn(async move {
-        let (mut longest, mut written) = (Duration::ZERO, 0);
+        let (mut longest, mut accepted_puts) = (Duration::ZERO, 0);
         loop {
             let last = stopped.load(Ordering::SeqCst);
             let start = Instant::now();
-            client.put(&format!("k{written}"), "v").await?;
+            client.put(&format!("k{accepted_puts}"), "v").await?;
             longest = longest.max(start.elapsed());
-            written += 1;
+            accepted_puts += 1;
             if last {
-                return Ok::<_, Status>((longest, written));
+                return Ok::<_, Status>((longest, accepted_puts));
             }
         }
     });
     cluster.stop(leader).await;
     leader_stopped.store(true, Ordering::SeqCst);
-    let (longest, written) = writing.await.unwrap()?;
+    let (longest, accepted_puts) = writing.await.unwrap()?;
     let mut client = cluster.client(follower);
     client.ready().await;
-    assert_eq!(client.count().await.unwrap(), written);
+    assert_eq!(client.count().await.unwrap(), accepted_puts);
     Ok(longest)
 }
 
@@ -100,7 +100,7 @@ async fn leadership_moves_to_the_requested_voter() {
     let revision = client.put("a", "1").await.unwrap();
     let took = transfer_to(&cluster, follower).await;
     assert!(took < ELECTION_TIMEOUT / 2, "the transfer took {took:?}");
-    // The status shows the new leader after a majority has responded to it.
+    // The status shows the new leader only after a majority has responded to that leader.
     assert_eq!(cluster.leader_seen_by(follower).await, follower);
     assert_eq!(client.put("a", "2").await.unwrap(), revision + 1);
     let own = id_of(&mut client, leader).await;
@@ -123,7 +123,7 @@ async fn leadership_moves_to_the_requested_voter() {
 }
 
 #[tokio::test]
-async fn leases_keep_their_time_when_the_leader_moves() {
+async fn lease_does_not_lose_time_when_the_leader_moves() {
     let cluster = Cluster::up_with_election_timeout(3, ELECTION_TIMEOUT).await;
     let (leader, follower) = leader_and_follower(&cluster).await;
     let mut client = cluster.client(leader);
@@ -193,7 +193,8 @@ async fn follower_without_majority_fails_requests_soon() {
     client.wait_until_leaderless("a").await;
 }
 
-/// Connections to a crashed leader are refused by its host, so the others need not wait for the election timeout.
+/// The host of a crashed leader refuses connections to its port, so the other voters need not wait
+/// for the election timeout.
 #[tokio::test]
 async fn dead_leader_is_replaced_at_once() {
     let mut cluster = Cluster::up_with_election_timeout(3, ELECTION_TIMEOUT).await;

@@ -14,9 +14,10 @@ const PURGE_THRESHOLD: u64 = 512 * KIB;
 const VALUE_BYTES: u64 = 128 * KIB;
 const VALUE_COUNT: u64 = 80;
 
-/// The maximum size of the log file, also on a slow disk. No entries are added to a log of more than twice its limit,
-/// except for the 4 pending ones. An entry uses up to twice its size, since redb rounds up to a power of two. redb also
-/// doubles the file when it is full, and a new file already has 1 MiB.
+/// The maximum size of the log file, also on a slow disk. No entries are added to a log of more
+/// than twice [`PURGE_THRESHOLD`], except for the 4 entries that may be pending. An entry uses up
+/// to twice its size, since redb rounds up to a power of two. redb also doubles the file when it is
+/// full, and a new file already has 1 MiB.
 const MAX_FILE_BYTES: u64 = 2 * 2 * (2 * PURGE_THRESHOLD + 4 * VALUE_BYTES) + MIB;
 
 #[tokio::test]
@@ -38,11 +39,11 @@ async fn log_file_is_limited() {
         client.retry_put(&format!("k{}", n % 3), &value).await;
         largest = largest.max(std::fs::metadata(&log).unwrap().len());
     }
-    let written = VALUE_COUNT * VALUE_BYTES;
-    println!("{written} bytes were written, and the log's file had {largest} at most");
+    let written_bytes = VALUE_COUNT * VALUE_BYTES;
+    println!("{written_bytes} bytes were written, and the log's file had {largest} at most");
     assert!(
         largest <= MAX_FILE_BYTES,
-        "{written} bytes were written, and the log's file has {largest}"
+        "{written_bytes} bytes were written, and the log's file has {largest}"
     );
     cluster.kill(1);
     cluster.start(1).await;

@@ -112,7 +112,7 @@ async fn members_are_added_and_removed_while_serving() {
 }
 
 #[tokio::test]
-async fn changes_that_lose_consensus_are_refused() {
+async fn removal_that_would_leave_no_live_majority_is_refused() {
     let mut cluster = Cluster::up(3).await;
     let leader = cluster.leader_seen_by(1).await;
     let others: Vec<u8> = cluster.slots().into_iter().filter(|slot| *slot != leader).collect();
@@ -137,7 +137,7 @@ async fn changes_that_lose_consensus_are_refused() {
     tokio::time::sleep(Duration::from_secs(1)).await;
     client.retry_put("a", "1").await;
     assert_eq!(members(&mut client).await, (voters, vec![]));
-    // Without its data, it joins again as a learner.
+    // Without its data, the removed member joins again as a learner.
     cluster.kill(stopped);
     cluster.wipe(stopped);
     cluster.start(stopped).await;

@@ -251,15 +251,15 @@ async fn wiped_member_joins_with_new_id() {
         }
     };
     tokio::time::timeout(common::TEST_TIMEOUT, joined).await.expect("the member does not join");
-    let mut returned = cluster.client(3);
-    returned.ready().await;
-    assert_eq!(returned.get("a").await.unwrap().as_deref(), Some("1"));
+    let mut rejoined = cluster.client(3);
+    rejoined.ready().await;
+    assert_eq!(rejoined.get("a").await.unwrap().as_deref(), Some("1"));
     let cluster_of = |status: mesoform_etcd::pb::StatusResponse| status.header.unwrap().cluster_id;
-    assert_eq!(cluster_of(returned.status().await), cluster_of(client.status().await));
+    assert_eq!(cluster_of(rejoined.status().await), cluster_of(client.status().await));
     // The member that has rejoined is a voter: if another member is down, the remaining two are still a majority.
     cluster.kill(2);
     client.retry_put("b", "2").await;
-    assert_eq!(returned.get("b").await.unwrap().as_deref(), Some("2"));
+    assert_eq!(rejoined.get("b").await.unwrap().as_deref(), Some("2"));
 }
 
 #[tokio::test]
@@ -295,7 +295,7 @@ async fn all_voters_may_restart_at_once() {
 }
 
 #[tokio::test]
-async fn outdated_member_gets_a_snapshot() {
+async fn lagging_member_gets_a_snapshot() {
     let tuning = Tuning { entries_to_snapshot: 50, entries_to_keep: 10, ..Tuning::default() };
     let mut cluster = Cluster::tuned(3, tuning).await;
     for slot in cluster.slots() {
@@ -349,7 +349,8 @@ async fn members_have_equal_hashes() {
     clients[0].kv.compact(CompactionRequest { revision: 6, physical: true }).await.unwrap();
     let mut hashes = Vec::new();
     for client in &mut clients {
-        // A linearizable read: what the others wrote is here too.
+        // A linearizable read makes sure that this member has applied the writes sent to the
+        // others.
         client.get("k0").await.unwrap();
         for revision in [0, 8] {
             let request = HashKvRequest { revision };

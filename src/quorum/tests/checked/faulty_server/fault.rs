@@ -1,7 +1,7 @@
 /// What a [`super::FaultyServer`] does wrong. "Sometimes" means for one in a number of requests or events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServerFault {
-    /// Nothing, to verify that the checkers find no violations then.
+    /// No fault, to verify that the checkers find no violations in a correct server.
     Nothing,
     /// Sometimes returns an old state of a key.
     StaleRead,

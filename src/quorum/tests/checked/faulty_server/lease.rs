@@ -13,7 +13,8 @@ use tonic::{Request, Response, Status, Streaming, async_trait};
 
 /// A time to live in seconds, longer than any test run.
 const NO_EXPIRY_TTL: i64 = 3600;
-/// In seconds. On a busy machine, leases expire late, which could hide an early expiry with a shorter time to live.
+/// The time to live for `EarlyExpiry`, in seconds. It is long, since leases expire late on a busy
+/// machine, which could hide the early expiry of a short lease.
 const EARLY_EXPIRY_TTL: i64 = 12;
 
 impl FaultyServer {

@@ -1,4 +1,4 @@
-//! Only the status is implemented, since clients use it to check whether a member is healthy.
+//! Only `status` is implemented, since clients use it to check whether a member is healthy.
 
 use super::FaultyServer;
 use mesoform_etcd::client::MaintenanceClient;

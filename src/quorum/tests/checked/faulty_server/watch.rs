@@ -23,12 +23,12 @@ impl Watch for FaultyServer {
         let faulty_server = self.clone();
         let requests = request.into_inner().filter_map(Result::ok);
         let requests = requests.map(move |request| faulty_server.change_request(request));
-        let mut real = WatchClient::new(self.voter.clone()).watch(requests).await?.into_inner();
+        let mut upstream = WatchClient::new(self.voter.clone()).watch(requests).await?.into_inner();
         let (out, output) = mpsc::channel(16);
         let faulty_server = self.clone();
         tokio::spawn(async move {
             let mut delayed = VecDeque::new();
-            while let Ok(Some(response)) = real.message().await {
+            while let Ok(Some(response)) = upstream.message().await {
                 for response in faulty_server.apply_faults(response, &mut delayed) {
                     if out.send(Ok(response)).await.is_err() {
                         return;

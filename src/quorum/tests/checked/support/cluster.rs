@@ -38,12 +38,13 @@ pub struct Cluster {
 struct TestMember {
     client: Port,
     peer: Port,
-    /// Links to all members, by index. A mesoform member reaches the others over its own links. An etcd member has the
-    /// same address for all others, so they reach member 1 over link 1 of member 1.
+    /// Links to all members, by index. A mesoform member reaches the others over its own links. An
+    /// etcd member advertises one address to all others, so they all reach member `n` over
+    /// `members[n].links[n]`.
     links: Vec<Link>,
     process: Option<Process>,
-    /// The versions of messages and stored data that the process supports. An older mesoform is simulated with a
-    /// smaller range.
+    /// The levels (versions of the data format) that the process supports. An older mesoform is
+    /// simulated with a smaller range.
     levels: LevelRange,
 }
 
@@ -56,8 +57,8 @@ impl Cluster {
         Some(Self::start_all(kind, count, LevelRange::default()).await)
     }
 
-    /// Starts a cluster that simulates the mesoform version that supports these format levels.
-    pub async fn up_as(count: usize, levels: LevelRange) -> Self {
+    /// Starts a cluster that simulates the mesoform version that supports these levels.
+    pub async fn up_with_levels(count: usize, levels: LevelRange) -> Self {
         Self::start_all(Kind::Mesoform, count, levels).await
     }
 
@@ -103,8 +104,9 @@ impl Cluster {
         self.members[index].process = Some(Process::start(command, &self.log(index)));
     }
 
-    /// Starts a member that simulates another mesoform version, also for later restarts.
-    pub fn start_as(&mut self, index: usize, levels: LevelRange) {
+    /// Starts a member that simulates the mesoform version with these levels. Later restarts use
+    /// the same version.
+    pub fn start_with_levels(&mut self, index: usize, levels: LevelRange) {
         self.members[index].levels = levels;
         self.start(index);
     }
@@ -165,7 +167,8 @@ impl Cluster {
         self.set_connected(from, to, false);
     }
 
-    /// Data from one member to another uses the connections that either of them has opened.
+    /// Blocks or unblocks the data from one member to another. This affects two links, since the
+    /// data can use connections that either member has opened.
     fn set_connected(&self, from: usize, to: usize, connected: bool) {
         assert_eq!(
             self.kind,

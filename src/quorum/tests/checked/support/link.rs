@@ -7,7 +7,8 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
-/// Which data a link forwards. It delays the rest, like TCP over a network that loses packets.
+/// Which data a link forwards. It holds back all other data, like TCP over a network that loses
+/// packets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LinkState {
     /// From the client to the server of the connection.
@@ -67,7 +68,7 @@ async fn forward(client: TcpStream, target: SocketAddr, state: watch::Receiver<L
     let ((client_in, client_out), (server_in, server_out)) =
         (client.into_split(), server.into_split());
     let mut state_changes = state.clone();
-    // When one direction ends, both do.
+    // When one direction ends, the whole connection is closed.
     tokio::select! {
         () = copy(client_in, server_out, state.clone(), |state| state.outgoing) => {}
         () = copy(server_in, client_out, state, |state| state.incoming) => {}

@@ -13,7 +13,8 @@ use tokio_util::sync::CancellationToken;
 
 /// The environment variable with the path of the settings.
 const SETTINGS_VAR: &str = "MESOFORM_CHECKED_VOTER";
-/// The environment variable with the newest format level that the simulated mesoform version supports.
+/// The environment variable with the newest level (version of the data format) that the simulated
+/// mesoform version supports.
 const NEWEST_LEVEL_VAR: &str = "MESOFORM_CHECKED_LEVEL";
 /// The path of [`voter_process`].
 const VOTER_PROCESS: &str = "support::voter::voter_process";
@@ -47,7 +48,8 @@ async fn serve(settings: QuorumSettings) -> Result<(), QuorumError> {
     mesoform_quorum::serve(settings, tuning, peer, client, CancellationToken::new()).await
 }
 
-/// The command that starts a member. It simulates the mesoform version that supports these format levels.
+/// The command that starts a member. The member simulates the mesoform version that supports these
+/// levels.
 pub fn command(settings: &QuorumSettings, levels: LevelRange) -> Command {
     let path = settings.data_dir.with_extension("json");
     std::fs::write(&path, serde_json::to_vec(settings).unwrap()).unwrap();

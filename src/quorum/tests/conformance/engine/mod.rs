@@ -1,5 +1,5 @@
-//! The tested servers: etcd, a quorum with one member, or a follower of a quorum with three. A single member can also be
-//! a separate program.
+//! The servers under test: etcd, a quorum (mesoform's key-value store) with one member, or a
+//! follower in a quorum with three members. A single member can also run as a separate program.
 
 mod etcd;
 mod program;
@@ -16,9 +16,10 @@ use std::time::Duration;
 /// machine.
 pub const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
-/// etcd's election timeout, since the shortest time to live depends on it.
+/// The same election timeout as etcd's, since the shortest time to live depends on it.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
-/// The election timeout for tests without leases on a busy machine.
+/// A longer election timeout, which avoids elections on a busy machine. Only for tests without
+/// leases.
 const LONG_ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct Engine {
@@ -108,8 +109,8 @@ impl Engine {
         };
         let mut client = Client::connect(&cluster.operator_keys(), &address);
         client.ready().await;
-        // The results of some requests depend on the cluster's format level, which a new cluster raises after it has
-        // started.
+        // The results of some requests depend on the cluster's level (version of the data format),
+        // which a new cluster raises after it has started.
         while etcd.is_none() && client.status().await.level != NEWEST_LEVEL {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -143,7 +144,8 @@ impl Engine {
         (self.address.clone(), self.cluster.operator_keys())
     }
 
-    /// Deletes all keys and leases. The returned [`Show`] shows revisions relative to the one after that.
+    /// Deletes all keys and leases. The returned [`Show`] formats revisions relative to the
+    /// revision after these deletions.
     pub async fn reset(&self) -> Show {
         let mut client = self.client();
         let leases = client.lease.lease_leases(LeaseLeasesRequest {}).await.unwrap().into_inner();

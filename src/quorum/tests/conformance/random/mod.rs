@@ -126,7 +126,7 @@ impl Side {
         }
         let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), prev_kv: false };
         let deleted = self.client.kv.delete_range(all).await.unwrap().into_inner();
-        let last = self.show.at(deleted.header);
+        let last = self.show.header(deleted.header);
         let last_events: Vec<String> =
             self.watches.iter().map(|watch| last_event_of(watch, &last)).collect();
         let ended = |events: &BTreeMap<usize, Vec<String>>| {
@@ -147,7 +147,7 @@ impl Side {
             };
             let response = response.unwrap();
             let id = usize::try_from(response.watch_id).unwrap();
-            self.events.entry(id).or_default().extend(self.show.watched(response));
+            self.events.entry(id).or_default().extend(self.show.watch_response(response));
         }
     }
 }

@@ -20,7 +20,7 @@ pub fn request(base: i64, compactions: bool) -> impl Strategy<Value = EtcdReques
         EtcdRequest::Compact(CompactionRequest { revision, physical })
     });
     let id = || select(vec![0i64, 1, 1, 2, 2, 3, 3, 9, -2]);
-    // The last one is longer than etcd allows.
+    // The last time to live is longer than etcd allows.
     let ttl = select(vec![1000i64, 1000, 1000, 2000, 9_000_000_001]);
     let hash =
         (base - 2..base + 150).prop_map(|revision| EtcdRequest::HashKv(HashKvRequest { revision }));

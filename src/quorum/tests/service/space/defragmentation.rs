@@ -17,8 +17,8 @@ async fn put_until_refused(client: &mut Client) {
     }
 }
 
-/// Waits until the voter's status shows that its file is mostly free. The voter does not count its
-/// free pages for each request.
+/// Waits until the voter's status shows that its file is mostly free. This can take a moment, since
+/// the voter does not measure its free pages for each request.
 async fn wait_until_mostly_free(client: &mut Client) -> StatusResponse {
     let start = Instant::now();
     loop {
@@ -58,7 +58,7 @@ async fn defragmentation_frees_deleted_space() {
 }
 
 #[tokio::test]
-async fn full_member_defragments_itself() {
+async fn member_with_full_disk_defragments_itself() {
     let free = Arc::new(AtomicU64::new(1000 * MIB));
     let shared = free.clone();
     let free_space = FreeSpace::of_small_disk(move |_| shared.load(Ordering::Relaxed));

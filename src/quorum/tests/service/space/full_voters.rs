@@ -1,4 +1,5 @@
-//! Voters whose free disk space the test sets: one is full, or a majority.
+//! Tests in which the free disk space is faked, so that the disk of one voter or of a majority is
+//! full.
 
 use super::{MIB, alarms, assert_no_space, put_until_accepted};
 use crate::common::{Client, Cluster, TEST_TIMEOUT};
@@ -153,7 +154,8 @@ async fn writes_are_refused_until_a_majority_has_space() {
         assert_no_space(&client.delete("before").await.unwrap_err());
         let revision = client.status().await.header.unwrap().revision;
         let compaction = CompactionRequest { revision, physical: true };
-        // The first compaction succeeds, and the others find it done.
+        // The first compaction succeeds, and the later ones fail because the revision is already
+        // compacted.
         let done = client.kv.compact(compaction).await;
         assert!(done.is_ok() || done.unwrap_err().code() == Code::OutOfRange);
     }

@@ -63,9 +63,9 @@ async fn full_disk_refuses_writes_and_recovers() {
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;
-    let written = fill(&mut client, "k").await;
-    assert!(written > 5, "{written}");
-    assert_eq!(client.count().await.unwrap(), written);
+    let accepted_puts = fill(&mut client, "k").await;
+    assert!(accepted_puts > 5, "{accepted_puts}");
+    assert_eq!(client.count().await.unwrap(), accepted_puts);
     let id = client.status().await.header.unwrap().member_id;
     assert_eq!(alarms(&mut client).await, [id]);
     fs::remove_file(filler).unwrap();
@@ -75,23 +75,23 @@ async fn full_disk_refuses_writes_and_recovers() {
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;
-    assert_eq!(client.count().await.unwrap(), written + 1);
+    assert_eq!(client.count().await.unwrap(), accepted_puts + 1);
     cluster.stop(1).await;
 }
 
 /// Puts values of 256 KiB until one is refused. Returns how many were accepted.
 async fn fill(client: &mut Client, prefix: &str) -> i64 {
     let value = "v".repeat(256 * 1024);
-    let mut written = 0;
+    let mut accepted_puts = 0;
     loop {
-        match client.put(&format!("{prefix}{written}"), &value).await {
-            Ok(_) => written += 1,
+        match client.put(&format!("{prefix}{accepted_puts}"), &value).await {
+            Ok(_) => accepted_puts += 1,
             Err(refused) => {
                 assert_no_space(&refused);
-                return written;
+                return accepted_puts;
             }
         }
-        assert!(written < 1000);
+        assert!(accepted_puts < 1000);
     }
 }
 
@@ -102,18 +102,18 @@ async fn compaction_frees_space_without_a_restart() {
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;
-    let written = fill(&mut client, "k").await;
-    assert!(written > 5, "{written}");
+    let accepted_puts = fill(&mut client, "k").await;
+    assert!(accepted_puts > 5, "{accepted_puts}");
     delete_and_compact(&mut client, "k").await;
     put_until_accepted(&mut client).await;
     assert!(alarms(&mut client).await.is_empty());
     // Writes go on, and a restart finds all of them.
-    let written = fill(&mut client, "again").await;
+    let accepted_puts = fill(&mut client, "again").await;
     cluster.kill(1);
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;
-    assert_eq!(client.count().await.unwrap(), written + 1);
+    assert_eq!(client.count().await.unwrap(), accepted_puts + 1);
     cluster.stop(1).await;
 }
 
@@ -139,7 +139,7 @@ async fn voter_gets_snapshot_once_it_has_disk_space() {
     }
     cluster.start(3).await;
     let mut third = cluster.client(3);
-    // The third voter has no space for the state. It must keep running without it.
+    // The third voter has no space for the snapshot. It must keep running without the snapshot.
     let start = Instant::now();
     while start.elapsed() < Duration::from_secs(5) {
         let stale = third.get_stale("k149").await;
@@ -160,7 +160,7 @@ async fn voter_gets_snapshot_once_it_has_disk_space() {
 
 #[tokio::test]
 async fn full_disk_ends_the_process_without_data_loss() {
-    // The voter is told that the disk has space.
+    // The fake probe reports free space, so that the voter writes until the disk is really full.
     let free_space = FreeSpace::from_fn(u64::MAX, |_| u64::MAX);
     let tuning = Tuning { free_space, ..Tuning::default() };
     let mut cluster = Cluster::new(1).await;
@@ -175,11 +175,11 @@ async fn full_disk_ends_the_process_without_data_loss() {
     let running = tokio::spawn(run);
     client.ready().await;
     let filler = disk.fill(80 * MIB);
-    let mut written = 0;
+    let mut accepted_puts = 0;
     let value = "v".repeat(256 * 1024);
-    while client.put(&format!("k{written}"), &value).await.is_ok() {
-        written += 1;
-        assert!(written < 1000);
+    while client.put(&format!("k{accepted_puts}"), &value).await.is_ok() {
+        accepted_puts += 1;
+        assert!(accepted_puts < 1000);
     }
     let ended = tokio::time::timeout(TEST_TIMEOUT, running).await.unwrap().unwrap();
     let error = ended.unwrap_err();
@@ -189,8 +189,8 @@ async fn full_disk_ends_the_process_without_data_loss() {
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;
-    // The last, unacknowledged write may be there or not.
+    // The last, unacknowledged write may or may not have been stored.
     let found = client.count().await.unwrap();
-    assert!((written..=written + 1).contains(&found), "{found} of {written}");
+    assert!((accepted_puts..=accepted_puts + 1).contains(&found), "{found} of {accepted_puts}");
     cluster.stop(1).await;
 }
