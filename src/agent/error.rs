@@ -22,7 +22,8 @@ pub enum AgentError {
     OtherHost { found: String, wanted: String },
     #[error(transparent)]
     Settings(#[from] SettingsError),
-    /// The file in which the operator accepts another quorum has an invalid id.
+    /// The file with which the operator lets the agent accept masters of another quorum (the
+    /// key-value store) contains an invalid id.
     #[error("{}: {cause}; remove the file", path.display())]
     InvalidAcceptedQuorum { path: std::path::PathBuf, cause: InvalidQuorumId },
     #[error("{}: another agent uses this folder; stop it first", path.display())]

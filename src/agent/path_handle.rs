@@ -15,6 +15,6 @@ pub(crate) fn path_handle(path: &Path) -> io::Result<File> {
 }
 
 /// Returns a `/proc` path to the opened file, which stays valid even if the original path changes.
-pub(crate) fn path_of(opened: &File) -> PathBuf {
-    PathBuf::from(format!("/proc/thread-self/fd/{}", opened.as_raw_fd()))
+pub(crate) fn path_of(file: &File) -> PathBuf {
+    PathBuf::from(format!("/proc/thread-self/fd/{}", file.as_raw_fd()))
 }

@@ -16,7 +16,8 @@ impl AgentPaths {
         self.work_dir.join("agent.json")
     }
 
-    /// The file in which the operator allows the agent to follow the masters of another quorum.
+    /// The file in which the operator allows the agent to follow the masters of another quorum (the
+    /// key-value store).
     pub fn accepted_quorum(&self) -> PathBuf {
         self.work_dir.join(AcceptedQuorum::FILE)
     }

@@ -116,7 +116,8 @@ pub async fn run_with(
     let agent_loop = tokio::spawn(agent_loop.run(incoming));
     let api = tokio::spawn(server.serve(router, shutdown.clone()));
     let notifier = Notifier::default();
-    // Before the agent registers, so that the masters first get the present states of its tasks.
+    // Wait for the executors before the agent registers, so that the registration contains the
+    // present states of the tasks.
     wait_for_executors(checks, &notifier, &shutdown).await;
     tokio::spawn(engine::search_repeatedly(sockets, engine_sender, shutdown.clone()));
     tokio::spawn(master_connection.run(shutdown.clone()));
@@ -207,7 +208,7 @@ async fn show_status(
             }
             None => connection,
         };
-        // Without a log message: the important changes are logged already.
+        // Do not log the status: the important changes are logged already.
         notifier.set_status_without_log(&status);
         tokio::select! {
             changed = connection_state.changed() => if changed.is_err() { return },

@@ -1,4 +1,5 @@
-//! Calls to the quorum. Idempotent requests are retried after a failure.
+//! Calls to the quorum (the key-value store), whose servers are called voters. Idempotent requests
+//! are retried after a failure.
 
 use crate::pool::{Pool, VoterConnection};
 use crate::{CoordinationError, Result};
@@ -80,9 +81,9 @@ fn no_answer_within(limit: Duration) -> String {
 /// Whether the quorum rejected the request because its disks are nearly full or it has too many
 /// requests. Another voter would reject it too, but a later attempt may succeed.
 pub(crate) fn is_overloaded(status: &Status) -> bool {
-    let temporary = ["database space exceeded", "too many requests"];
+    let overload_messages = ["database space exceeded", "too many requests"];
     status.code() == Code::ResourceExhausted
-        && temporary.iter().any(|text| status.message().contains(text))
+        && overload_messages.iter().any(|text| status.message().contains(text))
 }
 
 /// Whether an external etcd rejected the request because this member is a learner, or because its users or roles were
@@ -136,8 +137,8 @@ mod tests {
         Pool::new(&QuorumClientSettings::for_cluster_quorum(endpoints.to_vec()), &identity).unwrap()
     }
 
-    /// Runs a call with this time limit, and returns the cause of its failure. A single attempt may take longer than
-    /// that.
+    /// Runs a call with this time limit, and returns the cause of its failure. The time limit of a
+    /// single attempt is longer than that of the call.
     async fn cause_of_failure<F>(
         pool: &Pool,
         call_timeout: Duration,
@@ -161,9 +162,10 @@ mod tests {
         assert!(cause.starts_with("no answer within"), "{cause}");
     }
 
-    /// The first voter has no leader, and the deadline is before the answer of the second one.
+    /// The first voter has no leader, and the call reaches its deadline before the second voter
+    /// answers.
     #[tokio::test]
-    async fn a_last_attempt_without_enough_time_is_no_failure_of_its_voter() {
+    async fn the_voter_is_kept_if_the_deadline_cuts_the_last_attempt_short() {
         let (pool, attempts) = (pool(), Cell::new(0));
         let first_voter = pool.endpoint_name().to_owned();
         let attempt = |_| {
@@ -180,8 +182,9 @@ mod tests {
         assert_ne!(pool.endpoint_name(), first_voter, "the client stays at the second voter");
     }
 
-    /// An attempt to read several keys may take half the time of a call (see `list`). After a pause, the second attempt
-    /// has slightly less time than that.
+    /// In `list`, the time limit of an attempt is half of the call's. Because of the backoff, the
+    /// second attempt gets slightly less than its full limit. A timeout must still count as a
+    /// failure of the voter.
     #[tokio::test]
     async fn a_voter_that_hangs_for_most_of_an_attempt_is_replaced() {
         let (pool, attempt_timeout) = (pool(), Duration::from_millis(200));
@@ -193,7 +196,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_is_repeated_after_etcd_has_changed_its_users_or_at_a_learner() {
+    async fn a_request_is_retried_after_an_old_auth_revision_or_a_refusal_by_a_learner() {
         for refusal in [
             Status::invalid_argument("etcdserver: revision of auth store is old"),
             Status::failed_precondition("etcdserver: rpc not supported for learner"),

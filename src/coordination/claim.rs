@@ -45,7 +45,7 @@ pub(crate) async fn claim(
     if answer.succeeded {
         return Ok(ClaimResult::Done);
     }
-    let found = answer.responses.into_iter().find_map(|one| match one.response {
+    let found = answer.responses.into_iter().find_map(|op| match op.response {
         Some(Response::ResponseRange(range)) => range.kvs.into_iter().next(),
         _ => None,
     });

@@ -17,7 +17,8 @@ use tokio_stream::Stream;
 /// The key that [`Coordination::check_consensus`] reads. It does not exist.
 const CONSENSUS_KEY: &str = "/mesoform/consensus";
 
-/// A client of the quorum. Clones share one connection.
+/// A client of the quorum (the key-value store), whose servers are called voters. Clones share one
+/// connection.
 ///
 /// Each call tries one voter after another, for at most 5 s. Reads are linearizable.
 #[derive(Clone)]
@@ -36,8 +37,8 @@ impl Coordination {
         Ok(Self { pool })
     }
 
-    /// Checks with a linearizable read whether the quorum has consensus. With an external etcd, the
-    /// first call also checks whether this cluster may use it.
+    /// Checks with a linearizable read whether the quorum has a leader and a reachable majority.
+    /// With an external etcd, the first call also checks whether this cluster may use that etcd.
     ///
     /// # Errors
     /// The quorum has no consensus or cannot be reached, or this cluster may not use the etcd.
@@ -83,12 +84,13 @@ impl Coordination {
         claim(&self.pool, key, value, expected, deleted_keys).await
     }
 
-    /// Becomes a candidate in `election` and waits until it is elected, also through outages. Dropping the
-    /// future withdraws the candidacy.
+    /// Becomes a candidate in `election` and waits until this candidate is elected. Keeps waiting
+    /// during outages of the quorum. Dropping the future withdraws the candidacy.
     ///
-    /// [`Self::observe`] returns the leader's `candidate` to others. `ttl` is the time after which a leader
-    /// that does not answer loses its leadership: whole seconds, rounded up, at least one. A leader that
-    /// cannot reach the quorum gives up after two thirds of this time.
+    /// `candidate` is the value that [`Self::observe`] returns to other clients while this
+    /// candidate leads. `ttl` is the time after which a leader that does not answer loses its
+    /// leadership: whole seconds, rounded up, at least one. A leader that cannot reach the quorum
+    /// gives up after two thirds of this time.
     ///
     /// # Errors
     /// The quorum refuses this service.
@@ -134,20 +136,22 @@ impl Coordination {
     /// withdrawn. A service that exits without this may leave a candidate behind that is elected
     /// and does nothing until its lease expires.
     pub async fn wait_until_withdrawn(&self) {
-        // `wait` requires this. New candidacies are still possible.
+        // `TaskTracker::wait` only returns for a closed tracker. Closing does not prevent new
+        // candidacies.
         self.pool.candidacies.close();
         // Leases that remain expire by themselves.
         let _ = tokio::time::timeout(CALL_TIMEOUT, self.pool.candidacies.wait()).await;
     }
 
-    /// The leader in `election`, updated until the receiver is dropped. While the quorum does not answer, the
-    /// last known leader stays.
+    /// The leader in `election`, updated until the receiver is dropped. While the quorum does not
+    /// answer, the receiver keeps the last known leader.
     pub fn observe(&self, election: &str) -> tokio::sync::watch::Receiver<Option<Leader>> {
         observe::observe(&self.pool, election)
     }
 
-    /// All changes below `prefix` from `from` on, each exactly once and in order, also through outages. The
-    /// stream ends after [`WatchEvent::Compacted`], which is also sent if `from` belongs to another quorum.
+    /// All changes below `prefix` from `from` on, each exactly once and in order, even across
+    /// outages. The stream ends after [`WatchEvent::Compacted`], which is also sent if `from`
+    /// belongs to another quorum.
     pub fn watch(
         &self,
         prefix: &str,

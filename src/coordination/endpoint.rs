@@ -29,7 +29,8 @@ pub(crate) enum Security {
 }
 
 impl Security {
-    /// For voters of this cluster. Other servers are refused.
+    /// TLS for the voters (the servers of this cluster's key-value store). Other servers are
+    /// refused.
     pub(crate) fn for_voters(identity: &Identity) -> Result<Self> {
         Ok(Self::Tls(identity.client_config_to(&[Role::Quorum], &[b"h2"])?))
     }

@@ -3,7 +3,7 @@ use thiserror::Error;
 
 pub type Result<T> = std::result::Result<T, CoordinationError>;
 
-/// Why a request to the quorum failed.
+/// Why a request to the quorum (the key-value store) failed.
 #[derive(Debug, Error)]
 pub enum CoordinationError {
     #[error("`{endpoint}` is not a valid endpoint of the quorum ({cause}); write host:port")]

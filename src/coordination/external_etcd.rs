@@ -1,8 +1,9 @@
 //! Checks whether this cluster may use an external etcd.
 //!
 //! The etcd must be new enough, and the keys below the cluster's prefix must belong to this cluster. The first
-//! service that uses the etcd stores the owner of the keys, and all others compare it. Otherwise two clusters
-//! with the same name and prefix would share their elections.
+//! service that uses the etcd stores the owner of the keys, and all other services compare that
+//! owner with their own cluster. Otherwise two clusters with the same name and prefix would share
+//! their elections.
 
 use crate::call::{ATTEMPT_TIMEOUT, retry};
 use crate::op::created_at_revision;
@@ -20,12 +21,13 @@ use std::sync::atomic::Ordering;
 /// The oldest version that mesoform is tested with.
 const MIN_VERSION: (u32, u32) = (3, 4);
 const MIN_VERSION_TEXT: &str = "3.4";
-/// All keys of a cluster start with the prefix from the settings, followed by this one.
+/// All keys of a cluster start with the prefix from the settings, followed by this string.
 const KEY_PREFIX: &str = "/mesoform/";
 /// Contains the name of the cluster that owns the keys, and the SHA-256 of that cluster's CA.
 const OWNER_KEY: &str = "/mesoform/cluster";
 
-/// Fails if this cluster may not use the etcd. Succeeds at once for the cluster's own quorum.
+/// Fails if this cluster may not use the etcd. Succeeds at once for the cluster's own quorum (the
+/// bundled key-value store).
 pub(crate) async fn check_external_etcd(pool: &Arc<Pool>) -> Result<()> {
     let Some(etcd) = &pool.external_etcd else { return Ok(()) };
     if etcd.verified.load(Ordering::Relaxed) {

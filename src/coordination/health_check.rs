@@ -1,5 +1,6 @@
-//! Checks the voter in use regularly, and switches to another one if it does not answer or knows no leader. A
-//! voter that hangs, or is partitioned from the other voters, does not close its connections.
+//! Regularly checks the voter (the server of the key-value store) in use, and switches to another
+//! one if it does not answer or knows no leader. A voter that hangs, or is partitioned from the
+//! other voters, does not close its connections.
 
 use crate::pool::{Pool, VoterConnection};
 use mesoform_etcd::client::MaintenanceClient;

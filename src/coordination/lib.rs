@@ -1,5 +1,5 @@
-//! The services' client for the quorum: reads, watches that resume after failures, elections, and writes of
-//! leaders.
+//! The services' client for the quorum (the key-value store): reads, watches that resume after
+//! failures, elections, and writes of leaders.
 //!
 //! The quorum has the etcd v3 API, so an external etcd can replace it. An elected service has a
 //! [`Leadership`]. Its writes are transactions that succeed only while the key of its candidacy exists, so

@@ -8,7 +8,8 @@ use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 use tonic::transport::Channel;
 
-/// The voters and the connection to one of them. All calls use this connection until a call fails.
+/// The voters (the servers of the quorum, the key-value store) and the connection to one of them.
+/// All calls use this connection until a call fails.
 pub(crate) struct Pool {
     endpoints: Vec<VoterEndpoint>,
     current: watch::Sender<VoterConnection>,

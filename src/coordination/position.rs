@@ -1,4 +1,5 @@
-/// A revision and the id of its quorum. A quorum that is recreated after data loss has unrelated revisions.
+/// A revision and the id of its quorum (the key-value store). A quorum that is recreated after data
+/// loss has unrelated revisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Position {
     /// etcd's cluster id; 0: unknown.

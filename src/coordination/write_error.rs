@@ -10,10 +10,11 @@ pub enum WriteError {
     /// leadership. So it is safe to repeat the same write before any other.
     #[error("it is unknown whether this was written: {cause}")]
     Unknown { cause: String },
-    /// Nothing was written: the quorum could not be reached, has no majority, or has no disk space.
+    /// Nothing was written: the quorum (the key-value store) could not be reached, has no majority,
+    /// or has no disk space.
     #[error("nothing was written, the quorum is not available: {cause}")]
     Unavailable { cause: String },
-    /// Nothing was written: the quorum does not accept it.
+    /// Nothing was written: the quorum has rejected the transaction.
     #[error("nothing was written, the quorum refuses it: {cause}")]
     Refused { cause: String },
     #[error("nothing was written: {ops} operations are more than the {max} of one transaction")]

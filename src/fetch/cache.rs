@@ -105,7 +105,8 @@ impl Cache {
             if total <= self.limit {
                 break;
             }
-            // An abandoned download has no version. `KEY.json` is that of the cached content.
+            // `KEY.json` belongs to the cached content, so keep it when removing an abandoned
+            // `KEY.part`.
             if path.extension().is_none() {
                 let _ = std::fs::remove_file(path.with_extension("json"));
             }
@@ -154,8 +155,8 @@ fn create(path: &Path) -> io::Result<File> {
     OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)
 }
 
-/// Polls, since a blocking lock would block the thread. The kernel releases the lock when its
-/// holder ends.
+/// Acquires the file lock at `path`. Polls, since a blocking lock would block the thread. The
+/// kernel releases the lock when its holder ends.
 async fn lock(path: &Path, progress: &Progress<'_>) -> io::Result<Flock<File>> {
     let mut file = OpenOptions::new().create(true).append(true).mode(0o600).open(path)?;
     loop {
@@ -174,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_abandoned_download_is_removed_without_the_cached_file() {
+    fn an_abandoned_download_is_removed_and_the_cached_file_is_kept() {
         let folder = tempfile::tempdir().unwrap();
         let url = Url::parse("http://files.example/app.tgz").unwrap();
         let files = CacheFiles::of(folder.path(), &url);

@@ -217,8 +217,8 @@ impl Version {
         Self { etag: text(ETAG), modified: text(LAST_MODIFIED), size: response.content_length() }
     }
 
-    /// A validator for range requests, so that both parts are of the same version. Weak ETags do not
-    /// guarantee that.
+    /// A validator for range requests, so that the received part and the rest belong to the same
+    /// version of the file. Weak ETags do not guarantee that.
     fn range_validator(&self) -> Option<String> {
         let strong = self.etag.clone().filter(|etag| !etag.starts_with("W/"));
         strong.or_else(|| self.modified.clone())
@@ -326,7 +326,7 @@ mod tests {
             .with_no_client_auth();
         let client = Client::builder().no_proxy().tls_backend_preconfigured(tls);
         downloader.client = client.connect_timeout(Duration::from_millis(50)).build().unwrap();
-        // It never answers, so that the TLS handshake does not end.
+        // This server never answers, so the TLS handshake does not end.
         let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("https://{}/x", server.local_addr().unwrap());
         let error = downloader.client.get(url).send().await.unwrap_err();

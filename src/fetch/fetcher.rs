@@ -115,8 +115,8 @@ impl Fetcher {
                 let file = sandbox
                     .run(move |folder, _| folder.create_file(&target, mode).map_err(write_error))
                     .await?;
-                let downloaded = file.try_clone().map_err(write_error)?;
-                let fetched = self.downloader.get(&url, downloaded, None, &progress).await;
+                let destination = file.try_clone().map_err(write_error)?;
+                let fetched = self.downloader.get(&url, destination, None, &progress).await;
                 if fetched.is_err() {
                     // The task will not start, so free the disk space.
                     let _ = file.set_len(0);
@@ -161,7 +161,7 @@ impl Item {
         Ok(Plan {
             display_uri: source::redact(uri),
             source,
-            // For messages: a query may contain credentials.
+            // The name appears in messages, so remove the query, which may contain credentials.
             name: name.split('?').next().unwrap_or_default().to_owned(),
             target,
             mode: if self.executable { 0o755 } else { 0o644 },
@@ -174,7 +174,7 @@ impl Item {
 /// A file to copy into the sandbox.
 enum Original {
     Cached(File),
-    /// Is opened with the permissions of the task's user.
+    /// A file of the host. It is opened with the permissions of the task's user.
     OnHost(PathBuf),
 }
 

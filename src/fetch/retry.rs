@@ -11,7 +11,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(30);
 pub struct RetrySchedule {
     pause: Duration,
     attempts: u32,
-    /// Number of attempts since the last one that received new data, inclusive.
+    /// Number of attempts since new data was last received, including the attempt that received it.
     without_progress: u32,
     max_received: u64,
 }

@@ -26,9 +26,9 @@ pub struct RelativePath {
 /// The reason why a path is not a [`RelativePath`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InvalidPath {
-    /// It is the root folder itself.
+    /// The path is the root folder itself.
     IsRoot,
-    /// It contains `..` or a zero byte, or is too long.
+    /// The path contains `..` or a zero byte, or is too long.
     Outside,
 }
 
@@ -169,7 +169,7 @@ fn open_child(folder: &OwnedFd, name: &OsStr, missing: Missing) -> nix::Result<O
     }
     mkdirat(folder, name, Mode::S_IRWXU)?;
     let created = openat(folder, name, DIR_FLAGS, Mode::empty())?;
-    // Independent of the umask.
+    // Set the mode explicitly, so that it does not depend on the umask.
     fchmod(&created, permissions(0o755))?;
     Ok(created)
 }
@@ -229,7 +229,7 @@ mod tests {
         let mode = dir.path().join("a/b/run").metadata().unwrap().permissions().mode();
         assert_eq!(mode & 0o7777, 0o755, "no setuid");
         let mode = dir.path().join("a").metadata().unwrap().permissions().mode();
-        assert_eq!(mode & 0o7777, 0o755, "whatever the umask is");
+        assert_eq!(mode & 0o7777, 0o755, "the mode does not depend on the umask");
     }
 
     #[test]

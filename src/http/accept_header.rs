@@ -9,7 +9,7 @@ pub struct AcceptHeader(Vec<Range>);
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Range {
     kind: String,
-    /// In thousandths.
+    /// The `q` parameter, in thousandths.
     quality: u16,
 }
 
@@ -58,7 +58,7 @@ impl Range {
 
     /// How specifically this range matches `kind`; `None` if it does not match.
     fn specificity(&self, kind: &str) -> Option<u8> {
-        // Java's URL connections write `*` for everything.
+        // Java's `HttpURLConnection` sends `*` with the meaning of `*/*`.
         if self.kind == "*/*" || self.kind == "*" {
             return Some(1);
         }

@@ -17,8 +17,8 @@ pub enum Caller {
 }
 
 /// The cluster certificate that the client presented in the TLS handshake, as an extension of every
-/// request on the connection. It may have expired since, and its role may give no access to this
-/// server: only [`Caller::Peer`] shows that it does.
+/// request on the connection. The certificate may have expired since the handshake, and its role
+/// may give no access to this server. Only [`Caller::Peer`] shows that the client has access.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerCertificate(pub Arc<CertificateDer<'static>>);
 

@@ -1,7 +1,8 @@
 use nix::sys::resource::{Resource, getrlimit};
 
-/// At least this many file descriptors are kept for files, the connection to the quorum, and so on:
-/// a quarter of all descriptors or this number, whichever is greater, but never more than half.
+/// Some file descriptors are reserved for files, the connection to the key-value store, and so on.
+/// The reserve is a quarter of all descriptors or this number, whichever is greater, but never more
+/// than half.
 const MIN_RESERVE: usize = 256;
 /// The number of file descriptors that is assumed if the limit is unknown.
 const DEFAULT_FILES: u64 = 65_536;

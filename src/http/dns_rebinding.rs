@@ -9,7 +9,7 @@ use std::net::IpAddr;
 /// The reason to reject a request to a loopback address; `None` if it is addressed to this machine.
 pub(crate) fn rejection_cause(parts: &Parts) -> Option<&'static str> {
     let host = authority(&parts.uri, &parts.headers);
-    // Browsers always send a host name. Simple health checks use HTTP/1.0 and send none.
+    // Browsers always send a host name. Simple health checks use HTTP/1.0 and send no host name.
     let is_simple_check = parts.version < Version::HTTP_11 && has_no_host(parts);
     if !is_simple_check && !host.is_some_and(|host| is_local(&host)) {
         return Some("its Host header is not this machine; use 127.0.0.1 or localhost");

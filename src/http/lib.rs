@@ -5,7 +5,8 @@
 //! TLS](HttpServer::mutual_tls) requires a client certificate with a given role, and
 //! [`require_roles`] restricts routes to some of these roles. Servers of other protocols limit
 //! their TLS handshakes with [`HandshakeSlots`], as an `HttpServer` does.
-//! [`SharedResponses`] builds large responses away from the threads that serve connections.
+//! [`SharedResponses`] builds large responses on blocking threads, not on the threads that serve
+//! connections.
 //! Modules, from top to bottom: `server` and `accept_loop`; `connection` serves one connection;
 //! `guard` decides which requests are accepted; `request_body` limits bodies; `monitor` enforces
 //! the time-outs of a connection; `slots` assigns connection slots.

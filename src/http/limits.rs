@@ -4,14 +4,16 @@ use std::time::Duration;
 /// The limits of an HTTP server.
 #[derive(Debug, Clone)]
 pub struct Limits {
-    /// Concurrent connections; [`ConnectionBudget`] may reduce them. An eighth is for connections
-    /// in the TLS handshake, and a quarter is reserved for clients with a cluster certificate.
+    /// Maximum number of concurrent connections; [`ConnectionBudget`] may reduce it. An eighth is
+    /// for connections in the TLS handshake, and a quarter is reserved for clients with a cluster
+    /// certificate.
     pub max_connections: usize,
     /// Size of a request body, in bytes.
     pub max_body_bytes: usize,
     /// Size of the bodies of all concurrent requests together, in bytes. A client (a certificate, an
-    /// IPv4 address, or a /64 network of IPv6) may use at most as much as it leaves for all others,
-    /// so a single one gets half. That half should be larger than [`Self::max_body_bytes`].
+    /// IPv4 address, or a /64 network of IPv6) may use at most as many bytes as then remain free,
+    /// so a single client gets at most half. That half should be larger than
+    /// [`Self::max_body_bytes`].
     pub max_total_body_bytes: usize,
     /// Size of all large response bodies that are being sent, in bytes. Above this limit, the
     /// server aborts the oldest responses.

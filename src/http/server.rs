@@ -13,8 +13,8 @@ use tokio_util::sync::CancellationToken;
 /// Connections that may wait for `accept`. The kernel drops further ones, and their clients try again only after a second.
 const LISTEN_BACKLOG: i32 = 4096;
 
-/// An HTTP listener with TLS, authentication and limits. It listens from the start, and answers
-/// requests once [`Self::serve`] runs.
+/// An HTTP listener with TLS, authentication and limits. It listens as soon as it is created, and
+/// answers requests once [`Self::serve`] runs.
 #[derive(Debug)]
 pub struct HttpServer {
     listener: TcpListener,
@@ -117,10 +117,10 @@ impl HttpServer {
         let limits = self.limits.within(ConnectionBudget::of_this_process());
         tracing::trace!(address = %self.addr, ?router, "serving");
         let context = ServerContext::new(self.protocol, self.policy, router, limits, shutdown);
-        let served = accept_loop::serve(self.listener, self.addr, context);
+        let serving = accept_loop::serve(self.listener, self.addr, context);
         match &self.threads {
-            Some(threads) => threads.run(served).await,
-            None => served.await,
+            Some(threads) => threads.run(serving).await,
+            None => serving.await,
         }
     }
 }

@@ -59,8 +59,8 @@ impl SharedResponses {
     /// Returns the response that `build` makes from `snapshot`, or the one of an earlier request
     /// with the same `key` if that contains all changes so far. `key` must contain everything in
     /// the request that the response depends on, and `source` reports the changes of all other data.
-    /// Keys with a source other than `()` must be few, since their responses stay in memory for a
-    /// moment. `build` may block; the body must be in memory.
+    /// Use only a few different keys with a source other than `()`, since their responses stay in
+    /// memory for `MAX_AGE`. `build` may block; the body must be in memory.
     pub async fn get<S, F>(
         &self,
         key: String,
@@ -78,7 +78,8 @@ impl SharedResponses {
         built.map_or_else(build_failed, BuiltResponse::into_response)
     }
 
-    /// Builds a response for a single request, within the same limit.
+    /// Builds a response that is not shared. The build counts towards the limit on concurrent
+    /// builds.
     pub async fn build(&self, build: impl FnOnce() -> Response + Send + 'static) -> Response {
         let permit = self.builds.clone().acquire_owned().await;
         let built = spawn_blocking(move || {
@@ -298,7 +299,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn single_responses_do_not_wait_for_a_snapshot() {
+    async fn unshared_responses_do_not_wait_for_a_snapshot() {
         let responses = responses_built_one_at_a_time();
         let (requested, is_requested) = tokio::sync::oneshot::channel();
         let snapshot = async move {
@@ -313,7 +314,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn single_responses_have_the_same_limit() {
+    async fn unshared_responses_count_towards_the_build_limit() {
         let responses = responses_built_one_at_a_time();
         let permit = responses.builds.clone().acquire_owned().await.unwrap();
         let mut building = Box::pin(responses.build(|| "x".into_response()));

@@ -11,7 +11,7 @@ const EVENT_INTERVAL: u32 = 8;
 
 /// A runtime with threads that serve only one API. The kernel divides the processors among all
 /// threads, so the service can renew leases, hold elections and run health checks under any number
-/// of requests. The runtime is `None` only while this is dropped.
+/// of requests. The runtime is `None` only during `drop`.
 #[derive(Debug)]
 pub(crate) struct ApiThreads(Option<Runtime>);
 

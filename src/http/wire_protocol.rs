@@ -15,7 +15,7 @@ const HANDSHAKE: u8 = 0x16;
 pub(crate) enum WireProtocol {
     Plain,
     Tls(Tls),
-    /// Both. The first byte of a connection shows which one the client uses.
+    /// Plain HTTP and TLS. The first byte of a connection shows which one the client uses.
     Either(Tls),
 }
 

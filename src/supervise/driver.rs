@@ -224,7 +224,7 @@ impl Driver {
     }
 
     /// Called after all units have stopped. Processes that they have left behind watch the supervisor's
-    /// socket and end when it is closed. Closes it, and waits for them.
+    /// socket and end when it is closed. Closes the socket, and waits for those processes.
     async fn finish(self, mut commands: mpsc::Receiver<Command>) {
         commands.close();
         let all_ended = self.supervisor_socket.close(LEFTOVER_TIMEOUT).await;

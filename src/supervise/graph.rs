@@ -51,14 +51,14 @@ fn check_unit(unit: &Unit) -> Result<(), SuperviseError> {
 /// Finds a dependency cycle by depth-first search.
 fn find_cycle(needs: &[Vec<usize>]) -> Option<Vec<usize>> {
     // Units from which no cycle can be reached.
-    let mut done = vec![false; needs.len()];
+    let mut is_acyclic = vec![false; needs.len()];
     for start in 0..needs.len() {
         // The units from `start` to the current one, each with the number of its visited dependencies.
         let mut path = vec![(start, 0)];
         while let Some((unit, visited)) = path.last_mut() {
-            let need = if done[*unit] { None } else { needs[*unit].get(*visited) };
+            let need = if is_acyclic[*unit] { None } else { needs[*unit].get(*visited) };
             let Some(need) = need else {
-                done[*unit] = true;
+                is_acyclic[*unit] = true;
                 path.pop();
                 continue;
             };
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn other_graph_errors() {
+    fn unknown_dependencies_and_duplicate_or_invalid_names_are_reported() {
         assert!(error(&[("a", &["missing"])]).contains("needs 'missing'"));
         assert!(error(&[("a", &[]), ("a", &[])]).contains("two units have the name 'a'"));
         assert!(error(&[("../a", &[])]).contains("is not a valid unit name"));

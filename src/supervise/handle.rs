@@ -37,7 +37,7 @@ impl Handle {
     ///
     /// # Errors
     /// The first unit that ended before it was ready ([`SuperviseError::Failed`], with its last
-    /// output; it is restarted anyway), or the supervisor was stopped before.
+    /// output; it is restarted anyway), or the supervisor was stopped before all units were ready.
     pub async fn wait_until_ready(&self) -> Result<(), SuperviseError> {
         let mut readiness = self.readiness.clone();
         let result = readiness.wait_for(|r| !matches!(r, Readiness::Pending)).await;

@@ -71,7 +71,7 @@ impl Log {
         let is_truncated = state.tail.len() == TAIL_SIZE;
         let text = String::from_utf8_lossy(state.tail.make_contiguous()).into_owned();
         let mut lines: Vec<&str> = text.lines().collect();
-        // The first line in a full buffer is incomplete, but better than none.
+        // The first line in a full buffer is incomplete. Drop it, unless it is the only line.
         if is_truncated && lines.len() > 1 {
             lines.remove(0);
         }

@@ -38,10 +38,10 @@ impl Process {
         on_end: impl FnOnce(UnitExit) + Send + 'static,
     ) -> io::Result<Self> {
         log.begin()?;
-        let (output, input) = io::pipe()?;
+        let (read_end, write_end) = io::pipe()?;
         let mut command = command(unit, notify, supervisor_fd)?;
-        command.stdin(Stdio::null()).stdout(input.try_clone()?).stderr(input);
-        let log_complete = copy_output(&unit.name, output, log)?;
+        command.stdin(Stdio::null()).stdout(write_end.try_clone()?).stderr(write_end);
+        let log_complete = copy_output(&unit.name, read_end, log)?;
         let child = command.spawn()?;
         // Drop the command, which holds the write end of the pipe, so that the output can end.
         drop(command);
@@ -50,8 +50,8 @@ impl Process {
         let process = Self { pid, is_running: Arc::clone(&is_running) };
         let wait = move || {
             let exit = reap(child, pid, &is_running);
-            // Returns an error when the channel closes, because the log is complete, or after the
-            // time limit.
+            // Wait until the log is complete, which closes the channel, or until the time limit. In
+            // both cases, the call returns an error.
             let _ = log_complete.recv_timeout(OUTPUT_TIMEOUT);
             on_end(exit);
         };

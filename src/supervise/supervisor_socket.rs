@@ -7,8 +7,8 @@ use tokio::io::AsyncReadExt;
 
 /// Lets all started processes detect the end of the supervisor, by the file descriptor in the variable `SUPERVISOR_FD`.
 ///
-/// A socket pair instead of a pipe, so that the supervisor also notices when the last process has
-/// closed its end.
+/// This is a socket pair instead of a pipe, so that the supervisor also notices when the last
+/// process has closed its end.
 pub(crate) struct SupervisorSocket {
     own_end: UnixStream,
     /// The end that units inherit.
@@ -30,7 +30,8 @@ impl SupervisorSocket {
     /// Shuts down the supervisor's end for writing, so all processes see EOF and exit, and waits. Returns whether they
     /// ended in time.
     pub async fn close(self, limit: Duration) -> bool {
-        // With this copy, the socket would stay open after the last process has ended.
+        // Close the supervisor's copy of the units' end. Otherwise the socket would stay open after
+        // the last process has ended.
         drop(self.unit_end);
         let all_ended = async {
             self.own_end.shutdown(Shutdown::Write)?;

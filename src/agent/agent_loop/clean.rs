@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
-/// A clean-up of the container engine. With a slow engine, it can take longer than the interval.
+/// A clean-up of the container engine. With a slow engine, a clean-up can still be running when the
+/// next one is due.
 #[derive(Default)]
 pub struct EngineCleanup(Option<JoinHandle<()>>);
 
@@ -40,8 +41,8 @@ impl AgentLoop {
             self.removing.insert(key.clone());
             let (store, events) = (self.store.clone(), self.context.events.clone());
             tokio::spawn(async move {
-                let deleted = key.clone();
-                let _ = tokio::task::spawn_blocking(move || store.remove(&deleted)).await;
+                let task = key.clone();
+                let _ = tokio::task::spawn_blocking(move || store.remove(&task)).await;
                 let _ = events.send(Event::FolderRemoved(key)).await;
             });
         }

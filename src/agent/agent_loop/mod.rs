@@ -34,7 +34,7 @@ const MAX_STARTS: usize = 8;
 const CLEAN_INTERVAL: Duration = Duration::from_secs(60);
 
 pub struct AgentLoop {
-    /// Notifies the API of its changes.
+    /// The state machine. `Tracked` notifies the HTTP API of each change.
     core: Tracked<Core>,
     /// The description of the agent for the masters, without the container engine.
     info: AgentInfo,
@@ -47,8 +47,8 @@ pub struct AgentLoop {
     executor_watches: BTreeMap<TaskKey, mpsc::Sender<ExecutorRequest>>,
     /// Messages to the leading master.
     outgoing: mpsc::Sender<Outgoing>,
-    /// A receiver for each recovered task. It is closed when the executor has answered, or after one attempt to
-    /// connect.
+    /// A receiver for each recovered task. Its channel is closed when the task's executor has
+    /// answered, or after one attempt to connect.
     executor_checks: Vec<oneshot::Receiver<()>>,
     /// Tasks whose folders are being removed.
     removing: BTreeSet<TaskKey>,

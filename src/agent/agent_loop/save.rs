@@ -1,5 +1,7 @@
-//! Writes state to the disk. While this fails, for example because the disk is full, running tasks stay supervised:
-//! they are killed on request, and their states are reported. Only actions that need the stored state wait for it.
+//! Writes state to the disk. While writes fail, for example because the disk is full, running tasks
+//! stay supervised:
+//! they are killed on request, and their states are reported. Only actions that depend on the
+//! stored state are delayed.
 //!
 //! An agent that restarts before its state is stored may repeat updates. It may also accept messages from the previous
 //! leading master, until that master notices that its lease has ended.
@@ -53,7 +55,7 @@ impl AgentLoop {
     }
 
     /// Removes the id of this agent, so that it registers as a new one after its next start. Then stops the main loop
-    /// with [`AgentError::ShutDown`]. If the disk is full, both happen later.
+    /// with [`AgentError::ShutDown`]. If the state cannot be written, both steps are retried later.
     pub(super) async fn deregister(&mut self, reason: String) -> Result<(), AgentError> {
         self.stored.agent_id = None;
         if self.save_state().await {
@@ -88,7 +90,7 @@ impl AgentLoop {
         }
     }
 
-    /// Whether state could not be written since the last successful [`Self::retry_saves`].
+    /// Whether a write has failed since the last successful [`Self::retry_saves`].
     pub(super) fn has_disk_error(&self) -> bool {
         self.disk_error.borrow().is_some()
     }

@@ -40,12 +40,13 @@ pub async fn browse(State(api): State<Arc<Api>>, Query(query): Query<BrowseQuery
     let paths = api.paths.clone();
     match tokio::task::spawn_blocking(move || list(&paths, &query.path)).await {
         Ok(Ok((entries, count))) => api.responses.build(move || response(entries, count)).await,
-        Ok(Err(denied)) => denied.response(),
+        Ok(Err(error)) => error.response(),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
     }
 }
 
-/// Builds the response. Adds a `Warning` header if the folder's `count` entries were truncated.
+/// Builds the response. `count` is the total number of entries in the folder. Adds a `Warning`
+/// header if the response does not list all of them.
 fn response(entries: Vec<Entry>, count: usize) -> Response {
     let entries = axum::Json(entries);
     if count <= MAX_ENTRIES {
@@ -58,9 +59,9 @@ fn response(entries: Vec<Entry>, count: usize) -> Response {
 
 /// Returns up to [`MAX_ENTRIES`] entries of a folder, and the total number of entries.
 fn list(paths: &AgentPaths, path: &str) -> Result<(Vec<Entry>, usize), AccessError> {
-    let opened = sandbox::open(paths, path)?;
+    let sandbox_file = sandbox::open(paths, path)?;
     // Uses the file descriptor, since the path may have changed.
-    let folder = PathBuf::from(format!("/proc/self/fd/{}", opened.file.as_raw_fd()));
+    let folder = PathBuf::from(format!("/proc/self/fd/{}", sandbox_file.file.as_raw_fd()));
     let (names, count) = first_names(&folder, MAX_ENTRIES)?;
     let entry = |name: &OsString| {
         let metadata = std::fs::symlink_metadata(folder.join(name)).ok()?;

@@ -38,7 +38,7 @@ pub async fn read(State(api): State<Arc<Api>>, Query(query): Query<ReadQuery>) -
                 move || axum::Json(json!({ "data": data, "offset": offset })).into_response();
             api.responses.build(part).await
         }
-        Ok(Err(ReadError::AccessError(denied))) => denied.response(),
+        Ok(Err(ReadError::AccessError(error))) => error.response(),
         Ok(Err(ReadError::Invalid(message))) => error_response(StatusCode::BAD_REQUEST, message),
         Err(error) => error_response(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
     }
@@ -57,8 +57,8 @@ impl From<io::Error> for ReadError {
 
 /// The requested part of a file, and its offset.
 fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<(String, u64), ReadError> {
-    let found = sandbox::open(paths, &query.path).map_err(ReadError::AccessError)?;
-    let metadata = found.file.metadata()?;
+    let sandbox_file = sandbox::open(paths, &query.path).map_err(ReadError::AccessError)?;
+    let metadata = sandbox_file.file.metadata()?;
     if !metadata.is_file() {
         return Err(ReadError::Invalid("the path does not lead to a regular file"));
     }
@@ -81,7 +81,7 @@ fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<(String, u64), Rea
     };
     let length = length.min(MAX_LENGTH).min(metadata.len() - offset);
     let mut bytes = vec![0; usize::try_from(length).unwrap_or(0)];
-    let read = found.file.read_at(&mut bytes, offset)?;
+    let read = sandbox_file.file.read_at(&mut bytes, offset)?;
     bytes.truncate(read);
     Ok((String::from_utf8_lossy(&bytes).into_owned(), offset))
 }
@@ -89,21 +89,21 @@ fn read_part(paths: &AgentPaths, query: &ReadQuery) -> Result<(String, u64), Rea
 /// `/files/download`: the whole file.
 pub async fn download(State(api): State<Arc<Api>>, Query(query): Query<ReadQuery>) -> Response {
     let paths = api.paths.clone();
-    let opened = tokio::task::spawn_blocking(move || {
-        let found = sandbox::open(&paths, &query.path)?;
-        let metadata = found.file.metadata()?;
-        Ok::<_, AccessError>((found, metadata))
+    let open_task = tokio::task::spawn_blocking(move || {
+        let sandbox_file = sandbox::open(&paths, &query.path)?;
+        let metadata = sandbox_file.file.metadata()?;
+        Ok::<_, AccessError>((sandbox_file, metadata))
     });
-    let (found, metadata) = match opened.await {
-        Ok(Ok(opened)) => opened,
-        Ok(Err(denied)) => return denied.response(),
+    let (sandbox_file, metadata) = match open_task.await {
+        Ok(Ok(file_and_metadata)) => file_and_metadata,
+        Ok(Err(error)) => return error.response(),
         Err(error) => return error_response(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()),
     };
     if !metadata.is_file() {
         return error_response(StatusCode::BAD_REQUEST, "the path does not lead to a regular file");
     }
-    let name = found.real_path.file_name().map(|name| name.to_string_lossy().into_owned());
-    let file = tokio::fs::File::from_std(found.file);
+    let name = sandbox_file.real_path.file_name().map(|name| name.to_string_lossy().into_owned());
+    let file = tokio::fs::File::from_std(sandbox_file.file);
     // The header Content-Length is sent before the content, so what the task appends during the download is left out.
     let bytes = tokio::io::AsyncReadExt::take(file, metadata.len());
     let body = Body::from_stream(tokio_util::io::ReaderStream::new(bytes));

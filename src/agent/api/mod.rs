@@ -61,7 +61,8 @@ pub fn router(api: Api) -> Router {
     for path in ["/state", "/state.json", "/slave(1)/state", "/slave(1)/state.json"] {
         router = router.route(path, get(state));
     }
-    // Datadog's check takes mesoform's version for that of an old Mesos, which has its metrics at `/stats.json`.
+    // Datadog's Mesos check mistakes mesoform's version number for that of an old Mesos release,
+    // which serves its metrics at `/stats.json`.
     router = router.route("/metrics/snapshot", get(metrics)).route("/stats.json", get(metrics));
     for path in ["/monitor/statistics", "/slave(1)/monitor/statistics"] {
         router = router.route(path, get(statistics));

@@ -1,7 +1,7 @@
 //! Opens files in sandboxes, and no other files of the host.
 //! Tasks may change their sandbox during a request. So a path is resolved only once, to a handle
-//! without read access (`O_PATH`). If the handle's real path is outside of the sandbox, or if it is
-//! a device or a pipe, the file is never opened.
+//! without read access (`O_PATH`). If the handle's real path is outside of the sandbox, or if the
+//! file is a device or a pipe, the file is never opened.
 
 use crate::core::TaskKey;
 use crate::path_handle::path_handle;
@@ -68,18 +68,18 @@ pub fn open(paths: &AgentPaths, path: &str) -> Result<SandboxFile, AccessError> 
     let path = from_mesos_layout(paths, Path::new(path))?;
     let sandbox = sandbox_of(paths, &path).ok_or(AccessError::Outside)?;
     let sandbox = sandbox.canonicalize()?;
-    let found = path_handle(&path)?;
-    let handle = format!("/proc/self/fd/{}", found.as_raw_fd());
-    let real_path = std::fs::read_link(&handle)?;
+    let handle = path_handle(&path)?;
+    let handle_path = format!("/proc/self/fd/{}", handle.as_raw_fd());
+    let real_path = std::fs::read_link(&handle_path)?;
     if !real_path.starts_with(&sandbox) {
         return Err(AccessError::Outside);
     }
-    let kind = found.metadata()?.file_type();
+    let kind = handle.metadata()?.file_type();
     if !kind.is_file() && !kind.is_dir() {
         return Err(AccessError::Special);
     }
     // Opens the checked handle, since the path may have changed.
-    let file = OpenOptions::new().read(true).custom_flags(READ_FLAGS).open(&handle)?;
+    let file = OpenOptions::new().read(true).custom_flags(READ_FLAGS).open(&handle_path)?;
     Ok(SandboxFile { file, real_path })
 }
 
@@ -108,7 +108,7 @@ fn from_mesos_layout(paths: &AgentPaths, path: &Path) -> Result<PathBuf, AccessE
     Ok(paths.sandbox(&key).join(rest.iter().collect::<PathBuf>()))
 }
 
-/// The latest task with the same ids as `first`.
+/// The key of the latest task with the same framework id and task id as `first`.
 fn latest_run(paths: &AgentPaths, first: &TaskKey) -> io::Result<Option<TaskKey>> {
     let folders = std::fs::read_dir(paths.tasks())?.flatten();
     let runs = folders.filter_map(|folder| first.with_short_name(folder.file_name().to_str()?));

@@ -20,7 +20,7 @@ type Field = (&'static str, Option<Value>);
 
 pub fn of(view: &View) -> Value {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
-    // The mounts of containers make this list long.
+    // Keep only the cgroup mounts, since the mounts of containers make the list long.
     let mounts: Vec<&str> = mounts.lines().filter(|line| line.contains(" - cgroup")).collect();
     let mounts = mounts.join("\n");
     let running = view.tasks.iter().filter(|task| !task.state.is_terminal());
@@ -112,7 +112,7 @@ fn cpu_quota(group: &Group) -> [Field; 3] {
     ]
 }
 
-/// Mesos has two names for some values.
+/// Memory usage statistics. Mesos reports some of the values under two names.
 fn memory(group: &Group) -> [Field; 8] {
     let stat = group.read("memory.stat").unwrap_or_default();
     let bytes = |name: &str| field(&stat, name).map(Value::from);
@@ -192,7 +192,7 @@ mod tests {
         ],
     );
     const PIDS_V1: Tree = ("pids", "cgroup rw,pids", &[("pids.current", "7\n")]);
-    /// As systemd mounts them.
+    /// The cgroup v1 hierarchies, as systemd mounts them.
     const V1: &[Tree] = &[
         ("cpu,cpuacct", "cgroup rw,cpu,cpuacct", &[CPU_TIME_V1, CPU_QUOTA_V1]),
         MEMORY_V1,
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn only_groups_of_a_single_task_count() {
+    fn only_cgroups_that_contain_a_single_task_are_used() {
         let mut task = task();
         let group = |path: &str| Group::V2(path.into());
         let unit = group(&format!("/c/a.slice/mesoform-task-{}.service", task.key.short_name()));

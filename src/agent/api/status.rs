@@ -17,10 +17,13 @@ pub struct Status<'a> {
     master: Option<String>,
     /// Why the agent is not registered.
     trouble: Option<String>,
-    /// Whether the masters reject the agent, since it has accepted messages from masters of another quorum or from a
-    /// newer leader. This requires operator action.
+    /// Whether the masters reject the agent, since the agent has accepted messages from masters
+    /// that use another quorum (the key-value store), or from a newer leader. This requires
+    /// operator action.
     fenced: bool,
-    /// The election revision of the newest leader whose messages the agent has accepted, and the quorum of this leader.
+    /// The election revision of the newest leader whose messages the agent has accepted, and the id
+    /// of the quorum that elected this leader. `seen_leadership` is the released name of the JSON
+    /// key.
     #[serde(rename = "seen_leadership")]
     seen_revision: i64,
     seen_quorum: Option<QuorumId>,

@@ -1,4 +1,4 @@
-//! The API with a test in place of the agent's main loop.
+//! Tests of the HTTP API. Each test takes the place of the agent's main loop.
 
 use super::{Api, router};
 use crate::engine::EngineInfo;

@@ -1,5 +1,5 @@
 //! Credentials for image registries, from the files of Docker's client: `config.json`, the older
-//! `.dockercfg`, and `docker.tar.gz`, in which Marathon's users pack them.
+//! `.dockercfg`, and `docker.tar.gz`, the archive in which Marathon's users pack these files.
 
 use super::image::{DOCKER_HUB, is_docker_hub};
 use super::secure_open::open_existing_file;
@@ -113,9 +113,10 @@ impl Credentials {
             return Ok(Some(auth.credentials(key)));
         }
         let helper = self.config.helpers.iter().find(|(key, _)| matches(key));
-        // A registry whose credentials are in the store has an empty entry in `auths`.
-        let stored = || self.config.store.as_ref().filter(|_| auths.keys().any(matches));
-        match helper.map(|(_, helper)| helper).or_else(stored) {
+        // A registry whose credentials are in the default credential helper has an empty entry in
+        // `auths`.
+        let default_helper = || self.config.store.as_ref().filter(|_| auths.keys().any(matches));
+        match helper.map(|(_, helper)| helper).or_else(default_helper) {
             Some(helper) => Err(CredentialsError::Helper {
                 file: self.file.clone(),
                 registry: registry.to_owned(),

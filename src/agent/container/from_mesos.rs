@@ -175,7 +175,7 @@ fn port(mapping: &PortMapping) -> Result<Port, String> {
     })
 }
 
-/// The network in the parameters takes precedence over the container's.
+/// A network in the Docker `parameters` takes precedence over the network in `info`.
 fn set_network(draft: &mut ContainerDraft, info: &ContainerInfo) {
     let named = || info.network_infos.iter().find_map(|network| network.name.clone());
     let mode = draft.network.take().unwrap_or_else(|| {
@@ -197,8 +197,9 @@ fn set_network(draft: &mut ContainerDraft, info: &ContainerInfo) {
     draft.host.network_mode = Some(mode);
 }
 
-/// Limits the size of the engine's own log. The output is kept in the sandbox; the executor reads this log only for
-/// what a container wrote while it was not connected to the engine.
+/// Limits the size of the engine's own log. The output is kept in the sandbox; the executor reads
+/// this log only for output that a container wrote while the executor was not connected to the
+/// engine.
 fn default_log_config() -> HostConfigLogConfig {
     let options = [("max-size", "10m"), ("max-file", "2")];
     let options = options.map(|(name, value)| (name.to_owned(), value.to_owned()));

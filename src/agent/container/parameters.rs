@@ -9,7 +9,7 @@ use mesoform_mesos::Parameter;
 use std::collections::HashMap;
 use std::path::PathBuf;
 
-/// An incomplete request for a container. The options change it.
+/// A request for a container while the options are being applied to it.
 #[derive(Default)]
 pub struct ContainerDraft {
     pub body: ContainerCreateBody,
@@ -17,7 +17,7 @@ pub struct ContainerDraft {
     pub mounts: Vec<Mount>,
     pub ports: Vec<Port>,
     pub network: Option<String>,
-    /// The container's settings in this network.
+    /// The container's settings in `network`.
     pub endpoint: EndpointSettings,
 }
 

@@ -15,14 +15,14 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// The file cannot be read.
 pub fn open_existing_file(path: &Path, real_sandbox: &Path) -> io::Result<Option<File>> {
-    let Ok(opened) = path_handle(path) else { return Ok(None) };
-    let is_inside = fs::read_link(path_of(&opened))?.starts_with(real_sandbox);
-    let metadata = opened.metadata()?;
+    let Ok(handle) = path_handle(path) else { return Ok(None) };
+    let is_inside = fs::read_link(path_of(&handle))?.starts_with(real_sandbox);
+    let metadata = handle.metadata()?;
     let has_sandbox_owner = metadata.uid() == real_sandbox.metadata()?.uid();
     if !(is_inside && has_sandbox_owner && metadata.is_file()) {
         return Ok(None);
     }
-    File::open(path_of(&opened)).map(Some)
+    File::open(path_of(&handle)).map(Some)
 }
 
 /// Opens the source of a volume. `real_sandbox` is the sandbox's canonical path.
@@ -40,14 +40,14 @@ pub fn open_source(
         }
     };
     let failed = |error: io::Error| format!("{}: cannot be mounted: {error}", path.display());
-    let opened = path_handle(path).map_err(failed)?;
-    let real_path = fs::read_link(path_of(&opened)).map_err(failed)?;
+    let handle = path_handle(path).map_err(failed)?;
+    let real_path = fs::read_link(path_of(&handle)).map_err(failed)?;
     match volume.source {
         Source::Host(_) => host_paths.check(&real_path, volume.read_only)?,
         Source::Sandbox(_) => check_in_sandbox(&real_path, real_sandbox).map_err(failed)?,
         Source::File(_) | Source::Volume(_) => {}
     }
-    Ok(opened)
+    Ok(handle)
 }
 
 /// Creates a folder in the sandbox if it is missing, and returns its canonical path. Symlinks, for example from
@@ -57,41 +57,41 @@ pub fn open_source(
 /// users.
 pub fn create_folder_in(sandbox: &Path, path: &Path) -> Result<PathBuf, String> {
     let relative = normalize(path);
-    let wanted = sandbox.join(relative.strip_prefix("/").unwrap_or(&relative));
-    let failed = |e: io::Error| format!("{}: cannot be created: {e}", wanted.display());
+    let requested_path = sandbox.join(relative.strip_prefix("/").unwrap_or(&relative));
+    let failed = |e: io::Error| format!("{}: cannot be created: {e}", requested_path.display());
     let real_sandbox = sandbox.canonicalize().map_err(failed)?;
-    let real = resolve(&wanted);
-    let Ok(relative) = real.strip_prefix(&real_sandbox) else {
-        return Err(format!("{}: leads out of the sandbox", wanted.display()));
+    let real_path = resolve(&requested_path);
+    let Ok(relative) = real_path.strip_prefix(&real_sandbox) else {
+        return Err(format!("{}: leads out of the sandbox", requested_path.display()));
     };
-    if !real.exists() {
+    if !real_path.exists() {
         let is_folder = true;
         open_in_sandbox(relative, &real_sandbox, is_folder).map_err(failed)?;
     }
-    Ok(real)
+    Ok(real_path)
 }
 
 /// Opens a folder or file in the sandbox, and creates it if it is missing. Each path component is opened and checked
 /// before its child is created. A new folder gets the owner of its parent, so that the task can write to it.
 /// # Errors
-/// It cannot be opened or created, or is outside of the sandbox.
+/// The path cannot be opened or created, or is outside of the sandbox.
 pub fn open_in_sandbox(path: &Path, real_sandbox: &Path, is_folder: bool) -> io::Result<File> {
-    let mut opened = path_handle(real_sandbox)?;
+    let mut handle = path_handle(real_sandbox)?;
     let mut names = path.components().peekable();
     while let Some(name) = names.next() {
-        let next = path_of(&opened).join(name);
+        let next = path_of(&handle).join(name);
         let created = if is_folder || names.peek().is_some() {
-            create_folder(&next, &opened)
+            create_folder(&next, &handle)
         } else {
             File::create_new(&next).map(drop)
         };
         match created {
             Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
-            _ => opened = path_handle(&next)?,
+            _ => handle = path_handle(&next)?,
         }
-        check_in_sandbox(&fs::read_link(path_of(&opened))?, real_sandbox)?;
+        check_in_sandbox(&fs::read_link(path_of(&handle))?, real_sandbox)?;
     }
-    Ok(opened)
+    Ok(handle)
 }
 
 fn create_folder(path: &Path, parent: &File) -> io::Result<()> {
@@ -114,12 +114,12 @@ fn check_in_sandbox(real_path: &Path, real_sandbox: &Path) -> io::Result<()> {
 /// Sets the mode of a new folder to 0755, regardless of the umask. Does not follow symlinks, since a task may have
 /// replaced the folder with a symlink to a private key. Returns the opened folder.
 /// # Errors
-/// It is not a folder, or has another owner.
+/// The path is not a folder, or has another owner.
 pub fn set_mode_755(folder: &Path) -> io::Result<File> {
     let flags = libc::O_DIRECTORY | libc::O_NOFOLLOW;
-    let opened = OpenOptions::new().read(true).custom_flags(flags).open(folder)?;
-    opened.set_permissions(Permissions::from_mode(0o755))?;
-    Ok(opened)
+    let directory = OpenOptions::new().read(true).custom_flags(flags).open(folder)?;
+    directory.set_permissions(Permissions::from_mode(0o755))?;
+    Ok(directory)
 }
 
 #[cfg(test)]

@@ -39,7 +39,8 @@ pub enum Effect {
     },
     Report(Report),
     Pong(Pong),
-    /// Close the connection to `leader`, a master that does not lead any more or that another quorum has elected.
+    /// Close the connection to `leader`, a master that does not lead any more or that was elected
+    /// in another quorum (the key-value store).
     RejectMessage {
         leader: FencingToken,
         newest_leader: FencingToken,

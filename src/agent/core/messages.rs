@@ -76,8 +76,8 @@ impl Core {
             }
             let mut key = TaskKey::of(framework, &info);
             if let Some(earlier) = self.latest_run(&key) {
-                // Frameworks reuse an id only after they have acknowledged the end of the earlier task. Before that,
-                // the message is a duplicate.
+                // Frameworks reuse an id only after they have acknowledged the end of the earlier
+                // task. Until then, a launch with the same id is a duplicate.
                 if !self.tasks.get(&earlier).is_some_and(Task::is_ended_and_acknowledged) {
                     continue;
                 }

@@ -1,6 +1,7 @@
-//! The agent's state machine, without IO: from which masters it accepts messages (for example to launch or kill a
-//! task), the state of each task, and when to send status updates. The main loop passes [`Input`]s to it, and carries
-//! out the [`Effect`]s in sequence.
+//! The agent's state machine, without IO. It decides from which masters the agent accepts messages
+//! (for example to launch or kill a task), tracks the state of each task, and schedules status
+//! updates. The main loop passes [`Input`]s to the state machine, and carries out the [`Effect`]s
+//! in sequence.
 
 mod effect;
 mod input;

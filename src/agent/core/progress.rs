@@ -12,7 +12,8 @@ pub struct Launch {
     pub task: TaskInfo,
     /// The host's boot id when the task was launched. Processes do not survive a reboot.
     pub boot_id: String,
-    /// When the agent received the request, in milliseconds since 1970.
+    /// When the agent received the request, in milliseconds since 1970. `ordered_ms` is the stored
+    /// name.
     #[serde(rename = "ordered_ms")]
     pub requested_ms: u64,
     /// [`TaskKey::run`].
@@ -33,7 +34,8 @@ pub struct Progress {
     /// The shortest grace period of the requests to kill the task, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kill_grace_ms: Option<u64>,
-    /// Whether updates are discarded, since the master no longer needs them.
+    /// Whether updates are discarded, since the master no longer needs them. `silent` is the stored
+    /// name.
     #[serde(rename = "silent")]
     pub updates_discarded: bool,
     /// When the task ended, in milliseconds since 1970.

@@ -114,8 +114,8 @@ pub fn apply_event(
         ExecutorEvent::Ended(exit) => {
             // The task may have ended before the agent was connected. Frameworks expect the state
             // RUNNING first.
-            let ran = matches!(exit.outcome, Outcome::Code(_) | Outcome::Signal(_));
-            let running_status = (is_starting && ran).then(|| new_status(task, TaskState::Running));
+            let has_run = matches!(exit.outcome, Outcome::Code(_) | Outcome::Signal(_));
+            let running_status = (is_starting && has_run).then(|| new_status(task, TaskState::Running));
             let statuses =
                 running_status.into_iter().chain([final_status(task, exit, boot_id)]).collect();
             task.running = None;
@@ -124,8 +124,8 @@ pub fn apply_event(
     }
 }
 
-/// Reports progress only if no other update is pending, so that a reconnecting master does not get all earlier
-/// steps.
+/// Reports progress only if no other update is pending, so that a reconnecting master does not get
+/// all earlier progress messages.
 fn preparing_status(task: &Task, message: &str) -> Option<TaskStatus> {
     let is_due = task.progress.state == TaskState::Starting && task.progress.pending.is_empty();
     is_due.then(|| {

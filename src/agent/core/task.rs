@@ -48,8 +48,8 @@ impl Task {
     }
 
     /// The task as the agent reports it when it subscribes to a master. The report leaves out the task's command,
-    /// variables and secrets: masters do not need them, and those of all tasks could exceed the maximum size of a
-    /// request. The health check stays, since `/state` shows it.
+    /// variables and secrets: masters do not need these fields, and with many tasks they could
+    /// exceed the maximum size of a request. The health check stays, since `/state` shows it.
     pub(super) fn report(&self) -> TaskReport {
         let launched = &self.launch.task;
         let only_user = |command: &CommandInfo| CommandInfo {

@@ -36,11 +36,11 @@ impl Labels {
 /// # Errors
 /// The engine does not respond.
 pub async fn list(engine: &Engine, labels: &Labels) -> Result<Vec<AgentContainer>, EngineError> {
-    let wanted = vec![
+    let label_filters = vec![
         format!("{CLUSTER_LABEL}={}", labels.cluster),
         format!("{AGENT_LABEL}={}", labels.agent),
     ];
-    let filters = HashMap::from([("label".to_owned(), wanted)]);
+    let filters = HashMap::from([("label".to_owned(), label_filters)]);
     let options = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
     let list = engine.send_request(REQUEST_TIMEOUT, |docker| async move {
         docker.list_containers(Some(options)).await

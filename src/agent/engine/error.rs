@@ -30,7 +30,7 @@ impl EngineError {
         match error {
             Error::DockerResponseServerError { status_code, message } => {
                 let message = message.trim().to_owned();
-                // Podman uses status 500 for this conflict, and not 409.
+                // Podman reports a name conflict with status 500 instead of 409.
                 let is_name_conflict =
                     message.contains("container name") && message.contains("already in use");
                 match status_code {

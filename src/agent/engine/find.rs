@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 /// Interval between two searches for an engine.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
-/// Number of consecutive failed searches after which the engine counts as gone. It may only be
-/// restarting.
+/// Number of consecutive failed searches after which the engine counts as gone. After fewer
+/// failures, the engine may just be restarting.
 const MAX_FAILURES: u32 = 3;
 
 /// The sockets to try, in order. `variable` looks up an environment variable.

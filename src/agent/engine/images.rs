@@ -69,7 +69,7 @@ impl Stored for Images {
 
 impl Images {
     /// Adds a pulled image. If the engine already had an image with this name that mesoform had not pulled, the image
-    /// is not added, and so never removed: others may use the name.
+    /// is not added, and so never removed: other users of the engine may need the image.
     fn add(&mut self, image: PulledImage, now_ms: u64) {
         let PulledImage { name, id, is_new, .. } = image;
         if !is_new
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn all_names_of_an_image_are_known() {
+    fn all_names_of_an_image_are_tracked() {
         let mut images = Images::default();
         for name in ["app:1", "app:latest", "app:1"] {
             images.add(pulled(name, "a", NEW), 0);

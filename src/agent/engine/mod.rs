@@ -1,5 +1,5 @@
-//! Clients of container engines: Docker, or Podman with the same API. The agent finds them and
-//! cleans up; executors run containers.
+//! Clients of container engines: Docker, or Podman with the same API. The agent finds the engine
+//! and removes unused containers and images. Executors run the containers.
 
 pub mod containers;
 mod error;
@@ -73,7 +73,8 @@ impl Engine {
             Docker::connect_with_unix(path, SLOW_REQUEST_TIMEOUT.as_secs(), API_DEFAULT_VERSION)
                 .map_err(|e| EngineError::of(socket, &e))?;
         let engine = Self { docker, socket: socket.to_owned() };
-        // Unlike `/version`, for which Docker runs other programs, this takes less than a millisecond.
+        // Unlike `/version`, for which Docker runs other programs, a ping takes less than a
+        // millisecond.
         engine.send_request(REQUEST_TIMEOUT, |docker| async move { docker.ping().await }).await?;
         Ok(engine)
     }

@@ -29,7 +29,8 @@ pub enum Event {
     Fail { failure: Failure, grace: Duration },
     /// Run an additional command in the task's environment, like `docker exec`.
     Execute(Execute),
-    /// The time limit of an [`Event::Execute`] has expired, and the receiver of its result is dropped.
+    /// The time limit of an [`Event::Execute`] has expired, and the caller has dropped the receiver
+    /// of the result.
     CommandTimedOut,
     /// The runtime has removed everything that it created for the task.
     ContainerRemoved,

@@ -37,8 +37,8 @@ pub struct ExecutorLoop {
     start_time: Instant,
     signals: Signals,
     listener: UnixListener,
-    /// The pipe to the agent's supervisor. It stays open until this process ends, which shows the supervisor that all
-    /// processes have ended.
+    /// The pipe to the agent's supervisor. It stays open until this process ends, since the
+    /// supervisor waits for the pipe to close to know that all processes have ended.
     supervisor_pipe: Option<ManuallyDrop<OwnedFd>>,
     supervisor_ended: bool,
     clients: Vec<Client>,
@@ -64,7 +64,7 @@ pub struct ExecutorLoop {
 impl ExecutorLoop {
     pub fn new(dir: &Path, task: TaskFile) -> Result<Self, ExecutorError> {
         let task = Arc::new(task);
-        // Before any other thread starts, since threads inherit the blocked signals.
+        // Block the signals before any other thread starts, since threads inherit the signal mask.
         let signals = Signals::block()?;
         let (event_sender, events) =
             events::channel().map_err(|source| ExecutorError::EventQueue { source })?;
@@ -106,7 +106,7 @@ impl ExecutorLoop {
 
     /// Handles expired timers, and checks whether all clients have acknowledged the exit.
     fn update_lifecycle(&mut self) {
-        // The lifecycle ignores this until the exit is recorded.
+        // The lifecycle ignores this input until the exit is recorded.
         if self.runtime.is_clean() && self.clients.iter().all(|client| client.acknowledged) {
             self.handle(Input::AllAcknowledged);
         }
@@ -207,7 +207,7 @@ impl ExecutorLoop {
             Event::Fail { failure, grace } => self.handle(Input::Fail { failure, grace }),
             Event::Execute(execute) => self.runtime.execute(execute),
             Event::CommandTimedOut => self.runtime.kill_timed_out_commands(),
-            // The main loop checks the runtime after each event.
+            // This event only wakes the main loop, which then sees that the runtime has cleaned up.
             Event::ContainerRemoved => {}
         }
     }

@@ -12,7 +12,8 @@ pub enum Outcome {
     Signal(i32),
     /// It was never started.
     NotStarted,
-    /// Unknown, since its executor has died or never started. The agent writes this.
+    /// The outcome is unknown, since the executor has died or never started. The agent records this
+    /// outcome in place of the executor.
     Lost,
 }
 
@@ -20,10 +21,12 @@ pub enum Outcome {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopCause {
-    /// The agent has requested it, for example because the framework kills the task.
+    /// The agent has requested it, for example because the framework kills the task. `order` is the
+    /// stored name.
     #[serde(rename = "order")]
     Requested,
-    /// Mesoform's own supervisor, which started the agent, has ended.
+    /// Mesoform's own supervisor, which started the agent, has ended. `lifeline` is the stored
+    /// name.
     #[serde(rename = "lifeline")]
     SupervisorEnded,
     /// The host has stopped the executor.

@@ -34,8 +34,8 @@ pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
     Check::parse(check).err()
 }
 
-/// Checks a task until there were too many consecutive failures. The executor then sends SIGTERM to it, and SIGKILL
-/// after `kill_grace`.
+/// Checks a task until there were too many consecutive failures. The executor then sends SIGTERM to
+/// the task, and SIGKILL after `kill_grace`.
 pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events: EventSender) {
     let start = Instant::now();
     // The agent rejects invalid checks.
@@ -134,8 +134,8 @@ impl Check {
     fn addresses(&self, task: &Started) -> (IpAddr, Option<IpAddr>) {
         let ipv6 = matches!(self, Self::Http { ipv6: true, .. } | Self::Tcp { ipv6: true, .. });
         let loopback = if ipv6 { Ipv6Addr::LOCALHOST.into() } else { Ipv4Addr::LOCALHOST.into() };
-        let own = task.addresses.iter().find(|address| address.is_ipv6() == ipv6);
-        (loopback, own.or(task.addresses.first()).copied())
+        let same_family = task.addresses.iter().find(|address| address.is_ipv6() == ipv6);
+        (loopback, same_family.or(task.addresses.first()).copied())
     }
 
     /// Runs the check once. `None`: there is no result, and the task's health does not change.
@@ -164,7 +164,7 @@ impl Check {
         // As in Mesos, the probe runs in the task's network namespace, since an app may listen only on loopback.
         match run_in_namespace(task.pid, loopback_probe, limit).await {
             Some(result) => result,
-            // Only root can enter the namespace.
+            // Only root can enter the namespace, so fall back to the task's own address.
             None => probe(own_address)?.run_with_redirects(limit).await,
         }
     }

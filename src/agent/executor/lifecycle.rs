@@ -13,7 +13,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Time between SIGTERM and SIGKILL if the supervisor has ended.
 const SUPERVISOR_GRACE: Duration = Duration::from_secs(1);
 
-/// An event for the executor. Times are since its start.
+/// An event for the executor. The `grace` periods are the time between SIGTERM and SIGKILL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     /// The task's main process has ended, or was never started.
@@ -124,7 +124,8 @@ impl Lifecycle {
         self.terminate(grace, now)
     }
 
-    /// Sends the stop signal once, and schedules SIGKILL. If it was scheduled before, the earlier time applies.
+    /// Sends the stop signal once, and schedules SIGKILL. If SIGKILL is already scheduled, the
+    /// earlier time applies.
     fn terminate(&mut self, grace: Duration, now: Duration) -> Vec<Effect> {
         let Phase::Running { kill_at, .. } = &mut self.phase else { return vec![] };
         let is_first_request = kill_at.is_none();
@@ -208,7 +209,7 @@ mod tests {
         assert_eq!(
             lifecycle.handle(Input::Tick, 7 * SECOND),
             [Effect::Kill],
-            "until all processes have ended"
+            "SIGKILL is repeated until all processes have ended"
         );
     }
 

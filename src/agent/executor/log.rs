@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 const MAX_FILES: usize = 5;
 
 /// A log file that is rotated before it exceeds its maximum size.
-/// The task may change the files in this folder. So symlinks are never followed, and only files that
-/// were created here are opened or chowned.
+/// The task may change the files in this folder. So symlinks are never followed, and only files
+/// that this log has created are opened or chowned.
 #[derive(Debug)]
 pub struct Log {
     path: PathBuf,
@@ -132,7 +132,7 @@ fn create_new(path: &Path, owner: Option<&Account>) -> io::Result<File> {
     if let Some(owner) = owner {
         nix::unistd::fchown(&file, Some(owner.uid), Some(owner.gid))?;
     }
-    // Independent of the umask.
+    // Set the mode again, since the umask may have restricted it.
     file.set_permissions(Permissions::from_mode(0o644))?;
     Ok(file)
 }

@@ -54,7 +54,8 @@ pub fn run(dir: &Path) -> Result<(), ExecutorError> {
     let task: TaskFile = disk::read(&TaskFile::path(dir))?
         .ok_or_else(|| ExecutorError::NoTask { path: TaskFile::path(dir) })?;
     let _lock = lock(dir)?;
-    // If there is an exit, the agent has given up this start, or this is a second executor.
+    // If `exit.json` exists, either the agent has given up on starting this executor, or an earlier
+    // executor has already run the task.
     if disk::read::<Exit>(&Exit::path(dir))?.is_some() {
         return Ok(());
     }
@@ -63,7 +64,7 @@ pub fn run(dir: &Path) -> Result<(), ExecutorError> {
 }
 
 /// Checks that there are no other threads: they would receive the executor's signals, which would
-/// end the process. Threads that block signals are allowed, since emulators have some.
+/// end the process. Threads that block signals are allowed, since emulators start such threads.
 fn check_single_thread() -> Result<(), ExecutorError> {
     let threads = std::fs::read_dir("/proc/self/task").into_iter().flatten().flatten();
     let threads = threads.filter(|thread| receives_signals(&thread.path())).count();
@@ -99,7 +100,7 @@ fn prepare_process() -> Result<(), ExecutorError> {
     // Fails if the process already is a session leader, which is fine.
     let _ = nix::unistd::setsid();
     match nix::sys::prctl::set_child_subreaper(true) {
-        // Linux supports this since 3.4, but some emulators do not.
+        // Linux supports subreapers since 3.4, but some emulators do not.
         Err(Errno::EINVAL) => {
             tracing::warn!("orphaned processes of the task cannot be found on this system")
         }

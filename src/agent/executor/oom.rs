@@ -4,8 +4,8 @@
 //! The executor reads the OOM kill counter of the task's cgroup. Executors that share a cgroup
 //! detect nothing, since the killed process may belong to another task.
 //!
-//! Docker reports containers that run out of memory. Podman sends no event for them, and sets `OOMKilled` only since
-//! version 5, so the executor also watches the cgroups of containers.
+//! Docker reports containers that run out of memory. Podman sends no OOM event, and sets
+//! `OOMKilled` only since version 5, so the executor also watches the cgroups of containers.
 
 use super::events::{Ended, Failure};
 use super::{FailureReason, Outcome};
@@ -43,7 +43,8 @@ pub struct MemoryWatch {
     initial_parent_kills: Option<u64>,
     /// Whether the task has reached its limit.
     was_at_limit: bool,
-    /// After an event, the next check is at this time, and events are not polled before.
+    /// Set after an event. Polling for events is paused until this time, at which the next check is
+    /// due.
     paused_until: Option<Instant>,
 }
 
@@ -122,7 +123,8 @@ impl MemoryWatch {
         Some(watch)
     }
 
-    /// The event for the main loop to wait for.
+    /// The file descriptor that the main loop polls for memory events. `None` while polling is
+    /// paused.
     pub fn poll_fd(&self) -> Option<PollFd<'_>> {
         if self.paused_until.is_some() {
             return None;
@@ -133,7 +135,7 @@ impl MemoryWatch {
         })
     }
 
-    /// When [`Self::check`] is due.
+    /// The time until [`Self::check`] is due.
     pub fn wake_in(&self) -> Option<Duration> {
         Some(self.paused_until?.saturating_duration_since(Instant::now()))
     }
@@ -159,8 +161,8 @@ impl MemoryWatch {
         Some(self.failure())
     }
 
-    /// The failure of a container whose main process was killed because the memory ran out, if its engine did not
-    /// report that. The container's group may be gone.
+    /// Returns a failure if the OOM killer has killed the container's main process and the engine
+    /// has not reported it. The container's cgroup may already be removed.
     pub fn explain_end(&mut self, ended: &Ended) -> Option<Failure> {
         if ended.outcome != KILLED || ended.reason.is_some() {
             return None;
@@ -321,7 +323,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_of_a_container_that_was_killed_early_is_noticed() {
+    fn an_oom_kill_before_the_watch_starts_is_detected() {
         let dir = cgroup(&[("memory.events", "max 9\noom 1\noom_kill 1\n")]);
         let mut watch = MemoryWatch::of_new_group(Group::V2(dir.path().into()), None).unwrap();
         assert_eq!(watch.wake_in(), Some(Duration::ZERO));
@@ -329,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_killed_container_is_explained_on_v2() {
+    fn an_oom_kill_of_the_main_process_of_a_container_is_detected_on_v2() {
         let parent = cgroup(&[("memory.events", "max 0\noom 0\noom_kill 3\n")]);
         let child = parent.path().join("container");
         std::fs::create_dir(&child).unwrap();
@@ -347,14 +349,14 @@ mod tests {
     }
 
     #[test]
-    fn the_end_of_a_killed_container_is_explained_on_v1() {
+    fn an_oom_kill_of_the_main_process_of_a_container_is_detected_on_v1() {
         let dir = cgroup(&[
             ("cgroup.event_control", ""),
             ("memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 0\n"),
         ]);
         let mut watch = MemoryWatch::of_new_group(Group::V1(dir.path().into()), LIMIT).unwrap();
-        assert_eq!(watch.explain_end(&killed()), None, "something else has killed it");
-        // The event comes before the kill.
+        assert_eq!(watch.explain_end(&killed()), None, "the container has not reached its limit");
+        // The kernel sends the OOM notification before it kills the process.
         watch.limit_event.as_ref().unwrap().write(1).unwrap();
         assert_eq!(check_after_event(&mut watch), None);
         let failure = watch.explain_end(&killed()).unwrap();

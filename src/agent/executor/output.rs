@@ -13,8 +13,8 @@ const MAX_LAST_READS: usize = 64;
 
 /// A stream of the task's output, which is copied to a log.
 /// The task writes to a pipe and not to the file, so that the file can be rotated. The pipe does
-/// not make the task less reliable: it never runs without its executor anyway, and does not depend
-/// on the agent.
+/// not make the task less reliable: a task never runs without its executor anyway, and the pipe
+/// does not depend on the agent.
 #[derive(Debug)]
 pub struct Output {
     pipe: OwnedFd,
@@ -26,7 +26,7 @@ impl Output {
     /// Creates the stream. Returns it with the task's end of the pipe.
     pub fn new(path: PathBuf, owner: Option<&Account>, limit: u64) -> io::Result<(Self, OwnedFd)> {
         let (pipe, task_end) = nix::unistd::pipe2(OFlag::O_CLOEXEC)?;
-        // Only for this end: programs do not expect a non-blocking stdout.
+        // Make only the read end non-blocking: programs do not expect a non-blocking stdout.
         fcntl(&pipe, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         if let Some(owner) = owner {
             // Otherwise the task could not open /dev/stdout, as many programs do.

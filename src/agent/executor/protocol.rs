@@ -42,7 +42,7 @@ pub enum ExecutorMessage {
     Unknown,
 }
 
-/// A request to the executor.
+/// A request to the executor. `order` is the name of the tag in the wire format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "kebab-case")]
 pub enum ExecutorRequest {

@@ -18,7 +18,8 @@ pub enum SignalKind {
 }
 
 impl Signals {
-    /// Blocks the signals, so that they are only received here.
+    /// Blocks the signals, so that they are only received through a signalfd, and creates that
+    /// signalfd.
     pub fn block() -> Result<Self, ExecutorError> {
         let mut set = SigSet::empty();
         for signal in [Signal::SIGCHLD, Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {

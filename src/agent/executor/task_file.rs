@@ -55,8 +55,9 @@ pub struct TaskFile {
 }
 
 impl TaskFile {
-    /// The format version of the file. Versions without container support must not run the task without its
-    /// container.
+    /// The format version of the file. A task with a container has format 2, so that versions of
+    /// mesoform without container support reject the file instead of running the task as a plain
+    /// process.
     pub fn format_of(container: Option<&Container>) -> u32 {
         if container.is_some() { 2 } else { 1 }
     }

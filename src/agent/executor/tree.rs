@@ -12,8 +12,8 @@ pub fn kill_descendants() -> usize {
     kill_all(&all)
 }
 
-/// Kills all processes with `sandbox` in their environment, and returns their number. These are
-/// left if an executor has died before its task.
+/// Kills all processes with `sandbox` in their environment, and returns their number. Such
+/// processes remain if an executor has died before its task.
 pub fn kill_processes_of_sandbox(sandbox: &Path) -> usize {
     let variable = format!("MESOS_SANDBOX={}", sandbox.display());
     let found: Vec<i32> = pids().filter(|pid| has_in_environment(*pid, &variable)).collect();

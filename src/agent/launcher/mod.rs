@@ -41,7 +41,8 @@ pub struct LaunchSettings {
     pub binds: Vec<Bind>,
     /// Whether the task runs in a container, so that the executor needs the engine until the end.
     pub needs_engine: bool,
-    /// Whether the unit must hide the agent's files, since it runs the task's commands or fetches its files.
+    /// Whether the unit must hide the agent's files. This is needed if the task's commands run in
+    /// the unit, or if the executor fetches files for the task.
     pub hides_files: bool,
 }
 

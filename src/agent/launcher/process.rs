@@ -46,7 +46,7 @@ impl ProcessLauncher {
         unsafe { command.pre_exec(move || detach(supervisor_fd)) };
         let program = self.command.program.display().to_string();
         let failed = |source| LaunchError::Spawn { program, source };
-        // The direct child ends at once, and the executor is its child.
+        // The direct child forks the executor and exits at once, so `wait` returns quickly.
         command.spawn().and_then(|mut child| child.wait()).map(drop).map_err(failed)
     }
 }
@@ -57,7 +57,7 @@ impl Launcher for ProcessLauncher {
         settings: &'a LaunchSettings,
     ) -> BoxFuture<'a, Result<(), LaunchError>> {
         let (launcher, settings) = (self.clone(), settings.clone());
-        // Blocks for a short time, until the exec.
+        // `spawn` blocks for a short time, until the executor has called exec.
         let spawned = tokio::task::spawn_blocking(move || launcher.spawn(&settings));
         async { spawned.await.unwrap_or(Err(LaunchError::Abandoned)) }.boxed()
     }

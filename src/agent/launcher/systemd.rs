@@ -99,7 +99,8 @@ fn properties(settings: &LaunchSettings) -> Vec<String> {
         // If the memory is used up, the task is killed, and the executor reports it.
         "OOMPolicy=continue".to_owned(),
         format!("TasksMax={TASKS_MAX}"),
-        // This limit applies to all processes of a user, and most tasks have the same one.
+        // Disable RLIMIT_NPROC: it counts all processes of a user, and most tasks run as the same
+        // user.
         "LimitNPROC=infinity".to_owned(),
     ];
     if settings.needs_engine {

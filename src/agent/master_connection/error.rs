@@ -22,7 +22,8 @@ pub enum ConnectionError {
     /// The master does not accept the registration, for example because the host name is not that of the certificate.
     #[error("the master {master} rejects this agent ({status}): {message}")]
     Refused { master: String, status: StatusCode, message: String },
-    /// The agent would refuse the master's messages, since it has accepted those of a newer leader or another quorum.
+    /// The agent would refuse the master's messages, since the agent has accepted messages from a
+    /// newer leader, or from masters that use another quorum (the key-value store).
     #[error("the master {master} rejects this agent: {message}")]
     Fenced { master: String, message: String },
     #[error("the master closed the connection")]

@@ -38,7 +38,8 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 pub enum Outgoing {
     Report(Report),
     Pong(Pong),
-    /// Closes the connection: the master no longer leads, or belongs to another quorum.
+    /// Closes the connection: the master no longer leads, or uses another quorum (the key-value
+    /// store).
     Disconnect,
 }
 
@@ -49,8 +50,8 @@ pub enum ConnectionState {
     Searching {
         last_error: Option<String>,
     },
-    /// The master rejects this agent, since it has accepted messages from a master of another quorum or from a newer
-    /// leader.
+    /// The master rejects this agent, since the agent has accepted messages from a master of
+    /// another quorum or from a newer leader.
     Fenced {
         message: String,
     },
@@ -168,8 +169,8 @@ impl MasterConnection {
         subscription.await.map_err(|_| ConnectionError::AgentStopping)
     }
 
-    /// Records a failed attempt. Logs only the first failure in a row, and when masters begin to refuse the agent as
-    /// fenced; the next registration logs the number of failures.
+    /// Records a failed attempt. Logs only the first of consecutive failures, and each change of
+    /// the state to `Fenced`. The next registration logs the number of failures.
     fn record_failure(&mut self, error: &ConnectionError) {
         let last_error = error.to_string();
         self.failures = self.failures.saturating_add(1);
@@ -289,7 +290,7 @@ mod tests {
         // Each time, the agent begins with another master.
         for error in [&unreachable, &unreachable, &fenced, &fenced, &unreachable] {
             connection.record_failure(error);
-            assert!(!seen.has_changed().unwrap(), "each change to `Fenced` is logged");
+            assert!(!seen.has_changed().unwrap(), "the state stays `Fenced`, so nothing is logged again");
         }
         for _ in 0..2 {
             connection.record_failure(&unreachable);

@@ -104,9 +104,9 @@ fn environment(
 /// The user of the task: its own, the framework's, or the agent's default. The task's own user must
 /// exist. The fallbacks only apply if the agent runs as root.
 fn user(command: &CommandInfo, launch: &Launch, defaults: &TaskDefaults) -> Option<String> {
-    let own = command.user.clone().filter(|user| !user.is_empty());
-    if own.is_some() || !defaults.is_root {
-        return own;
+    let task_user = command.user.clone().filter(|user| !user.is_empty());
+    if task_user.is_some() || !defaults.is_root {
+        return task_user;
     }
     let framework = Some(launch.framework.user.clone()).filter(|user| !user.is_empty());
     framework.or_else(|| defaults.task_user.clone())

@@ -49,7 +49,8 @@ pub fn build_container(
         host_paths: containers.host_path_policy(Some(engine)),
         agent_registry_config: containers.registry_config.as_deref(),
     })?;
-    // `parameters` may name another user, which must exist.
+    // Only the command's user gets a fallback. A user from the Docker `parameters` must exist in
+    // the image.
     if let Some(user) = command.user.as_ref().filter(|_| container.body.user == command.user) {
         container.fallback_user = fallback_user(user, info.kind);
     }

@@ -20,7 +20,7 @@ pub struct TaskDefaults {
     pub task_user: Option<String>,
     /// Maximum size of `stdout` and `stderr` each, in bytes.
     pub log_bytes: u64,
-    /// For fetching files.
+    /// The HTTP proxies for fetching files.
     pub proxies: Proxies,
     pub containers: ContainerDefaults,
 }
@@ -34,7 +34,8 @@ pub struct ContainerDefaults {
     pub host_paths: HostPathPolicy,
     /// A `config.json` of Docker with credentials for registries.
     pub registry_config: Option<PathBuf>,
-    /// Whether plain commands can have volumes. Only an executor that systemd starts can mount them; it is always root.
+    /// Whether plain commands can have volumes. Only an executor that systemd starts can mount
+    /// volumes, since such an executor always runs as root.
     pub supports_command_volumes: bool,
 }
 

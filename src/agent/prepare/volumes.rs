@@ -5,8 +5,9 @@ use crate::launcher::{Bind, LaunchSettings};
 use mesoform_mesos::ContainerInfo;
 use std::path::Path;
 
-/// Returns the volumes that the executor mounts, and the files with secrets in them. Adds host paths that the executor
-/// may not see to `launch`, so that systemd mounts them in the task's folder.
+/// Returns the volumes that the executor mounts, and the files with secrets in them. Adds host
+/// paths that the unit may hide from the executor to `launch`, so that systemd mounts them in the
+/// task's folder.
 ///
 /// # Errors
 /// A volume is invalid or forbidden. The error is a message for users.
@@ -25,7 +26,7 @@ pub fn command_volumes(
                 .into(),
         );
     }
-    // A volume may be mounted in another one.
+    // Sort parents first, since a volume may be mounted inside another one.
     mounts.sort_by(|a, b| a.target.cmp(&b.target));
     for (index, mount) in mounts.iter_mut().enumerate() {
         let target = Path::new(&mount.target);

@@ -6,8 +6,9 @@ use mesoform_settings::{AcceptedQuorum, load};
 use std::fs;
 
 impl Store {
-    /// If the operator has written `accept-quorum.yml`, the agent accepts messages from the masters of that quorum.
-    /// Stores this, and deletes the file.
+    /// If the operator has written `accept-quorum.yml`, the agent accepts messages from the masters
+    /// of the quorum (the key-value store) that the file names. Stores the id of that quorum, and
+    /// deletes the file.
     pub fn apply_accepted_quorum(&self, mut state: AgentState) -> Result<AgentState, AgentError> {
         let path = self.paths.accepted_quorum();
         if !path.exists() {

@@ -12,9 +12,11 @@ pub struct AgentState {
     #[serde(default)]
     pub hostname: Option<String>,
     /// The election revision of the newest leading master whose messages the agent has accepted.
+    /// `seen_leadership` is the stored name.
     #[serde(rename = "seen_leadership")]
     pub seen_revision: i64,
-    /// The quorum that elected this master. Format 1 does not have this field, so its revisions cannot be compared.
+    /// The id of the quorum (the key-value store) that elected this master. Format 1 does not have
+    /// this field, so its revisions cannot be compared.
     #[serde(default)]
     pub seen_quorum: Option<QuorumId>,
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! work_dir/agent.json                  the agent's id, and the newest leading master whose messages it has accepted
-//! work_dir/accept-quorum.yml           the quorum that the agent accepts (written by the operator)
+//! work_dir/accept-quorum.yml           the id of the key-value store to accept (from the operator)
 //! work_dir/agent.lock                  locked while the agent runs
 //! work_dir/images.json                 the images that executors have pulled
 //! work_dir/fetch-cache/                files that tasks have fetched

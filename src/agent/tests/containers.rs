@@ -63,7 +63,8 @@ impl Harness {
         self.master.expect(id, TaskState::Running).await
     }
 
-    /// Launches a task, and waits until its executor and the agent both want to create the container.
+    /// Launches a task, and waits until both its executor and the agent have sent a request to
+    /// create the container.
     fn launch_with_blocked_creation(&self, id: &str) {
         self.engine.add_image("app:latest");
         self.engine.block_creation(true);
@@ -401,7 +402,7 @@ async fn images_with_tags_from_users_are_kept() {
             "newest": {"name": "app:1", "other_names": ["app:latest"], "used_ms": 0},
         }))
         .await;
-    eventually("the agent has forgotten the images", || {
+    eventually("images.json lists no images", || {
         let list: Value =
             serde_json::from_slice(&std::fs::read(harness.images_file()).ok()?).ok()?;
         (list["images"] == json!({})).then_some(())
@@ -411,10 +412,10 @@ async fn images_with_tags_from_users_are_kept() {
     assert_eq!(harness.engine.images(), BTreeMap::from(remaining));
 }
 
-/// If the agent remembered such a pull, it could remove the user's image after it has pulled another one with this
-/// name.
+/// If the agent kept the record of such a pull, it could remove the user's image after mesoform has
+/// pulled another image with the same name.
 #[tokio::test(flavor = "multi_thread")]
-async fn pulls_of_images_that_users_had_before_are_forgotten() {
+async fn the_record_of_a_pull_is_removed_if_the_engine_already_had_the_image() {
     let mut harness = harness().await;
     harness.run("t1").await;
     let file = harness.agent.sandboxes().remove(0).with_file_name("pulled.json");
@@ -422,7 +423,7 @@ async fn pulls_of_images_that_users_had_before_are_forgotten() {
     let pulled = json!({"format": 1, "name": name, "id": "theirs", "is_new": false}).to_string();
     std::fs::write(&file, pulled).unwrap();
     let mut harness = harness.restart_with_images(json!({})).await;
-    eventually("the pull is forgotten", || (!file.exists()).then_some(()));
+    eventually("pulled.json is removed", || (!file.exists()).then_some(()));
     harness.engine.exit(0);
     harness.expect_end("t1", TaskState::Finished).await;
 }
@@ -433,7 +434,7 @@ async fn registries_get_the_agents_credentials() {
     let engine = FakeEngine::start(cluster.dir.path());
     let mut master = cluster.master("m1").await;
     let config = cluster.dir.path().join("registries.json");
-    // user:secret
+    // `auth` is `user:secret` in base64.
     let auths = json!({"auths": {"reg.example:5000": {"auth": "dXNlcjpzZWNyZXQ="}}, "credHelpers": {"aws.example": "ecr-login"}});
     std::fs::write(&config, auths.to_string()).unwrap();
     let mut settings = cluster.settings(&[&master]);

@@ -172,7 +172,7 @@ fn the_task_can_write_to_all_folders_that_are_created_for_its_volumes() {
 }
 
 #[test]
-fn the_task_runs_on_while_agents_reconnect() {
+fn the_task_keeps_running_while_the_agent_reconnects() {
     let mut task = Task::shell("echo $$ > pid; read x < fifo; exit 7");
     nix::unistd::mkfifo(&task.file.sandbox.join("fifo"), nix::sys::stat::Mode::S_IRWXU).unwrap();
     task = task.start();
@@ -208,8 +208,8 @@ fn a_task_that_ends_at_sigterm_gets_no_sigkill() {
     assert_eq!(task.read("stdout"), "bye\n");
 }
 
-/// A task that ignores SIGTERM, with a child that does so, too, and an orphaned grandchild in its
-/// own session.
+/// A task that ignores SIGTERM, with a child that also ignores SIGTERM, and an orphaned grandchild
+/// in its own session.
 const IGNORES_SIGTERM: &str = r#"
 trap "" TERM
 (trap "" TERM; sh -c 'echo $$ > child; exec sleep 1000') &
@@ -287,7 +287,7 @@ fn a_task_dies_with_its_executor() {
 }
 
 #[test]
-fn an_executor_that_starts_too_late_starts_no_task() {
+fn an_executor_starts_no_task_if_an_exit_is_already_recorded() {
     let mut task = Task::shell("touch ran");
     let lost = Exit::now(Outcome::Lost, None, "given up".into());
     std::fs::write(Exit::path(task.dir.path()), serde_json::to_vec(&lost).unwrap()).unwrap();

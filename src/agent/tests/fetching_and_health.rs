@@ -94,7 +94,7 @@ fn a_command_check_runs_in_the_tasks_environment() {
 }
 
 #[test]
-fn a_command_that_hangs_has_failed() {
+fn a_command_check_that_hangs_counts_as_failed() {
     let mut task = Task::shell("exec sleep 1000");
     let check = command("exec sleep 1000");
     task.file.health_check = Some(HealthCheck { timeout_seconds: Some(0.1), ..check });
@@ -122,7 +122,7 @@ fn a_command_check_is_killed_at_its_time_limit() {
 }
 
 #[test]
-fn a_port_is_checked_where_the_task_listens() {
+fn a_tcp_check_fails_once_the_port_is_closed() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = u32::from(listener.local_addr().unwrap().port());
     let mut task = Task::shell("exec sleep 1000");

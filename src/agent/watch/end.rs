@@ -10,7 +10,8 @@ use std::path::Path;
 pub fn read_exit(dir: &Path) -> Option<Exit> {
     match disk::read(&Exit::path(dir)) {
         Ok(exit) => exit,
-        // The executor writes this file once, after its task has ended, so it will never become valid.
+        // The executor writes this file once, after its task has ended, so invalid content will
+        // never become valid.
         Err(error @ DiskError::Content { .. }) => {
             Some(Exit::now(Outcome::Lost, None, error.to_string()))
         }
@@ -23,8 +24,8 @@ pub fn read_exit(dir: &Path) -> Option<Exit> {
 
 /// Records `assumed` as the exit of a task whose executor has died, and kills the remaining processes of the task.
 /// Returns the executor's own exit if there is one. `None`: the executor still runs, or the exit cannot be stored yet.
-/// This function holds the lock that a running executor holds. If the executor starts later, it finds the exit and does
-/// not start the task.
+/// This function takes the task's lock, which a running executor would hold. If the executor starts
+/// later, it finds the exit and does not start the task.
 pub fn record_exit(dir: &Path, sandbox: &Path, assumed: &AssumedExit) -> Option<Exit> {
     // Users may have deleted the folder.
     disk::create_directory(dir, 0o711).inspect_err(|error| tracing::warn!(%error)).ok()?;

@@ -44,9 +44,9 @@ struct AssumedExit {
 pub enum ConnectMode {
     /// Start the executor first.
     Launch(Prepare),
-    /// An earlier agent process has started the executor. `may_be_starting`: it may not listen yet. `checked` is
-    /// dropped when the executor has answered, or after the first attempt to connect. The agent registers only after
-    /// that.
+    /// An earlier agent process has started the executor. `may_be_starting`: it may not listen yet.
+    /// `checked` is dropped when the executor has answered, or after the first attempt to connect.
+    /// The agent waits for that before it registers with a master.
     Reconnect { may_be_starting: bool, checked: oneshot::Sender<()> },
 }
 
@@ -135,8 +135,8 @@ impl ExecutorWatch {
             Ok::<_, String>((file, launch))
         });
         let (file, launch) = prepared.await.map_err(|e| e.to_string())??;
-        // If the task has files to fetch, the executor creates the container after that: the files may contain
-        // credentials for the image, or symlinks in folders that are mounted.
+        // If the task has files to fetch, the executor creates the container after fetching them:
+        // the files may contain credentials for the image, or symlinks in folders that are mounted.
         if let Some(container) = file.container.filter(|_| file.uris.is_empty()) {
             self.creates_container = true;
             tokio::spawn(create_container(container, file.sandbox, self.dir.clone()));
@@ -238,7 +238,8 @@ impl ExecutorWatch {
     }
 
     /// Removes the container of a dead executor before the end of the task is reported, since the container may still
-    /// run. If the engine does not respond for long, the agent removes it later.
+    /// run. If the engine does not respond within `REMOVAL_TIMEOUT`, the agent's periodic clean-up
+    /// removes the container later.
     async fn remove_container(&self) {
         let Some(info) = self.context.engine.borrow().clone() else { return };
         let name = containers::container_name(&self.key.short_name());
@@ -271,7 +272,8 @@ async fn create_container(container: Container, sandbox: PathBuf, dir: PathBuf) 
     if let Err(error) = create_container_early(&container, &sandbox).await {
         tracing::debug!(container = name, error, "the executor has to create the container");
     }
-    // If the task has ended in the meantime, its executor did not find the container.
+    // If the task has ended in the meantime, its executor may have missed the new container, so
+    // remove the container here.
     if Exit::path(&dir).exists()
         && let Err(error) = remove(engine, name).await
     {

@@ -67,8 +67,8 @@ async fn campaign_once(candidacy: &Arc<Candidacy>) -> std::result::Result<Leader
         deposed: deposed_receiver,
     };
     let task = candidacy.pool.candidacies.spawn(task.run());
-    let reached = state.wait_for(|state| !matches!(state, CandidacyState::Waiting)).await;
-    match reached.map(|state| state.clone()) {
+    let first_change = state.wait_for(|state| !matches!(state, CandidacyState::Waiting)).await;
+    match first_change.map(|state| state.clone()) {
         Ok(CandidacyState::Leading { lease, quorum_id, revision, .. }) => {
             let key = candidacy.key(lease).into_bytes();
             let fence = WriteFence::new(revision);
@@ -109,7 +109,8 @@ fn copy_refusal(error: &CoordinationError) -> CoordinationError {
 mod tests {
     use super::*;
 
-    /// "Unavailable" would advise the operator to look for a lost majority.
+    /// The message of `Unavailable` would wrongly tell the operator that the key-value store has
+    /// lost its majority.
     #[test]
     fn a_refused_candidacy_is_not_reported_as_an_unavailable_quorum() {
         let refused =

@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 /// An event that the candidate must handle.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Input {
-    /// The quorum has granted the lease that was requested at `sent`.
+    /// The quorum (the key-value store) has granted the lease that was requested at `sent`.
     Granted { lease: i64, sent: Instant },
     /// The candidate's key exists. Contains its create revision, and the quorum's id.
     Joined { quorum_id: u64, revision: i64 },
-    /// The key of the previous candidate at the position `at`; none if this candidate is the first.
+    /// The key of the previous candidate, as read at the position `at`; `None` if this candidate is
+    /// the first.
     PredecessorFound { key: Option<Vec<u8>>, at: Position },
     /// The key of the previous candidate was deleted.
     PredecessorGone,
@@ -26,7 +27,7 @@ pub(crate) enum Input {
     Tick,
 }
 
-/// An action for the task.
+/// An action that `CandidacyTask` executes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Effect {
     /// Request a lease.
@@ -87,7 +88,7 @@ struct Lease {
     id: i64,
     /// The time at which the last successful renewal was sent. The lease is valid for at least `ttl` from then
     /// on, since the quorum has received the renewal later.
-    confirmed: Instant,
+    last_renewal_sent: Instant,
     /// The time for the next renewal; none while one is in progress.
     renew_at: Option<Instant>,
 }
@@ -117,7 +118,7 @@ impl Candidate {
     /// The time until which the leader may act. A third of the TTL remains as a margin for clocks of different
     /// speed, and for actions that have just started.
     pub(crate) fn valid_until(&self) -> Option<Instant> {
-        self.lease.as_ref().map(|lease| lease.confirmed + self.ttl * 2 / 3)
+        self.lease.as_ref().map(|lease| lease.last_renewal_sent + self.ttl * 2 / 3)
     }
 
     /// The time for the next [`Input::Tick`].
@@ -162,8 +163,8 @@ impl Candidate {
             return Vec::new();
         }
         let renew_at = Some(sent + self.renewal_interval());
-        self.lease = Some(Lease { id: lease, confirmed: sent, renew_at });
-        // `handle` could not check this before the lease was known.
+        self.lease = Some(Lease { id: lease, last_renewal_sent: sent, renew_at });
+        // `handle` could not check the expiry, since the lease was not known yet.
         if now >= sent + self.ttl * 2 / 3 {
             return self.end_candidacy(LossReason::NotRenewed);
         }
@@ -202,7 +203,7 @@ impl Candidate {
     fn renewed(&mut self, sent: Instant) {
         let interval = self.renewal_interval();
         if let Some(lease) = &mut self.lease {
-            lease.confirmed = lease.confirmed.max(sent);
+            lease.last_renewal_sent = lease.last_renewal_sent.max(sent);
             lease.renew_at = Some(sent + interval);
         }
     }
@@ -267,14 +268,14 @@ mod tests {
         let mut candidate = Candidate::new(TTL);
         candidate.handle(Input::Granted { lease: 7, sent: start }, start);
         candidate.handle(Input::Joined { quorum_id: 3, revision: 40 }, start);
-        for before in [b"b", b"a"] {
+        for predecessor in [b"b", b"a"] {
             let effects = candidate.handle(
-                Input::PredecessorFound { key: Some(before.to_vec()), at: position(50) },
+                Input::PredecessorFound { key: Some(predecessor.to_vec()), at: position(50) },
                 start,
             );
             assert_eq!(
                 effects,
-                [Effect::WatchPredecessor { key: before.to_vec(), from: position(51) }]
+                [Effect::WatchPredecessor { key: predecessor.to_vec(), from: position(51) }]
             );
             assert_eq!(candidate.phase(), Phase::Waiting);
             let effects = candidate.handle(Input::PredecessorGone, start);

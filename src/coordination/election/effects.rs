@@ -40,8 +40,8 @@ impl Candidacy {
         self.pool.key(&candidate_key(&self.election, lease))
     }
 
-    /// Executes an effect. Repeats it while the quorum is not available, except for renewals, which the
-    /// candidate repeats itself.
+    /// Executes an effect. Repeats it while the quorum (the key-value store) is not available,
+    /// except for renewals, which the candidate repeats itself.
     pub(super) async fn perform(self: Arc<Self>, effect: Effect) -> Result<Input> {
         loop {
             match self.attempt(&effect).await {
@@ -77,7 +77,8 @@ impl Candidacy {
         }
     }
 
-    /// If the response is lost, the lease has no keys and expires by itself.
+    /// Requests a lease. Safe to repeat: if a response is lost, the unused lease has no keys and
+    /// expires by itself.
     async fn grant(&self) -> Result<Input> {
         let sent = Instant::now();
         let ttl = i64::try_from(self.ttl.as_secs()).unwrap_or(i64::MAX);
@@ -88,7 +89,8 @@ impl Candidacy {
         Ok(Input::Granted { lease: granted.id, sent })
     }
 
-    /// Safe to repeat, since only this candidate uses the key, which contains its lease.
+    /// Creates the candidate's key. Safe to repeat: the key contains the lease id, so no other
+    /// candidate uses it.
     async fn join(&self, lease: i64) -> Result<Input> {
         let request = self.join_request(lease);
         let joined = retry(&self.pool, "join", ATTEMPT_TIMEOUT, |connection| {
@@ -138,7 +140,8 @@ impl Candidacy {
         Ok(Input::PredecessorFound { key, at })
     }
 
-    /// Tries one voter. After an error the next call uses another voter.
+    /// Renews the lease with a single attempt at one voter. After an error the next call uses
+    /// another voter.
     async fn renew(&self, lease: i64, max_wait: Duration) -> Input {
         let (connection, sent) = (self.pool.connection(), Instant::now());
         let cause =

@@ -21,8 +21,8 @@ use tokio::time::{sleep, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Code, Status};
 
-/// Held by the winner of an election. Dropping it gives up the leadership in the background; [`Self::resign`] waits
-/// for that.
+/// Held by the winner of an election. Dropping it gives up the leadership in the background;
+/// [`Self::resign`] also waits until the lease is revoked.
 pub struct Leadership {
     pub(super) candidacy: Arc<Candidacy>,
     pub(super) key: Vec<u8>,
@@ -40,8 +40,8 @@ pub struct Leadership {
 }
 
 impl Leadership {
-    /// The quorum that elected this leader: etcd's cluster id, never 0. A quorum that was
-    /// recreated after data loss has a different id.
+    /// The id of the quorum (the key-value store) that elected this leader: etcd's cluster id,
+    /// never 0. A quorum that was recreated after data loss has a different id.
     pub fn quorum_id(&self) -> u64 {
         self.quorum_id
     }
@@ -58,8 +58,9 @@ impl Leadership {
         self.ended.clone()
     }
 
-    /// Whether this leadership is still valid now. After a pause of the whole process this detects the end
-    /// earlier than [`Self::lost`]. Check it before actions that [`Self::write`] does not protect.
+    /// Whether this leadership is still valid now. After a pause of the whole process, this method
+    /// detects the end of the leadership earlier than [`Self::lost`]. Check it before actions that
+    /// [`Self::write`] does not protect.
     pub fn is_current(&self) -> bool {
         match &*self.state.borrow() {
             CandidacyState::Leading { until, .. } => Instant::now() < *until,
@@ -88,10 +89,10 @@ impl Leadership {
             if !self.is_current() {
                 return Err(WriteError::Deposed);
             }
-            let modified = self.fence.modified();
+            let mod_revision = self.fence.mod_revision();
             request.compare = vec![
                 created_at_revision(self.key.clone(), self.revision),
-                modified_at_revision(self.key.clone(), modified),
+                modified_at_revision(self.key.clone(), mod_revision),
             ];
             let answer = self.send(&request).await.inspect_err(|error| {
                 if matches!(error, WriteError::Unknown { .. }) {
@@ -103,7 +104,7 @@ impl Leadership {
             }
             match self.mod_revision_in(&answer) {
                 // An earlier put of the key was applied although its response was lost.
-                Some(current) if current != modified => self.fence.record_revision(current),
+                Some(current) if current != mod_revision => self.fence.record_revision(current),
                 _ => return Err(self.report_deposed()),
             }
         }
@@ -179,8 +180,8 @@ impl Leadership {
         }
     }
 
-    /// Sends `request` to one voter, and to the next only if it certainly had no effect at the
-    /// first. [`CALL_TIMEOUT`] limits all attempts together.
+    /// Sends `request` to one voter. Tries the next voter only if the request certainly had no
+    /// effect. [`CALL_TIMEOUT`] limits all attempts together.
     async fn send(&self, request: &TxnRequest) -> Result<TxnResponse, WriteError> {
         let pool = &self.candidacy.pool;
         let deadline = Instant::now() + CALL_TIMEOUT;
@@ -233,8 +234,8 @@ impl Leadership {
         }
     }
 
-    /// Gives up the leadership and waits until the quorum knows, so that the next candidate leads
-    /// at once.
+    /// Gives up the leadership and waits until the lease is revoked, so that the next candidate
+    /// leads at once.
     pub async fn resign(self) {
         drop(self.guard);
         // The task ends by itself within seconds and does not panic.
@@ -272,7 +273,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_continues_when_users_of_its_etcd_were_changed() {
+    fn an_old_auth_revision_is_a_temporary_write_error() {
         let status = Status::invalid_argument("etcdserver: revision of auth store is old");
         let error = write_error(Some(&status), describe_status(&status));
         assert!(matches!(error, WriteError::Unavailable { .. }), "{error:?}");

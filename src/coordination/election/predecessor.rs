@@ -92,14 +92,15 @@ async fn end_leadership(pool: &Pool, election: &str, leader: &Leader) {
 }
 
 /// Returns once nothing listens at `address` any more. Never returns if the host does not answer, or if no connection
-/// has ever succeeded: a firewall may refuse them.
+/// has ever succeeded: the refusals could then come from a firewall.
 async fn wait_until_process_ends(address: &str) {
     let (mut has_answered, mut refusals) = (false, 0);
     while refusals < REQUIRED_REFUSALS {
         match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(mut stream)) => {
                 (has_answered, refusals) = (true, 0);
-                // The server closes a silent connection after a while, and the kernel closes it when the process ends.
+                // The read returns when the connection is closed: by the server after its idle
+                // timeout, or by the kernel when the process ends.
                 let _ = stream.read(&mut [0]).await;
             }
             Ok(Err(error)) if has_answered && error.kind() == ErrorKind::ConnectionRefused => {

@@ -1,5 +1,5 @@
-//! Simulates several candidates and a quorum. Messages are delayed or lost, candidates pause, and their clocks
-//! run at different speeds.
+//! Simulates several candidates and the quorum (the key-value store). Messages are delayed or lost,
+//! candidates pause, and their clocks run at different speeds.
 
 use super::candidate::{Candidate, Effect, Input, Phase};
 use crate::Position;
@@ -258,7 +258,8 @@ impl SimulatedQuorum {
             Effect::Grant => {
                 self.last_lease += 1;
                 let lease = self.last_lease;
-                // The latest possible time, which makes the lease valid for the longest time.
+                // Use the latest possible `sent`. This is the worst case: the candidate then
+                // considers its lease valid for the longest time.
                 let sent = self.local_time(host);
                 self.extend_lease(lease);
                 Input::Granted { lease, sent }

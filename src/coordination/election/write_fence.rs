@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 /// its key again before the next write. The comparison of the late write then fails.
 #[derive(Debug)]
 pub(super) struct WriteFence {
-    modified: AtomicI64,
+    mod_revision: AtomicI64,
     /// Number of writes whose outcome is unknown.
     unknown: AtomicU64,
     /// How many of the writes in `unknown` can no longer be applied.
@@ -18,20 +18,20 @@ impl WriteFence {
     /// For a key that was created at `revision`.
     pub(super) fn new(revision: i64) -> Self {
         Self {
-            modified: AtomicI64::new(revision),
+            mod_revision: AtomicI64::new(revision),
             unknown: AtomicU64::new(0),
             resolved: AtomicU64::new(0),
         }
     }
 
     /// The mod revision that the next transaction compares.
-    pub(super) fn modified(&self) -> i64 {
-        self.modified.load(Ordering::Acquire)
+    pub(super) fn mod_revision(&self) -> i64 {
+        self.mod_revision.load(Ordering::Acquire)
     }
 
     /// Records a mod revision of the key.
-    pub(super) fn record_revision(&self, modified: i64) {
-        self.modified.fetch_max(modified, Ordering::AcqRel);
+    pub(super) fn record_revision(&self, mod_revision: i64) {
+        self.mod_revision.fetch_max(mod_revision, Ordering::AcqRel);
     }
 
     /// Records a write whose outcome is unknown.
@@ -46,10 +46,10 @@ impl WriteFence {
         (unknown > self.resolved.load(Ordering::Acquire)).then_some(unknown)
     }
 
-    /// Records that the key was put at revision `modified`. After that the first `unresolved`
-    /// writes with unknown outcome can no longer be applied.
-    pub(super) fn record_put(&self, unresolved: u64, modified: i64) {
-        self.record_revision(modified);
+    /// Records that the key was put at `mod_revision`. After that the first `unresolved` writes
+    /// with unknown outcome can no longer be applied.
+    pub(super) fn record_put(&self, unresolved: u64, mod_revision: i64) {
+        self.record_revision(mod_revision);
         self.resolved.fetch_max(unresolved, Ordering::AcqRel);
     }
 }
@@ -61,14 +61,14 @@ mod tests {
     #[test]
     fn later_put_resolves_unknown_writes() {
         let fence = WriteFence::new(7);
-        assert_eq!((fence.modified(), fence.unresolved()), (7, None));
+        assert_eq!((fence.mod_revision(), fence.unresolved()), (7, None));
         fence.record_unknown();
         assert_eq!(fence.unresolved(), Some(1));
         // The outcome of another write becomes unknown while the key is put.
         fence.record_unknown();
         fence.record_put(1, 9);
-        assert_eq!((fence.modified(), fence.unresolved()), (9, Some(2)));
+        assert_eq!((fence.mod_revision(), fence.unresolved()), (9, Some(2)));
         fence.record_put(2, 8);
-        assert_eq!((fence.modified(), fence.unresolved()), (9, None));
+        assert_eq!((fence.mod_revision(), fence.unresolved()), (9, None));
     }
 }

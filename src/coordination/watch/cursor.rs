@@ -9,7 +9,8 @@ pub(crate) struct Cursor {
     range_end: Vec<u8>,
     /// The next revision to deliver; 0: unknown until the first response.
     next: i64,
-    /// The id of the quorum with these revisions; 0: unknown until the first response.
+    /// The id of the quorum (the key-value store) that the revisions belong to; 0: unknown until
+    /// the first response.
     quorum_id: u64,
 }
 
@@ -233,7 +234,7 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(cursor.handle(cancelled), Step::Reopen("etcdserver: no leader".into()));
-        let removed = WatchResponse { canceled: true, compact_revision: 20, ..Default::default() };
-        assert_eq!(cursor.handle(removed), Step::End(WatchEvent::Compacted { revision: 20 }));
+        let compacted = WatchResponse { canceled: true, compact_revision: 20, ..Default::default() };
+        assert_eq!(cursor.handle(compacted), Step::End(WatchEvent::Compacted { revision: 20 }));
     }
 }

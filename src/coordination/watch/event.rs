@@ -9,8 +9,9 @@ pub enum WatchEvent {
     Put(Entry),
     /// The key was deleted, at `revision`.
     Delete { key: String, revision: i64 },
-    /// The last event: changes before `revision` were removed by a compaction, or a new quorum has replaced the
-    /// watched one. The caller must list the keys again and start a new watch.
+    /// The last event: changes before `revision` were removed by a compaction, or the quorum (the
+    /// key-value store) was created again and has a new id. The caller must list the keys again and
+    /// start a new watch.
     Compacted { revision: i64 },
 }
 

@@ -37,9 +37,9 @@ pub(crate) fn watch(
 fn spawn(pool: Arc<Pool>, cursor: Cursor) -> ReceiverStream<WatchEvent> {
     let (events, receiver) = channel(QUEUE_CAPACITY);
     tokio::spawn(async move {
-        let dropped = events.clone();
+        let sender = events.clone();
         tokio::select! {
-            () = dropped.closed() => {}
+            () = sender.closed() => {}
             () = watch_any_voter(&pool, cursor, events) => {}
         }
     });
@@ -124,7 +124,7 @@ async fn open_stream(
     let first = WatchRequest { request_union: Some(create) };
     // The stream of requests must stay open, since its end would end the watch.
     let mut request = Request::new(iter([first]).chain(pending()));
-    // With this, the voter ends the watch when it has no leader.
+    // With this header, the voter ends the watch when it has no leader.
     request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
     let client = WatchClient::new(connection.channel.clone());
     let answers = client.max_decoding_message_size(MAX_RESPONSE_BYTES).watch(request).await?;
@@ -152,7 +152,7 @@ pub(crate) async fn wait_until_deleted(
     }
 }
 
-/// The position at which `key` exists; none if it does not exist.
+/// Reads `key`. Returns the position of the read if the key exists.
 async fn find_key(pool: &Pool, key: &[u8]) -> Result<Option<Position>> {
     let key = key.to_vec().into();
     let request = RangeRequest { key, limit: 1, keys_only: true, ..Default::default() };

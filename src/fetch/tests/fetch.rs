@@ -13,7 +13,7 @@ use support::{MockResponse, Server, TestDir};
 const ARCHIVE: &[u8] = include_bytes!("../unpack/archives/app.tar.gz");
 const TREE: &str = "app/bin/run app/conf/app.conf app/conf/same.conf app/start";
 
-/// The defaults of Marathon.
+/// An item with Marathon's default options.
 fn item(uri: impl Into<String>) -> Item {
     Item { uri: uri.into(), executable: false, extract: true, cache: false, output_file: None }
 }
@@ -97,7 +97,7 @@ async fn all_mistakes_are_reported_without_credentials() {
     assert_eq!(error.lines().count(), 4, "{error}");
     assert!(error.contains("hdfs://name/app.tgz: hdfs is not supported; use"), "{error}");
     assert!(!error.contains("secret"), "{error}");
-    assert_eq!((server.requests().len(), fixture.files().as_str()), (0, ""), "nothing was begun");
+    assert_eq!((server.requests().len(), fixture.files().as_str()), (0, ""), "no download was started");
 }
 
 #[tokio::test]

@@ -19,13 +19,14 @@ const MAX_WINDOW: u64 = 512 * 1024 * 1024;
 /// bytes.
 pub fn decoder(file: &File, memory: u64) -> io::Result<Box<dyn Read>> {
     match decoder_with(file, memory)?.read(&mut [0]) {
-        // The window may be larger than the whole content. Memory is only allocated for actual
-        // content, so limit that instead.
+        // The file declares a window above the memory limit, but the window may be larger than the
+        // whole content. The decoder only allocates memory for actual content, so limit the size of
+        // the content instead.
         Err(error) if error.kind() == io::ErrorKind::OutOfMemory => Ok(Box::new(LimitedReader {
             source: decoder_with(file, MAX_WINDOW)?,
             remaining: memory,
         })),
-        // The first decoder has consumed a byte.
+        // Create a new decoder, since the first one has consumed a byte.
         _ => decoder_with(file, memory),
     }
 }
@@ -87,7 +88,8 @@ impl<R: BufRead> Read for Gzip<R> {
                 return Ok(length);
             }
             let Some(mut source) = self.member.take().map(GzDecoder::into_inner) else { break };
-            // The buffer may end between the two bytes of the magic number.
+            // Compare only the first byte: the buffer may end between the two bytes of the magic
+            // number.
             if source.fill_buf()?.first() == GZIP.first() {
                 self.member = Some(GzDecoder::new(source));
             }

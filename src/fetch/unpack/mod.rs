@@ -138,7 +138,7 @@ impl Extraction<'_> {
         Ok(())
     }
 
-    /// Frees the disk space, since the task will not start.
+    /// Removes the unpacked files to free the disk space, since the task will not start.
     fn clean_up(&mut self) {
         for name in &self.created {
             if let Err(error) = self.folder.remove(name) {

@@ -46,7 +46,7 @@ impl TestDir {
 
     fn failure(&self, archive: &[u8]) -> String {
         let cause = self.unpack(archive).unwrap_err().to_string();
-        assert_eq!(names(&self.sandbox()), "", "nothing of it stays");
+        assert_eq!(names(&self.sandbox()), "", "no unpacked file remains");
         self.assert_nothing_changed_outside();
         cause
     }
@@ -109,7 +109,7 @@ fn all_formats_give_the_same_tree() {
 }
 
 #[test]
-fn folders_in_archives_of_windows_may_be_separated_by_backslashes() {
+fn backslashes_separate_folders_in_zip_archives_from_windows() {
     let mut archive = ::zip::ZipWriter::new(io::Cursor::new(Vec::new()));
     for (system, name) in [(::zip::System::Dos, "app\\conf\\a.conf"), (::zip::System::Unix, "a\\b")]
     {
@@ -243,7 +243,7 @@ fn invalid_and_incomplete_archives_are_reported() {
 }
 
 #[test]
-fn a_failed_archive_leaves_existing_files() {
+fn a_failed_archive_does_not_remove_folders_that_existed_before() {
     let fixture = TestDir::new();
     std::fs::create_dir(fixture.sandbox().join("data")).unwrap();
     let archive = tar(&[
@@ -277,7 +277,7 @@ proptest! {
     }
 
     #[test]
-    fn broken_archives_end_in_errors(
+    fn corrupted_archives_cause_no_panic_and_no_change_outside_the_sandbox(
         which in 0..PACKED.len(), changes in prop::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6)
     ) {
         let mut archive = PACKED[which].1.to_vec();

@@ -16,7 +16,8 @@ pub fn unpack(file: File, target: &mut Extraction<'_>) -> Result<(), Cause> {
     for index in 0..archive.len() {
         let mut entry = archive.by_index(index).map_err(archive_error)?;
         let mut name = entry.name_raw().to_vec();
-        // Windows PowerShell and other tools write backslashes. unzip accepts them in the same cases.
+        // Windows PowerShell and other tools separate folders with backslashes. Convert them under
+        // the same conditions as `unzip`.
         if entry.get_metadata().system == System::Dos && !name.contains(&b'/') {
             name.iter_mut().filter(|byte| **byte == b'\\').for_each(|byte| *byte = b'/');
         }

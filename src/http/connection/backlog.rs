@@ -21,7 +21,8 @@ struct Bodies {
     bytes: usize,
     /// By id, which increases: the oldest body comes first.
     pending: BTreeMap<u64, PendingBody>,
-    /// The id of each body, by address and length: clones of a [`Bytes`] share both.
+    /// The id of each body, by address and length: clones of a [`Bytes`] have the same address and
+    /// length.
     ids: HashMap<BodyKey, u64>,
     next_id: u64,
 }

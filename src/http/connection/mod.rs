@@ -75,7 +75,8 @@ impl Connection {
         };
         match handshake_result {
             Ok(Ok(AcceptedStream::Plain(stream))) => {
-                // HTTP/2 without TLS is rare, and shows only in the first bytes of the request.
+                // Assume HTTP/1: HTTP/2 without TLS is rare, and could only be detected from the
+                // first bytes of the request.
                 let http1 = true;
                 self.admit(stream, None, http1).await;
             }
@@ -137,9 +138,9 @@ impl Connection {
         let builder = http_builder();
         let client = ClientInfo { remote, certificate, encrypted };
         let service = http_service(router, client, monitor.clone(), backlog, pacer);
-        let mut served = pin!(builder.serve_connection(io, service));
+        let mut connection = pin!(builder.serve_connection(io, service));
         tokio::select! {
-            result = served.as_mut() => return log_end(remote, result),
+            result = connection.as_mut() => return log_end(remote, result),
             () = shutdown.cancelled() => {}
             cause = monitor.wait_for_timeout() => {
                 tracing::debug!(%remote, ?cause, "the connection timed out");
@@ -149,8 +150,8 @@ impl Connection {
                 }
             }
         }
-        served.as_mut().graceful_shutdown();
-        if let Ok(result) = timeout(limits.drain_timeout, served).await {
+        connection.as_mut().graceful_shutdown();
+        if let Ok(result) = timeout(limits.drain_timeout, connection).await {
             log_end(remote, result);
         }
     }

@@ -28,7 +28,7 @@ where
         stream.shutdown().await?;
         tokio::io::copy(&mut stream.take(MAX_DISCARDED), &mut tokio::io::sink()).await
     };
-    // The connection ends in either case.
+    // Ignore errors and timeouts, since the connection is closed anyway.
     drop(timeout(TIMEOUT, response).await);
 }
 

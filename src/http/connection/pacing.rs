@@ -10,8 +10,9 @@ const BURST: usize = 64 << 10;
 
 /// Keeps large responses from delaying short requests.
 ///
-/// Tokio runs ready tasks in order. If all large responses were ready at once, a short request would wait for one burst
-/// of each. So they pause after each burst, and only a few resume before the runtime has polled for new requests.
+/// Tokio runs ready tasks in order. If all large responses were ready at once, a short request
+/// would wait for one burst of each large response. So large responses pause after each burst, and
+/// only a few of them resume before the runtime has polled for new requests.
 #[derive(Debug, Clone)]
 pub(crate) struct Pacer {
     /// Limits how many paused responses resume at a time.
@@ -33,8 +34,9 @@ impl Pacer {
         Self { resuming: Arc::new(Semaphore::new(threads)) }
     }
 
-    /// A response that is known to be longer than a burst begins with a pause, since all clients that wait for a shared
-    /// response get it at the same moment.
+    /// Starts to pace a response of at least `min_length` bytes. A response that is known to be
+    /// longer than a burst begins with a pause, since all clients that wait for a shared response
+    /// get it at the same moment.
     pub(super) fn pace(&self, min_length: u64) -> Pace {
         let sent = if min_length > BURST as u64 { BURST } else { 0 };
         Pace { pacer: self.clone(), sent, pause: None }

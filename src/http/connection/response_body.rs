@@ -7,8 +7,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 
-/// Size of the chunks of a response that hyper gets, in bytes. It limits the memory for slow
-/// clients, and shows whether the client still reads.
+/// Size of the chunks of a response that hyper gets, in bytes. Small chunks limit the memory for
+/// slow clients, and let the server detect whether a client still reads.
 const CHUNK_SIZE: usize = 16 << 10;
 
 /// A response body that hyper reads in chunks.

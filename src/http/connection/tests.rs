@@ -28,8 +28,8 @@ struct TestConnection {
     client: DuplexStream,
     stop: CancellationToken,
     /// Returns the time at which the connection ended.
-    served: JoinHandle<Instant>,
-    started: Instant,
+    server_task: JoinHandle<Instant>,
+    started_at: Instant,
 }
 
 impl TestConnection {
@@ -43,11 +43,11 @@ impl TestConnection {
         let connection = Connection::new(context, "10.0.0.1:1".parse().unwrap(), slot().await);
         connection.slot.assign(client_kind.clone()).unwrap();
         let authenticated = client_kind != ClientKind::Anonymous;
-        let served = tokio::spawn(async move {
+        let server_task = tokio::spawn(async move {
             connection.serve_http(server_end, None, authenticated).await;
             Instant::now()
         });
-        Self { client, stop, served, started: Instant::now() }
+        Self { client, stop, server_task, started_at: Instant::now() }
     }
 
     async fn anonymous() -> Self {
@@ -74,10 +74,10 @@ impl TestConnection {
 
     /// Seconds from the start of the connection until the server closed it.
     async fn seconds_until_closed(self) -> u64 {
-        let Self { mut client, served, started, .. } = self;
+        let Self { mut client, server_task, started_at, .. } = self;
         let mut rest = Vec::new();
         let _ = client.read_to_end(&mut rest).await;
-        (served.await.unwrap() - started).as_secs()
+        (server_task.await.unwrap() - started_at).as_secs()
     }
 }
 
@@ -162,7 +162,7 @@ async fn long_responses_and_quiet_streams_stay_open() {
     let mut slow = TestConnection::anonymous().await;
     slow.send("GET /slow HTTP/1.1\r\nhost: h\r\n\r\n").await;
     assert_eq!(slow.read_response().await.0, 200);
-    assert_eq!(slow.started.elapsed().as_secs(), 1000);
+    assert_eq!(slow.started_at.elapsed().as_secs(), 1000);
     let mut stream = TestConnection::anonymous().await;
     stream.send("GET /ticks HTTP/1.1\r\nhost: h\r\n\r\n").await;
     stream.read_response().await;
@@ -183,8 +183,8 @@ async fn a_client_that_stops_reading_is_disconnected() {
             reader.client.read_exact(&mut [0; 8 * PIPE_CAPACITY]).await.unwrap();
         }
         // `seconds_until_closed` would read the rest of the response.
-        let TestConnection { served, started, .. } = reader;
-        let ended = served.await.unwrap() - started;
+        let TestConnection { server_task, started_at, .. } = reader;
+        let ended = server_task.await.unwrap() - started_at;
         assert_eq!(ended.as_secs(), 5 * 19 + 20, "{path}");
     }
 }
@@ -195,7 +195,7 @@ async fn slow_bodies_have_a_deadline() {
     let mut stalled = TestConnection::anonymous().await;
     stalled.send(head).await;
     assert_eq!(stalled.read_response().await.0, 408);
-    assert_eq!(stalled.started.elapsed().as_secs(), 20);
+    assert_eq!(stalled.started_at.elapsed().as_secs(), 20);
     assert_eq!(stalled.seconds_until_closed().await, 20, "the connection is closed, too");
     let mut slow_request = TestConnection::anonymous().await;
     slow_request.send(head).await;
@@ -205,7 +205,7 @@ async fn slow_bodies_have_a_deadline() {
     }
     assert_eq!(slow_request.read_response().await.0, 408);
     assert_eq!(
-        slow_request.started.elapsed().as_secs(),
+        slow_request.started_at.elapsed().as_secs(),
         20,
         "ten bytes do not extend the time limit"
     );
@@ -241,7 +241,7 @@ async fn large_bodies_are_read_and_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_shutdown_waits_for_responses_and_closes_the_rest() {
+async fn the_shutdown_closes_idle_connections_and_drains_open_requests() {
     let idle = TestConnection::anonymous().await;
     idle.stop.cancel();
     assert_eq!(idle.seconds_until_closed().await, 0);

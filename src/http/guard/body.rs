@@ -14,15 +14,15 @@ pub(super) fn content_length(parts: &Parts) -> Option<u64> {
 }
 
 /// Reads and discards the body of a rejected request, within limits. Otherwise the connection would
-/// be reset, and many clients would report that instead of the response.
+/// be reset, and many clients would report the reset instead of the response.
 pub(super) async fn discard_body(parts: &Parts, body: Body) {
     // A client that sent `Expect: 100-continue` has not sent its body yet.
     if parts.headers.contains_key(header::EXPECT) {
         return;
     }
-    let all = Limited::new(body, MAX_DISCARDED);
-    // After the limit the connection is reset.
-    drop(tokio::time::timeout(DISCARD_TIMEOUT, drain(all)).await);
+    let limited_body = Limited::new(body, MAX_DISCARDED);
+    // If the body exceeds one of the limits, the connection is reset.
+    drop(tokio::time::timeout(DISCARD_TIMEOUT, drain(limited_body)).await);
 }
 
 async fn drain(mut body: Limited<Body>) {

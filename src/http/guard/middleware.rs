@@ -72,7 +72,8 @@ impl MiddlewareState {
             shared_outcome.clone(),
         ));
         let response = next.run(Request::from_parts(parts, body)).await;
-        // Until here, the route may have kept the body in memory.
+        // Release the reservation only now, since the route may keep the body in memory until it
+        // responds.
         drop(reservation);
         let mut response = match shared_outcome.outcome() {
             BodyOutcome::Complete => return response,

@@ -67,8 +67,8 @@ impl AccessPolicy {
         }
         match (peer, self) {
             (Some(peer), Self::MutualTls { .. }) => self.authorize_peer(peer),
-            // Voters of the quorum do not use these APIs: they are treated as clients without a certificate, and need
-            // a password.
+            // Voters (the servers of the key-value store) do not use these APIs: they are treated
+            // as clients without a certificate, and need a password.
             (Some(peer), Self::Api { .. }) if peer.role != Role::Quorum => {
                 self.authorize_peer(peer)
             }
@@ -139,7 +139,7 @@ mod tests {
 
     /// Browsers send no `Sec-Fetch-Site` over plain HTTP to other hosts than loopback.
     #[test]
-    fn on_other_addresses_the_origin_decides() {
+    fn the_origin_header_is_checked_on_non_loopback_addresses() {
         let policy = AccessPolicy::Api { credentials: None, loopback_only: false, host: None };
         let status = |origin: &str| {
             let request = Request::post("/v2/apps").header("host", "10.0.0.1:8080");

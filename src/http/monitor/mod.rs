@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// Tracks the activity of one connection, and detects time-outs. The stream, the requests and the
-/// responses report to it.
+/// responses report their events to this monitor.
 #[derive(Debug)]
 pub(crate) struct ConnectionMonitor {
     timeouts: Mutex<ConnectionTimeouts>,

@@ -68,7 +68,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for MonitoredStream<S> {
         let outcome = Pin::new(&mut self.stream).poll_flush(context);
         match &outcome {
             Poll::Pending => self.monitor.write_blocked(),
-            // There may have been nothing to flush.
+            // Not reported as `data_sent`, since there may have been nothing to flush.
             Poll::Ready(_) => self.monitor.data_flushed(),
         }
         outcome

@@ -85,7 +85,8 @@ impl ConnectionTimeouts {
     /// The socket accepted data.
     pub(crate) fn data_sent(&mut self, now: Instant) -> bool {
         let was_blocked = self.blocked_since.take().is_some();
-        // HTTP/2 also writes the responses to pings, so this does not count as activity.
+        // Only for HTTP/1 does a write count as activity, since HTTP/2 also writes responses to
+        // pings.
         if let Phase::Http1 { idle_since, .. } = &mut self.phase {
             *idle_since = now;
         }
@@ -161,7 +162,7 @@ impl ConnectionTimeouts {
         self.next_check_at
     }
 
-    /// Moves the next check to `at` if that is earlier. Returns whether it is.
+    /// Moves the next check to `at` if that is earlier. Returns whether the check was moved.
     fn schedule_check(&mut self, at: Instant) -> bool {
         let earlier = self.next_check_at.is_none_or(|next_check_at| at < next_check_at);
         if earlier {

@@ -7,8 +7,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A memory budget for the bodies of all requests of a server. Each body is limited, but a client
-/// may have many connections with many requests. A client may use at most as much as it leaves for
-/// all others: a single client gets half, and there is always some left for the next one.
+/// may have many connections with many requests. A client may use at most as many bytes as then
+/// remain free. So a single client gets at most half, and some memory always remains for the next
+/// client.
 #[derive(Debug)]
 pub(crate) struct BodyBudget {
     state: Mutex<BudgetState>,
@@ -47,7 +48,7 @@ impl BodyBudget {
 
     /// An empty reservation, which [`BodyReservation::take`] enlarges while the body is received.
     pub(crate) fn begin_reservation(self: &Arc<Self>, owner: BodyOwner) -> Arc<BodyReservation> {
-        Arc::new(BodyReservation { body_budget: self.clone(), owner, taken: Mutex::new(0) })
+        Arc::new(BodyReservation { body_budget: self.clone(), owner, reserved_bytes: Mutex::new(0) })
     }
 
     fn state(&self) -> MutexGuard<'_, BudgetState> {
@@ -86,24 +87,24 @@ impl BudgetState {
 pub(crate) struct BodyReservation {
     body_budget: Arc<BodyBudget>,
     owner: BodyOwner,
-    taken: Mutex<usize>,
+    reserved_bytes: Mutex<usize>,
 }
 
 impl BodyReservation {
-    /// Returns false if the budget has no `bytes` left for this client.
+    /// Reserves `bytes` more. Returns false if the budget does not allow that for this client.
     pub(crate) fn take(&self, bytes: usize) -> bool {
-        let taken = self.body_budget.state().take(&self.owner, bytes);
-        if taken {
-            *self.taken.lock().unwrap_or_else(PoisonError::into_inner) += bytes;
+        let is_granted = self.body_budget.state().take(&self.owner, bytes);
+        if is_granted {
+            *self.reserved_bytes.lock().unwrap_or_else(PoisonError::into_inner) += bytes;
         }
-        taken
+        is_granted
     }
 }
 
 impl Drop for BodyReservation {
     fn drop(&mut self) {
-        let taken = *self.taken.get_mut().unwrap_or_else(PoisonError::into_inner);
-        self.body_budget.state().release(&self.owner, taken);
+        let bytes = *self.reserved_bytes.get_mut().unwrap_or_else(PoisonError::into_inner);
+        self.body_budget.state().release(&self.owner, bytes);
     }
 }
 
@@ -129,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn one_request_leaves_memory_for_others() {
+    fn each_client_leaves_memory_for_other_clients() {
         let body_budget = BodyBudget::new(120);
         let mut holders = Vec::new();
         for (number, limit) in [60, 30, 15].into_iter().enumerate() {

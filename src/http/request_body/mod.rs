@@ -12,8 +12,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// The server reads and discards up to this many times the size limit of a body that is too large:
-/// a client that still sends would not see the response.
+/// The server reads and discards up to this many times the size limit of a body that is too large.
+/// Otherwise a client that is still sending would not see the response.
 const DISCARD_FACTOR: usize = 4;
 
 /// How the transfer of a request body ended.
@@ -158,8 +158,8 @@ impl BodyDeadline {
     /// call, or with the first bytes.
     fn expires_at(&mut self, now: Instant) -> Instant {
         let (start, last) = *self.first_and_last.get_or_insert((now, now));
-        let allowed = Duration::from_secs((self.received_bytes / self.rate) as u64);
-        (last + self.stall).min(start + self.stall + allowed)
+        let time_at_min_rate = Duration::from_secs((self.received_bytes / self.rate) as u64);
+        (last + self.stall).min(start + self.stall + time_at_min_rate)
     }
 }
 

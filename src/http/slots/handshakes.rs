@@ -2,8 +2,8 @@ use super::{ConnectionSlot, ConnectionSlots};
 use std::net::{IpAddr, SocketAddr};
 
 /// Limits the concurrent TLS handshakes on a port that is not served by a [`crate::HttpServer`]. If
-/// all slots are taken, the oldest handshake of the network that has the most is evicted, so idle
-/// connections from one network cannot block the others. Cheap to clone.
+/// all slots are taken, the oldest handshake of the client network with the most handshakes is
+/// evicted, so idle connections from one network cannot block the others. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct HandshakeSlots(ConnectionSlots);
 
@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_oldest_handshake_of_many_addresses_is_evicted_later() {
+    async fn eviction_waits_longer_if_each_address_has_one_handshake() {
         let (handshakes, began) = (handshakes(), tokio::time::Instant::now());
         let mut connections = Vec::new();
         for host in 0..MAX {

@@ -15,9 +15,9 @@ pub(crate) struct SlotLimits {
     pub(crate) per_agent: usize,
 }
 
-/// A browser alone opens six connections.
+/// The lower bound of `per_network`. A single browser already opens six connections.
 const MIN_PER_NETWORK: usize = 32;
-/// An agent needs two or three connections.
+/// The upper bound of `per_agent`. An agent needs only two or three connections.
 const MAX_PER_AGENT: usize = 64;
 
 impl SlotLimits {
@@ -35,7 +35,7 @@ impl SlotLimits {
         }
     }
 
-    /// Limits for handshakes alone.
+    /// Limits for a port that only needs handshake slots.
     pub(crate) fn for_handshakes(max: usize) -> Self {
         Self {
             handshaking: max.max(1),

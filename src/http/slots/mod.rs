@@ -37,7 +37,7 @@ struct Shared {
 #[derive(Debug)]
 struct SlotState {
     table: SlotTable,
-    /// One for each connection in the handshake, cancelled when the connection is evicted.
+    /// A token for each connection in the handshake, cancelled when the connection is evicted.
     tokens: HashMap<SlotId, CancellationToken>,
     throttle: LogThrottle,
     /// The server's address, for log messages.
@@ -58,7 +58,7 @@ impl ConnectionSlots {
         Self::with_limits(SlotLimits::of(connections), server)
     }
 
-    /// Slots for handshakes alone.
+    /// Slots for a port that only needs handshake slots.
     pub(crate) fn for_handshakes(max: usize, server: SocketAddr) -> Self {
         Self::with_limits(SlotLimits::for_handshakes(max), server)
     }
@@ -98,8 +98,8 @@ impl Shared {
         match state.table.acquire(address.into(), Instant::now()) {
             Admission::Wait { until } => Err(until),
             Admission::Admitted { id, evicted } => {
-                if let Some(removed) = evicted.and_then(|removed| state.tokens.remove(&removed)) {
-                    removed.cancel();
+                if let Some(token) = evicted.and_then(|evicted_id| state.tokens.remove(&evicted_id)) {
+                    token.cancel();
                 }
                 let evicted = CancellationToken::new();
                 state.tokens.insert(id, evicted.clone());
@@ -113,7 +113,7 @@ impl ConnectionSlot {
     /// Moves the connection from the handshake slots to those of its kind.
     /// # Errors
     /// All slots for this kind of client are taken. The connection keeps its handshake
-    /// slot until this is dropped.
+    /// slot until the `ConnectionSlot` is dropped.
     pub(crate) fn assign(&self, client_kind: ClientKind) -> Result<(), SlotsFull> {
         let mut state = self.shared.state();
         let assigned = state.table.assign(self.id, client_kind);

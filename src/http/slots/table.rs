@@ -101,8 +101,8 @@ impl SlotTable {
     }
 
     /// Requests a handshake slot for a new connection. If all are taken, the oldest handshake of
-    /// the network that has the most is evicted, so idle connections from one network cannot block
-    /// the others.
+    /// the client network with the most handshakes is evicted, so idle connections from one network
+    /// cannot block the others.
     pub(crate) fn acquire(&mut self, network: ClientNetwork, now: Instant) -> Admission {
         let mut evicted = None;
         if self.handshaking.len() >= self.limits.handshaking {

@@ -104,8 +104,8 @@ impl Core {
                 self.effects.push(Effect::Ready { unit, took });
                 self.start_unblocked(now);
             }
-            // READY counts once. STOPPING is ignored, since the end of the process is reported
-            // separately.
+            // Only the first READY of a process has an effect. STOPPING is ignored, since the end
+            // of the process is reported separately.
             (Notification::Ready | Notification::Stopping, _) => {}
         }
     }
@@ -166,7 +166,7 @@ impl Core {
     }
 
     fn stop(&mut self, grace: Duration, now: Instant) {
-        // Units that end from here on have not failed to start.
+        // A unit that ends after the stop request must not be reported as a failed start.
         self.start_reported = true;
         // A second stop can shorten the time limit.
         let grace = self.stop_grace.map_or(grace, |previous| previous.min(grace));
@@ -192,12 +192,12 @@ impl Core {
         let Some(grace) = self.stop_grace else { return };
         for unit in 0..self.slots.len() {
             let slot = &self.slots[unit];
-            let needed = slot
+            let is_needed = slot
                 .needed_by
                 .iter()
                 .any(|dependent| self.slots[*dependent].state != State::Stopped);
             let is_running = matches!(slot.state, State::Starting { .. } | State::Ready { .. });
-            if is_running && !needed {
+            if is_running && !is_needed {
                 let restart = false;
                 self.terminate(unit, now + grace, restart);
             }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 fn main() {
     // Streams that stay open until the process ends.
-    let mut open = Vec::new();
+    let mut connections = Vec::new();
     for argument in std::env::args().skip(1) {
         let (command, value) = argument.split_once('=').unwrap_or((&argument, ""));
         match command {
@@ -24,7 +24,7 @@ fn main() {
             "exit" => std::process::exit(value.parse().unwrap()),
             "ignore-term" => ignore_term(),
             "end-with-supervisor" => end_with_supervisor(),
-            "connect" => open.push(connect(value)),
+            "connect" => connections.push(connect(value)),
             "orphan" => orphan(value),
             "expect-file" => assert!(Path::new(value).exists(), "{value} is missing"),
             "touch" => drop(File::create(value).unwrap()),
@@ -72,7 +72,7 @@ fn connect(value: &str) -> UnixStream {
     stream
 }
 
-/// A process in a separate group, which ends only with the supervisor.
+/// Starts a process in a separate process group, which ends only with the supervisor.
 fn orphan(value: &str) {
     let program = std::env::current_exe().unwrap();
     let mut command = Command::new(program);
@@ -80,7 +80,7 @@ fn orphan(value: &str) {
     drop(command.process_group(0).spawn().unwrap());
 }
 
-/// A supervisor with two units, one of which leaves a process behind.
+/// Runs a supervisor with two units, one of which leaves a process behind.
 fn supervise(directory: &Path) {
     let program = std::env::current_exe().unwrap().into_os_string();
     let listener = directory.join("listener").display().to_string();

@@ -30,7 +30,7 @@ fn a_task_is_launched_once() {
     assert_eq!(agent.launch(), []);
 }
 
-/// Mesos allows frameworks to do so, too.
+/// Mesos also allows frameworks to reuse task ids.
 #[test]
 fn the_id_of_an_ended_task_can_be_used_again() {
     let mut agent = Agent::registered();

@@ -125,7 +125,7 @@ fn key() -> TaskKey {
     TaskKey { framework: "f".into(), task: "t".into(), run: 0 }
 }
 
-/// The statuses that are sent.
+/// The statuses that `effects` send to the master.
 fn sent(effects: &[Effect]) -> Vec<TaskStatus> {
     let reports = effects.iter().filter_map(|effect| match effect {
         Effect::Report(report) => Some(report.updates.clone()),

@@ -46,7 +46,7 @@ impl Runtime for Process {
         Ok(StartResult { outputs, started: Some(started) })
     }
 
-    /// A stopped process only handles the signal after SIGCONT.
+    /// Also sends SIGCONT, since a stopped process does not handle SIGTERM until it continues.
     fn terminate(&mut self) {
         let Some(pid) = self.pid else { return };
         let _ = killpg(pid, Signal::SIGTERM);
@@ -104,7 +104,8 @@ fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
     let (stdout, to_stdout) = output(task, "stdout", account.as_ref())?;
     let (stderr, to_stderr) = output(task, "stderr", account.as_ref())?;
     change_owner(task, account.as_ref())?;
-    // After the change of owners, which must not affect the host's files. New folders get the sandbox's new owner.
+    // Mount the volumes after the change of owners, so that this change does not affect the host's
+    // files. New folders get the sandbox's new owner.
     if let Some(volumes) = &task.volumes {
         mount_volumes(volumes, &task.sandbox)?;
     }
@@ -198,7 +199,8 @@ fn prepare_child(executor: Pid, account: Option<&Account>) -> io::Result<()> {
     // Must follow `setuid`, which clears the parent-death signal.
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     if nix::unistd::getppid() != executor {
-        // The executor has died already. No message, since memory must not be allocated here.
+        // The executor has died already. The error has no message, since memory must not be
+        // allocated between fork and exec.
         return Err(io::Error::from_raw_os_error(nix::libc::ESRCH));
     }
     Ok(())

@@ -51,7 +51,7 @@ pub fn for_each_file(
 }
 
 /// Calls `change` for everything below `file`, if it is a folder. A folder is changed after its content, since
-/// [`open_files_in`] needs its owner.
+/// [`open_files_in`] needs the folder's original owner.
 fn change_recursively(file: &File, change: &dyn Fn(&File) -> io::Result<()>) -> io::Result<()> {
     if file.metadata()?.is_dir() {
         for (_, file) in open_files_in(file)? {

@@ -1,4 +1,4 @@
-//! Mounts the volumes of a plain command.
+//! Mounts the volumes of a task without a container image.
 //!
 //! systemd could mount them with the unit, but follows symbolic links after the agent has checked the paths. In
 //! between, a task could replace a writable folder with a symlink, for example to the cluster's keys. So the
@@ -27,7 +27,7 @@ pub fn mount_volumes(volumes: &CommandVolumes, sandbox: &Path) -> Result<(), Str
     enter_new_namespace().map_err(failed)?;
     let real_sandbox = sandbox.canonicalize().map_err(failed)?;
     let mut mounts = volumes.mounts.clone();
-    // Before the first mount, which may hide folders of the sandbox.
+    // Create the source folders before the first mount, which may hide folders of the sandbox.
     for volume in &mut mounts {
         if let Source::Sandbox(path) = &mut volume.source {
             *path = create_folder_in(&real_sandbox, path)?;
@@ -82,12 +82,12 @@ impl Mounter<'_> {
             ),
             _ => format!("{}: cannot be mounted: {error}", path.display()),
         };
-        let opened = path_handle(path).map_err(failed)?;
+        let handle = path_handle(path).map_err(failed)?;
         // The mount hides the host's files at this path from the executor, which may be root. So the path must be
         // one that tasks may change.
         let read_only = false;
-        self.host_paths.check(&fs::read_link(path_of(&opened)).map_err(failed)?, read_only)?;
-        Ok(opened)
+        self.host_paths.check(&fs::read_link(path_of(&handle)).map_err(failed)?, read_only)?;
+        Ok(handle)
     }
 }
 

@@ -119,7 +119,8 @@ async fn clients_can_build_the_path_of_a_sandbox_from_ids() {
         let outside = agent.get(&format!("/files/read?path={path}/../launch.json")).await;
         assert_eq!(outside.0, StatusCode::FORBIDDEN, "{}", outside.1);
     }
-    // mesos-term takes the status of the agent with the same index as the master's last one.
+    // mesos-term takes the index of a task's last status at the master, and reads the status with
+    // that index from the agent.
     let states = |state: &Value| -> Vec<String> {
         let task = &state["frameworks"][0]["executors"][0]["tasks"][0];
         let statuses = task["statuses"].as_array().unwrap().iter();
@@ -130,7 +131,7 @@ async fn clients_can_build_the_path_of_a_sandbox_from_ids() {
     agent.kill();
     let agent = cluster.agent(&[&master]);
     let subscribe = master.accept_agent().await;
-    assert_eq!(subscribe.tasks[0].statuses.len(), 2, "for the next leading master");
+    assert_eq!(subscribe.tasks[0].statuses.len(), 2, "the next leading master gets both statuses");
     assert_eq!(states(&agent.json("/state").await), ["TASK_STARTING", "TASK_RUNNING"]);
 }
 

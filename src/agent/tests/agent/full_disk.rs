@@ -4,7 +4,7 @@ use mesoform_mesos::TaskState;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
-/// Waits until the agent sends this status to the service manager.
+/// Waits until the agent sends a status that begins with `start` to the service manager.
 fn wait_for_status(notify: &UnixDatagram, start: &str) {
     let mut buffer = [0; 4096];
     loop {
@@ -28,7 +28,7 @@ async fn tasks_are_killed_and_reported_while_the_agent_cannot_store_its_state() 
     });
     master.accept_agent().await;
     master.run("t1", "exec sleep 1000").await;
-    // With a file in place of their folder, no state of tasks can be written.
+    // Replace the folder `tasks` with a file, so that the state of tasks cannot be written.
     let tasks = settings.work_dir.join("tasks");
     std::fs::rename(&tasks, settings.work_dir.join("moved")).unwrap();
     std::fs::write(&tasks, "").unwrap();

@@ -45,7 +45,7 @@ async fn a_deposed_master_stays_refused() {
     // This message has the earlier revision, so the agent disconnects, and registers again.
     master.kill("t1", Duration::ZERO);
     assert_eq!(master.accept_agent().await.seen_revision, 9);
-    // Also after a restart, since the revision is stored.
+    // The agent also rejects the master after a restart, since the revision is stored.
     agent.kill();
     let agent = cluster.agent(&[&master]);
     let subscribe = master.accept_agent().await;
@@ -54,7 +54,7 @@ async fn a_deposed_master_stays_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_agent_of_another_quorum_waits_for_its_operator() {
+async fn an_agent_stays_fenced_until_the_operator_accepts_the_new_quorum() {
     let (cluster, mut master, agent) = start_agent().await;
     master.run("t1", "echo $$ > pid; exec sleep 1000").await;
     let task = wait_for_pid(&agent, "pid");

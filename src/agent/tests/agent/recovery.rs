@@ -27,7 +27,7 @@ async fn a_task_survives_a_killed_agent_and_is_recovered() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_task_that_ended_without_an_agent_is_reported_by_the_next() {
+async fn a_task_that_ended_while_the_agent_was_down_is_reported_after_the_restart() {
     let (cluster, mut master, agent) = start_agent().await;
     master.run("t1", "echo $$ > pid; while [ ! -e go ]; do sleep 0.01; done; exit 7").await;
     let task = wait_for_pid(&agent, "pid");
@@ -48,7 +48,7 @@ async fn a_task_that_ended_without_an_agent_is_reported_by_the_next() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_executor_that_died_without_an_agent_is_noticed_by_the_next() {
+async fn an_executor_that_died_while_the_agent_was_down_is_detected_after_the_restart() {
     let (cluster, mut master, agent) = start_agent().await;
     master.run("t1", "echo $$ > pid; exec sleep 1000").await;
     let task = wait_for_pid(&agent, "pid");
@@ -79,7 +79,7 @@ async fn after_a_reboot_tasks_are_lost_and_the_agent_keeps_its_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_host_that_was_renamed_joins_anew_with_its_tasks() {
+async fn a_renamed_host_registers_as_a_new_agent_with_its_tasks() {
     let (cluster, mut master, agent) = start_agent().await;
     master.run("t1", "exec sleep 1000").await;
     agent.kill();

@@ -35,7 +35,7 @@ use port::Port;
 
 /// The election revision of the simulated masters.
 pub const REVISION: i64 = 5;
-/// The quorum of the simulated masters.
+/// The id of the quorum (the key-value store) of the simulated masters.
 pub const QUORUM: QuorumId = QuorumId(7);
 
 /// The folder and the certificates of a test cluster.
@@ -168,7 +168,7 @@ impl AgentProcess {
         (response.status(), response.text().await.unwrap())
     }
 
-    /// The length in the response's header.
+    /// The `Content-Length` of the response.
     pub async fn content_length(&self, path: &str) -> Option<u64> {
         let url = format!("http://{}{path}", self.api);
         client().get(url).send().await.unwrap().content_length()
@@ -257,7 +257,7 @@ impl Master {
         self.addr.to_string()
     }
 
-    /// Changes the quorum's id, as after a loss of its data.
+    /// Changes the quorum's id, as if the quorum had lost its data and had been created again.
     pub fn set_quorum(&self, quorum: u64) {
         *self.shared.quorum.lock().unwrap() = QuorumId(quorum);
         self.disconnect();
@@ -280,7 +280,7 @@ impl Master {
 
     pub async fn next_message(&mut self) -> AgentMessage {
         let messages = tokio::time::timeout(TEST_TIMEOUT, self.messages.recv()).await;
-        messages.expect("the agent sends nothing").unwrap()
+        messages.expect("timed out waiting for a message from the agent").unwrap()
     }
 
     pub async fn expect_no_message(&mut self, time: Duration) {

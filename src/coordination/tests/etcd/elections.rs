@@ -55,7 +55,7 @@ async fn stopped_candidate_leaves_no_key() {
 }
 
 #[tokio::test]
-async fn leadership_names_the_quorum_by_its_cluster_id() {
+async fn the_quorum_id_of_a_leadership_is_etcds_cluster_id() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let leader = become_leader(&etcd.client(Role::Master), "master", "one", MINUTE).await;
     let status = etcd.ctl(&["endpoint", "status", "--write-out", "json"]);
@@ -123,7 +123,8 @@ async fn leader_rewrites_its_key_and_stays_leader() {
     let leader = become_leader(&client, "master", "one", MINUTE).await;
     with_timeout(leader.confirm()).await.unwrap();
     put(&leader, "/k", "1").await;
-    // Change the key as a put whose response was lost would.
+    // Simulate a put whose response was lost: change the key's mod revision without the leader
+    // knowing.
     let key = etcd.ctl(&["get", "--prefix", "/mesoform/election/master/", "--keys-only"]);
     etcd.ctl(&["put", "--ignore-lease", "--ignore-value", key.trim()]);
     put(&leader, "/k", "2").await;

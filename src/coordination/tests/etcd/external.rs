@@ -1,5 +1,6 @@
-//! Using an external etcd instead of the quorum. Its certificates need not contain the role of the quorum, other
-//! programs may use it too, and its version may be too old.
+//! Using an external etcd instead of the quorum (the bundled key-value store). The certificates of
+//! such an etcd need not contain the role of the quorum, other programs may use the etcd too, and
+//! its version may be too old.
 
 use crate::support::{Etcd, MINUTE, Pki, SECOND, become_leader, put, value_of, with_timeout};
 use mesoform_coordination::{Coordination, CoordinationError, Position, WatchEvent};

@@ -5,16 +5,16 @@ use std::time::Instant;
 use tokio_stream::StreamExt;
 
 #[tokio::test]
-async fn leader_without_quorum_steps_down_in_time() {
+async fn leader_that_cannot_reach_the_store_steps_down_before_its_lease_expires() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
     let leader = become_leader(&client, "master", "one", 30 * SECOND).await;
-    let frozen = Instant::now();
+    let paused_at = Instant::now();
     etcd.pause(0);
     let unknown = leader.write(vec![Op::put("/k", "1")]).await;
     assert!(matches!(unknown, Err(WriteError::Unknown { .. })), "{unknown:?}");
     with_timeout(leader.lost().cancelled()).await;
-    assert!(frozen.elapsed() < 30 * SECOND, "the leader steps down before its lease expires");
+    assert!(paused_at.elapsed() < 30 * SECOND, "the leader steps down before its lease expires");
     let deposed = leader.write(vec![Op::put("/k", "2")]).await;
     assert!(matches!(deposed, Err(WriteError::Deposed)), "{deposed:?}");
     let error = client.check_consensus().await.unwrap_err();
@@ -25,7 +25,7 @@ async fn leader_without_quorum_steps_down_in_time() {
 }
 
 #[tokio::test]
-async fn write_with_unknown_outcome_cannot_apply_after_the_next() {
+async fn write_with_unknown_outcome_cannot_overwrite_a_later_write() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
     let leader = become_leader(&client, "master", "one", MINUTE).await;
@@ -87,15 +87,15 @@ async fn a_watch_misses_nothing_while_voters_die() {
     let revision = put(&leader, "/count", "start").await;
     let from = Position { quorum_id: leader.quorum_id(), revision }.next();
     let mut watch = reader.watch("/count", from);
-    let (count, mut counted) = tokio::sync::watch::channel(0);
+    let (count, mut count_receiver) = tokio::sync::watch::channel(0);
     let writing = tokio::spawn(write_numbers(leader, count));
     for index in 0..3 {
         etcd.kill(index);
-        wait_for_more_writes(&mut counted).await;
+        wait_for_more_writes(&mut count_receiver).await;
         etcd.restart(index).await;
-        wait_for_more_writes(&mut counted).await;
+        wait_for_more_writes(&mut count_receiver).await;
     }
-    drop(counted);
+    drop(count_receiver);
     let written = with_timeout(writing).await.unwrap();
     let last = written.last().unwrap().0;
     let mut received = Vec::new();
@@ -114,9 +114,9 @@ async fn a_watch_misses_nothing_while_voters_die() {
 }
 
 /// Waits until 30 more numbers were written.
-async fn wait_for_more_writes(counted: &mut tokio::sync::watch::Receiver<u32>) {
-    let goal = *counted.borrow() + 30;
-    with_timeout(counted.wait_for(|count| *count >= goal)).await.unwrap();
+async fn wait_for_more_writes(count_receiver: &mut tokio::sync::watch::Receiver<u32>) {
+    let goal = *count_receiver.borrow() + 30;
+    with_timeout(count_receiver.wait_for(|count| *count >= goal)).await.unwrap();
 }
 
 /// Writes increasing numbers until the receiver of `count` is dropped. Returns the acknowledged numbers with their

@@ -25,7 +25,7 @@ async fn writes_of_a_leader_are_readable() {
 }
 
 #[tokio::test]
-async fn long_list_is_complete_and_of_one_revision() {
+async fn a_list_of_several_pages_is_complete_and_read_at_one_revision() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let client = etcd.client(Role::Master);
     let leader = become_leader(&client, "master", "h1", MINUTE).await;

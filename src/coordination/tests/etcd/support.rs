@@ -74,7 +74,7 @@ impl Etcd {
     }
 
     /// Like [`Self::start`], with certificates that lack [`Role::Quorum`], like those of an external etcd. Does not
-    /// wait, since clients of the quorum refuse such servers.
+    /// wait, since clients of the quorum (the bundled key-value store) refuse such servers.
     pub async fn start_without_quorum_role(members: usize) -> Option<Self> {
         Self::start_with(members, Some(Role::Agent)).await
     }

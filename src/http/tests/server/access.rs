@@ -25,7 +25,7 @@ async fn certificates_of_the_cluster_pass() {
         assert_eq!(reply.version(), Version::HTTP_2);
         assert_eq!(reply.text().await.unwrap(), format!("{role}@h1"));
     }
-    // Voters of the quorum do not use these APIs.
+    // Voters (the servers of the key-value store) do not use these APIs.
     let voter = cluster.member(Role::Quorum).get(api.https("/who")).send().await.unwrap();
     assert_eq!(voter.status(), StatusCode::UNAUTHORIZED);
 }

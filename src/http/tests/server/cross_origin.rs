@@ -23,8 +23,8 @@ fn with(request: RequestBuilder, headers: &[(&str, &str)]) -> RequestBuilder {
     headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))
 }
 
-/// Checks that pages of other origins change nothing at `url`, and that the server's own pages and
-/// other clients can.
+/// Checks that pages of other origins cannot change anything at `url`, and that the server's own
+/// pages and other clients can.
 async fn expect_protected(client: &Client, url: &str, password: Option<&str>) {
     let request = |method: Method| {
         let request = client.request(method, url).body("123");
@@ -87,7 +87,7 @@ async fn an_operators_certificate_does_not_allow_cross_origin_changes() {
     }
 }
 
-/// As on the port where new hosts join, which have no certificate yet.
+/// The port for joining hosts has such public paths, since new hosts have no certificate yet.
 #[tokio::test]
 async fn paths_without_certificates_are_protected() {
     let cluster = Cluster::new();

@@ -14,7 +14,8 @@ use tokio::time::timeout;
 const GET: &[u8] = b"GET /ping HTTP/1.1\r\nhost: localhost\r\n\r\n";
 /// Much longer than any time-out of these tests.
 const TEST_TIMEOUT: Duration = Duration::from_secs(90);
-/// Fewer connections than a server has handshake slots if its process may open 1,024 files.
+/// Maximum number of connections that wait for a response. It is below the number of handshake
+/// slots of a server whose process may open 1,024 files.
 const MAX_UNANSWERED: usize = 64;
 
 /// Connects from one of the loopback addresses of this machine.
@@ -110,8 +111,8 @@ async fn silent_connections_are_evicted() {
     assert!(matches!(end, Ok(0) | Err(_)), "the oldest connection is evicted");
 }
 
-/// The connections use half of this process's file descriptors: it has both ends of each, and other
-/// tests run at the same time.
+/// The test opens one connection for every four file descriptors of this process: the process holds
+/// both ends of each connection, and other tests run at the same time.
 #[tokio::test]
 async fn many_idle_connections_are_accepted_and_then_closed() {
     let (soft, _) =

@@ -1,4 +1,5 @@
-//! Completes the request to create a container with what depends on the image and the host.
+//! Completes the request to create a container with the settings that depend on the image and the
+//! host.
 
 use super::checked_mounts::CheckedMounts;
 use super::image::Image;
@@ -54,8 +55,9 @@ fn has_own_network(host: &HostConfig) -> bool {
         .is_some_and(|mode| mode != "host" && !mode.starts_with("container:"))
 }
 
-/// The checked mounts, as `Mounts` and not as `Binds`: if the engine does not see a path, it refuses the mount, but
-/// would create an empty folder for a bind. `Mounts` cannot label files for SELinux, but the bind of the sandbox also
+/// Converts the checked mounts to entries of Docker's `Mounts` field, not of `Binds`. If the engine
+/// does not see a source path, it rejects an entry of `Mounts`, but creates an empty folder for an
+/// entry of `Binds`. `Mounts` cannot label files for SELinux, but the bind of the sandbox also
 /// labels the folders in it.
 fn mounts(container: &Container, checked: &CheckedMounts) -> Vec<bollard::models::Mount> {
     let mount = |(mount, path): (&Mount, &PathBuf)| bollard::models::Mount {
@@ -141,7 +143,7 @@ fn starts_init(request: &ContainerCreateBody, image: &ImageConfig) -> bool {
 }
 
 /// Removes an optional setting that the engine or the image does not support, and returns its description.
-/// `fallback_user` is that of the [`Container`].
+/// See [`Container`] for `fallback_user`.
 pub fn drop_unsupported(
     error: &EngineError,
     request: &mut ContainerCreateBody,
@@ -171,7 +173,7 @@ pub fn drop_unsupported(
     None
 }
 
-/// Checks that the container's network exists. If not, the error lists those that do.
+/// Checks that the container's network exists. If not, the error lists the existing networks.
 ///
 /// # Errors
 /// There is no such network.
@@ -202,7 +204,8 @@ pub async fn check_network(engine: &Engine, container: &Container) -> Result<(),
 /// Returns the message for a failed container start. Shortens common errors of the container runtime.
 pub fn explain(error: &EngineError) -> String {
     let message = error.to_string();
-    // The engine reports its own missing programs on the host, such as `apparmor_parser`, in the same way.
+    // The engine uses the same wording for missing programs on the host, such as `apparmor_parser`.
+    // So check that the error is about the container process.
     if let Some((before, program)) = message.split_once("exec: \"")
         && before.contains("container process")
         && let Some((program, cause)) = program.split_once('"')

@@ -2,10 +2,12 @@
 //!
 //! An engine follows symbolic links when it starts a container, which is after the check. In between, a task could
 //! replace a writable folder, even one in a sandbox, with a symlink to the cluster's keys. So the executor opens
-//! each path, checks the open handle, and bind-mounts it in a folder that only root can write to. The engine
-//! mounts it from there. Once the container runs, it has its own mounts, and the executor removes the folder.
+//! each path, checks the open handle, and bind-mounts it in a folder that only root can write to.
+//! The engine mounts the volume from that folder. A running container has its own mounts, so the
+//! executor then removes the folder.
 //!
-//! Only root needs this: a rootless engine can read only what that user's tasks can read anyway.
+//! Only an executor that runs as root needs this protection: a rootless engine can only read files
+//! that the tasks of its user can read anyway.
 
 use crate::container::{
     Container, HostPathPolicy, Mount, Source, create_folder_in, open_source, set_mode_755,
@@ -32,8 +34,8 @@ pub struct CheckedMounts {
     pub paths: Vec<PathBuf>,
 }
 
-/// Whether `container` needs checked mounts. Not if it has no replaceable volumes, if it may mount any path of the
-/// host, or if this process is not root.
+/// Whether `container` needs checked mounts. It does not need them if it has no replaceable
+/// volumes, if it may mount any path of the host, or if this process is not root.
 pub fn are_needed(container: &Container) -> bool {
     container.host_paths != HostPathPolicy::Any
         && container.replaceable_mounts().next().is_some()
@@ -139,14 +141,14 @@ impl CheckedMounts {
             Source::Sandbox(path) => *path = create_folder_in(real_sandbox, path)?,
             Source::File(_) | Source::Volume(_) => {}
         }
-        let opened = open_source(&volume, real_sandbox, policy)?;
+        let source_handle = open_source(&volume, real_sandbox, policy)?;
         let target = self.folder.join(format!("{:032x}", rand::random::<u128>()));
-        let created = match opened.metadata() {
+        let created = match source_handle.metadata() {
             Ok(metadata) if metadata.is_dir() => fs::create_dir(&target),
             _ => File::create_new(&target).map(drop),
         };
         created
-            .and_then(|()| bind(&path_of(&opened), &target))
+            .and_then(|()| bind(&path_of(&source_handle), &target))
             .map_err(|error| format!("{}: cannot be mounted: {error}", volume.target))?;
         self.paths.push(target);
         Ok(())

@@ -1,9 +1,9 @@
 //! Creates the container of a task.
 //!
-//! This takes about as long as the start of an executor, so the agent creates the container in parallel. The two
-//! processes share only the container's name: the executor takes the container over, waits until the engine has created
-//! it, or creates it itself. So either process can exit at any time, and a leftover container is found by its name or
-//! its labels.
+//! Creating a container takes about as long as the start of an executor, so the agent creates the
+//! container in parallel. The two processes share only the container's name: the executor takes the
+//! container over, waits until the engine has created it, or creates it itself. So either process
+//! can exit at any time, and a leftover container is found by its name or its labels.
 
 use super::{body, checked_mounts, image};
 use crate::container::Container;
@@ -18,11 +18,12 @@ use tokio::time::Instant;
 /// Initial backoff while the executor waits for the engine to create the container. It doubles up to `RETRY_PAUSE`.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
 
-/// Creates the container of a task whose executor is starting. Leaves it to the executor if the image must be pulled,
-/// or if only the executor can mount its volumes.
+/// Creates the container of a task whose executor is starting. Leaves the creation to the executor
+/// if the image must be pulled, or if only the executor can mount the container's volumes.
 ///
 /// # Errors
-/// The container cannot be created, or exists. The executor tries again, and reports its own error.
+/// The container cannot be created, or already exists. The executor tries again, and reports its
+/// own error.
 pub async fn create_container_early(container: &Container, sandbox: &Path) -> Result<(), String> {
     if container.force_pull || checked_mounts::are_needed(container) {
         return Ok(());
@@ -50,7 +51,7 @@ pub async fn take_or_create(
     let mut backoff = INITIAL_BACKOFF;
     loop {
         match engine.inspect(name).await {
-            Ok(inspected) if was_never_started(&inspected) => return Ok(()),
+            Ok(details) if was_never_started(&details) => return Ok(()),
             // An earlier attempt has left this container, perhaps in a state that `bollard` does not know.
             Ok(_) | Err(EngineError::Unreadable { .. }) => {
                 containers::remove(engine, name).await?;
@@ -69,8 +70,8 @@ pub async fn take_or_create(
     }
 }
 
-fn was_never_started(inspected: &ContainerInspectResponse) -> bool {
-    let status = inspected.state.as_ref().and_then(|state| state.status);
+fn was_never_started(details: &ContainerInspectResponse) -> bool {
+    let status = details.state.as_ref().and_then(|state| state.status);
     status == Some(ContainerStateStatusEnum::CREATED)
 }
 

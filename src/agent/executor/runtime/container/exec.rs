@@ -74,7 +74,8 @@ async fn inspect(engine: &Engine, id: &str) -> Result<ExecInspectResponse, Engin
     engine.send_request(REQUEST_TIMEOUT, inspect).await
 }
 
-/// Kills the command's processes, if the executor has permission. The engine API has no endpoint for this.
+/// Kills the command's processes, if the executor has permission. The engine API has no endpoint to
+/// kill an exec command.
 async fn kill_command(engine: &Engine, id: &str) {
     let deadline = Instant::now() + REQUEST_TIMEOUT;
     while let Ok(command) = inspect(engine, id).await {

@@ -19,7 +19,8 @@ use tokio::task::JoinHandle;
 const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
 /// How long the executor waits for the rest of the output after the container has ended.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(5);
-/// A stopping engine closes its connections one at a time. How long the executor waits for the output stream to close.
+/// How long the executor waits for the output stream to close. A stopping engine closes its
+/// connections one at a time.
 const OUTPUT_END_DELAY: Duration = Duration::from_secs(1);
 /// How long an engine may take to notice that a container ended because its memory ran out.
 const OOM_REPORT_DELAY: Duration = Duration::from_millis(300);
@@ -108,10 +109,11 @@ async fn wait(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> Option
 /// Podman's `/wait`: Podman 4 then busy-polls the container, which takes a whole CPU.
 async fn poll_podman_exit(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> bool {
     const PAUSE: Duration = Duration::from_millis(100);
-    /// Pauses between two requests while the output is open. EOF on the output is not a reliable signal: a process
-    /// that outlives the container may keep the output open.
+    /// Number of pauses between two requests while the output is open. EOF on the output is not a
+    /// reliable signal: a process that outlives the container may keep the output open.
     const PAUSES_WITH_OUTPUT: usize = 50;
-    /// Requests after the end of the output: Podman notices the end of the container a moment later.
+    /// Maximum number of requests after the end of the output. Podman notices the end of the
+    /// container a moment later.
     const REQUESTS_AFTER_OUTPUT: usize = 20;
     let (mut pauses, mut requests) = (0_usize, 0);
     while requests < REQUESTS_AFTER_OUTPUT {
@@ -194,7 +196,7 @@ mod tests {
     use tokio::sync::mpsc;
 
     #[tokio::test]
-    async fn an_event_from_between_two_subscriptions_ends_the_container() {
+    async fn an_oom_event_between_two_subscriptions_ends_the_container() {
         // Closes each connection at once. Only a request for past events gets the event.
         let handler = |RawQuery(query): RawQuery| async move {
             let wants_past_events = query.unwrap_or_default().contains("since=");
@@ -209,9 +211,10 @@ mod tests {
         assert_eq!(failure.reason, FailureReason::OutOfMemory);
     }
 
-    /// Podman would busy-poll the container if the executor called `/wait`.
+    /// Podman would busy-poll the container if the executor mistook it for Docker and called
+    /// `/wait`.
     #[tokio::test]
-    async fn an_engine_that_does_not_tell_its_version_at_first_is_recognized_as_podman() {
+    async fn podman_is_recognized_if_the_first_version_request_fails() {
         static VERSION_REQUESTS: AtomicUsize = AtomicUsize::new(0);
         let version = || async {
             let is_first = VERSION_REQUESTS.fetch_add(1, Ordering::Relaxed) == 0;
@@ -242,7 +245,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn output_whose_connection_ends_last_is_resumed() {
+    async fn output_is_resumed_if_the_engine_closes_its_connection_late() {
         let (sender, mut requests) = mpsc::unbounded_channel();
         let attach = move || async move {
             let _ = sender.send(());

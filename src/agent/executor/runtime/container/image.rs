@@ -75,8 +75,8 @@ fn credentials(container: &Container, sandbox: &Path) -> Result<Option<DockerCre
     let registry = container.image.registry();
     let mut all = Vec::new();
     if let Some(text) = &container.registry_config {
-        let own = Credentials::parse(text.as_bytes(), "the app's pull configuration");
-        all.push(own.map_err(|e| e.to_string())?);
+        let from_app = Credentials::parse(text.as_bytes(), "the app's pull configuration");
+        all.push(from_app.map_err(|e| e.to_string())?);
     }
     all.extend(credentials_in_sandbox(sandbox).map_err(|e| e.to_string())?);
     for credentials in all {

@@ -78,7 +78,8 @@ impl Job {
         match self.launch(&engine, request, &image, sinks).await {
             Ok(running) => Ok(running),
             Err(failure) => {
-                // The container may have started, if only the engine's response was lost.
+                // The container may be running, since the error may only mean that the engine's
+                // response was lost.
                 self.remove().await;
                 Err(failure)
             }
@@ -147,15 +148,16 @@ impl Job {
         let started = started.map_err(|error| body::explain(&error))?;
         let output_stream = started.ok_or_else(killed_before_start)?;
         let output = tokio::spawn(sinks.forward(output_stream));
-        let inspected = engine.inspect(&self.container.name).await.unwrap_or_default();
-        self.events.send(Event::Started(describe_start(&inspected))).await;
-        let stop_signal = inspected.config.and_then(|config| config.stop_signal);
+        let details = engine.inspect(&self.container.name).await.unwrap_or_default();
+        self.events.send(Event::Started(describe_start(&details))).await;
+        let stop_signal = details.config.and_then(|config| config.stop_signal);
         let stop_signal = stop_signal.filter(|signal| !signal.is_empty());
         let stop_signal = stop_signal.unwrap_or_else(|| "SIGTERM".into());
         Ok(Running { engine: engine.clone(), output, stop_signal })
     }
 
-    /// Creates the container and starts it. `None`: it was not started, since the task was killed in the meantime.
+    /// Creates the container and starts it. `None`: the container was not started, since the task
+    /// was killed in the meantime.
     async fn try_start(
         &self,
         engine: &Engine,
@@ -276,10 +278,10 @@ async fn send_signal(engine: Engine, name: String, signal: String) {
     }
 }
 
-fn describe_start(inspected: &ContainerInspectResponse) -> Started {
-    let pid = inspected.state.as_ref().and_then(|state| state.pid);
+fn describe_start(details: &ContainerInspectResponse) -> Started {
+    let pid = details.state.as_ref().and_then(|state| state.pid);
     let networks =
-        inspected.network_settings.iter().filter_map(|settings| settings.networks.as_ref());
+        details.network_settings.iter().filter_map(|settings| settings.networks.as_ref());
     let endpoints = networks.flat_map(|networks| networks.values());
     let addresses =
         endpoints.flat_map(|endpoint| [&endpoint.ip_address, &endpoint.global_ipv6_address]);
@@ -362,7 +364,7 @@ mod tests {
             is_clean: Arc::default(),
         };
         let [(_stdout, to_stdout), (_stderr, to_stderr)] = [(); 2].map(|()| pipe().unwrap());
-        let Err(error) = job.start(to_stdout, to_stderr).await else { panic!("it has started") };
+        let Err(error) = job.start(to_stdout, to_stderr).await else { panic!("the container has started") };
         assert_eq!(error.message, "killed before its container was started");
         assert_eq!(*steps.lock().unwrap(), ["create", "remove"]);
     }

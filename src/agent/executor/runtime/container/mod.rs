@@ -1,7 +1,8 @@
 //! Containers of Docker or Podman.
 //!
-//! The engine runs the container's processes; the executor starts, watches and removes the container. The agent may
-//! have created it before (`create`). If the executor dies, the agent finds the container by its labels and removes it.
+//! The engine runs the container's processes; the executor starts, watches and removes the
+//! container. The agent may have created the container in advance, see the module `create`. If the
+//! executor dies, the agent finds the container by its labels and removes it.
 //! While the engine restarts, the executor retries until it responds: a task only ends when the engine reports that
 //! its container has ended or is gone.
 //!

@@ -25,8 +25,8 @@ pub async fn change_owner(
     image: &Image,
     dir: &Path,
 ) {
-    let own = request.user.as_deref().filter(|user| !user.is_empty());
-    let user = own.or(image.config.user.as_deref()).unwrap_or_default();
+    let requested_user = request.user.as_deref().filter(|user| !user.is_empty());
+    let user = requested_user.or(image.config.user.as_deref()).unwrap_or_default();
     // Root has access to all files of its container.
     if matches!(user, "" | "0" | "root" | "0:0" | "root:root") {
         return;
@@ -45,8 +45,8 @@ pub async fn change_owner(
 }
 
 /// Makes `owner` (user and group id) the owner of all files for the container. If that is not possible, gives all users
-/// the permissions of the present owner, and closes the task's folder `dir` to other users of the host. The container
-/// does not need the folder, since it has mounts of the files.
+/// the permissions of the present owner, and denies other users of the host access to the task's
+/// folder `dir`. The container does not need the folder, since it has mounts of the files.
 fn grant_access(dir: &Path, owner: Option<(u32, u32)>) {
     let sandbox = dir.join("sandbox");
     let with_subfolders = true;
@@ -70,7 +70,8 @@ fn grant_access(dir: &Path, owner: Option<(u32, u32)>) {
     });
 }
 
-/// The user and group id of `USER[:GROUP]`, which has ids, or names from the image's `/etc/passwd` and `/etc/group`.
+/// Resolves `USER[:GROUP]` to a user id and a group id. Each part is a numeric id, or a name from
+/// the image's `/etc/passwd` and `/etc/group`.
 async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u32)> {
     let (user, group) = match user.split_once(':') {
         Some((user, group)) => (user, Some(group)),
@@ -87,7 +88,7 @@ async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u
     if let (Ok(uid), Some(gid)) = (user.parse(), gid) {
         return Some((uid, gid));
     }
-    // Images may lack this file if their user is a numeric uid.
+    // Images may lack `/etc/passwd` if their user is a numeric uid.
     let passwd = read_file(engine, container, "/etc/passwd").await.unwrap_or_default();
     let (uid, primary_gid) = user_ids(&passwd, user)?;
     Some((uid, gid.unwrap_or(primary_gid)))
@@ -187,9 +188,9 @@ mod tests {
             let found = dir.path().join(name).metadata().unwrap();
             assert_eq!((found.uid(), found.gid()), owner, "{name}");
         }
-        let own = dir.path().metadata().unwrap().uid();
+        let executor_uid = dir.path().metadata().unwrap().uid();
         for name in ["sandbox/stdout", "launch.json"] {
-            assert_eq!(dir.path().join(name).metadata().unwrap().uid(), own, "{name}");
+            assert_eq!(dir.path().join(name).metadata().unwrap().uid(), executor_uid, "{name}");
         }
         assert_eq!([mode(&dir, "secrets/0"), mode(&dir, "sandbox/app/conf/key")], [0o400, 0o600]);
     }

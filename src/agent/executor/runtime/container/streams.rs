@@ -132,9 +132,9 @@ impl Sinks {
             }
             let sink = self.sink(is_stderr);
             // Podman's timestamps are whole seconds.
-            let is_same_second = time.subsec_nanosecond() == 0;
+            let is_whole_second = time.subsec_nanosecond() == 0;
             if time >= reconnected_at
-                || (is_same_second && time.as_second() == reconnected_at.as_second())
+                || (is_whole_second && time.as_second() == reconnected_at.as_second())
             {
                 sink.buffered.get_or_insert_default().add(&text);
             } else {

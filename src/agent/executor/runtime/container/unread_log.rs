@@ -63,11 +63,12 @@ enum MatchKind {
 pub struct ReceivedEntries {
     /// The last received entry; `None`: all further entries are new.
     last: Option<EntryId>,
-    /// Entries so far with the same time as `last`.
+    /// The number of entries read so far that have the same time as `last`.
     count: usize,
 }
 
-/// Text of the log from after the start of a new connection, which may deliver the same text.
+/// Text that the engine logged after a new connection was opened. The connection may deliver the
+/// same text again.
 #[derive(Debug, Default)]
 pub struct BufferedLog {
     text: Vec<u8>,
@@ -226,7 +227,7 @@ mod tests {
         let lines = log(&[(0, "3"), (10, "13"), (20, "14"), (30, "15"), (30, "16")]);
         assert_eq!(rest("2\n3\n13\n14\n", 500, &lines), "15\n16\n");
         assert_eq!(rest("3\n13\n14\n15\n16\n", 31, &lines), "");
-        assert_eq!(rest("4\n", 1, &lines[1..]), "13\n14\n15\n16\n", "by the time");
+        assert_eq!(rest("4\n", 1, &lines[1..]), "13\n14\n15\n16\n", "without a match, the timestamp decides");
         // The engine added the missing newline when the container ended.
         assert_eq!(rest("14\n15", 22, &log(&[(20, "14"), (90, "15")])), "");
         // The engine lost the beginning of a line.
@@ -234,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn equal_lines_differ_by_their_time() {
+    fn equal_lines_are_distinguished_by_their_timestamps() {
         let lines = log(&[(0, "tick"), (100, "tick"), (200, "tick"), (300, "tick")]);
         assert_eq!(rest("tick\ntick\n", 104, &lines), "tick\ntick\n");
     }
@@ -248,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_connection_repeats_the_end_of_the_log() {
+    fn log_text_that_a_new_connection_repeats_is_left_out() {
         let mut buffered = BufferedLog::default();
         ["one\n", "two\n", "\n"].iter().for_each(|line| buffered.add(line.as_bytes()));
         for (stream, before) in [

@@ -224,7 +224,7 @@ impl FakeEngine {
         self.end_containers(code, out_of_memory);
     }
 
-    /// Ends all containers with SIGKILL, as the kernel does.
+    /// Ends all containers with SIGKILL, as the kernel's OOM killer does.
     pub fn run_out_of_memory(&self) {
         let (sigkill, out_of_memory) = (137, true);
         self.end_containers(sigkill, out_of_memory);
