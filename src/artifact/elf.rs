@@ -48,7 +48,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn only_static_executables_have_an_architecture() {
+    fn static_arch_rejects_dynamic_and_unsupported_files() {
         assert_eq!(static_arch(&*header(X86_64)), Ok("x86_64"));
         assert_eq!(static_arch(&*header(AARCH64)), Ok("aarch64"));
         assert_eq!(static_arch(&*header(RISCV)), Err(UnsuitableBinary::Unsupported));

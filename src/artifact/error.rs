@@ -51,8 +51,8 @@ fn list<T>(items: &[T], text: impl Fn(&T) -> String, separator: &str) -> String 
     items.iter().map(text).collect::<Vec<_>>().join(separator)
 }
 
-/// The commands that build the binary. For other architectures `bundle` is better than cargo,
-/// because it reports a missing C compiler.
+/// The commands that build the binary. For an architecture other than this machine's, `bundle` is
+/// suggested instead of cargo, because `bundle` reports a missing C compiler.
 fn build_commands(arch: &str) -> String {
     let target = static_target(arch);
     match arch == std::env::consts::ARCH {

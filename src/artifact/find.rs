@@ -12,9 +12,10 @@ use std::path::{Path, PathBuf};
 pub enum SearchScope {
     /// Only search on this machine.
     Local,
-    /// Also download it, if there is a URL.
+    /// Also download the binary, if a release server is configured.
     Fetch,
-    /// Also build it, if this program was built in a checkout; otherwise same as [`Self::Fetch`].
+    /// Also build the binary, if this program was built in a checkout; otherwise same as
+    /// [`Self::Fetch`].
     Build,
 }
 
@@ -55,9 +56,9 @@ impl Search<'_> {
         let executable = std::env::current_exe().ok();
         let checkout = executable.as_deref().and_then(Checkout::of);
         let target = static_target(arch).parse::<Target>().ok();
-        let beside = executable.as_deref().and_then(Path::parent).map(|folder| folder.join(&name));
+        let beside_executable = executable.as_deref().and_then(Path::parent).map(|folder| folder.join(&name));
         let in_dist = checkout.as_ref().map(|checkout| checkout.dist().join(&name));
-        let paths = [beside, in_dist, executable].into_iter().flatten();
+        let paths = [beside_executable, in_dist, executable].into_iter().flatten();
         if let Some(found) = first_for_arch(arch, paths).await? {
             return Ok(found);
         }
@@ -184,6 +185,6 @@ mod tests {
         std::fs::write(&text, "#!/bin/sh\n").unwrap();
         assert_eq!(static_arch_of(&text).unwrap(), None);
         assert_eq!(static_arch_of(&dir.path().join("missing")).unwrap(), None);
-        assert_eq!(static_arch_of(Path::new("/bin/sh")).unwrap(), None, "it is linked dynamically");
+        assert_eq!(static_arch_of(Path::new("/bin/sh")).unwrap(), None, "/bin/sh is dynamic");
     }
 }

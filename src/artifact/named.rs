@@ -47,10 +47,10 @@ impl NamedBinaries {
             return None;
         }
         let found = self.named.iter().find(|artifact| artifact.arch == arch);
-        let listed = |it: &Artifact| (it.binary.path().to_owned(), it.arch.clone());
+        let path_and_arch = |it: &Artifact| (it.binary.path().to_owned(), it.arch.clone());
         Some(found.cloned().ok_or_else(|| ArtifactError::OtherArch {
             arch: arch.to_owned(),
-            named: self.named.iter().map(listed).collect(),
+            named: self.named.iter().map(path_and_arch).collect(),
         }))
     }
 }

@@ -77,7 +77,7 @@ mod tests {
         }
         let gnu: Target = "aarch64-unknown-linux-gnu".parse().unwrap();
         assert!(!gnu.is_static());
-        let refused = "riscv64gc-unknown-linux-musl".parse::<Target>().unwrap_err();
-        assert!(refused.contains("x86_64-unknown-linux-musl"), "{refused}");
+        let error = "riscv64gc-unknown-linux-musl".parse::<Target>().unwrap_err();
+        assert!(error.contains("x86_64-unknown-linux-musl"), "{error}");
     }
 }

@@ -6,6 +6,6 @@ pub const VERSION_MARKER: &str =
 
 pub(crate) fn contains_marker(content: &[u8]) -> bool {
     // Without `black_box`, the compiler could inline the comparison and remove the text from this binary.
-    let mark = black_box(VERSION_MARKER).as_bytes();
-    content.windows(mark.len()).any(|bytes| bytes == mark)
+    let marker = black_box(VERSION_MARKER).as_bytes();
+    content.windows(marker.len()).any(|bytes| bytes == marker)
 }

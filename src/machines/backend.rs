@@ -17,8 +17,9 @@ pub trait Backend: Send + Sync {
     /// All machines of the cluster, including missing ones.
     fn machines(&self) -> BackendFuture<'_, Vec<Machine>>;
 
-    /// Creates missing machines, starts stopped ones, and waits until sshd answers on all. Does not change running
-    /// machines. `binary` is for new machines, if the backend can write to their disks.
+    /// Creates missing machines, starts stopped ones, and waits until sshd answers on all of them.
+    /// Does not change running machines. The backend installs `binary` on new machines if it can
+    /// write to their disks.
     fn start<'a>(
         &'a self,
         machines: &'a [Machine],
@@ -43,11 +44,12 @@ pub struct Machine {
     /// The address at which the other machines reach it.
     pub address: Ipv4Addr,
     pub state: State,
-    /// The resources that its agent offers. Only set for containers: their agents would detect those of the host.
+    /// The resources that the machine's agent offers. Only set for containers, whose agents would
+    /// otherwise detect the resources of the host.
     pub resources: Option<Resources>,
 }
 
-/// The binary of mesoform for machines. If they have it before they boot, `up` does not upload it.
+/// The mesoform binary to preinstall on machines, so that `up` does not have to upload it.
 #[derive(Debug, Clone)]
 pub struct Binary {
     /// Its path on this computer.
@@ -60,7 +62,7 @@ pub struct Binary {
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Resources {
     pub cpus: u16,
-    /// MiB
+    /// In MiB.
     pub memory: u32,
 }
 

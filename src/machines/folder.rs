@@ -20,7 +20,7 @@ pub(crate) const CLUSTER: &str = "vagrant";
 /// | `Vagrantfile` | defines the machines; written if it is missing |
 /// | `machines.json` | options from the command line |
 /// | `hosts.ini`, `ssh_config` | addresses and keys of the machines |
-/// | `documents/` | boot documents and the binary for new virtual machines |
+/// | `documents/` | boot documents (user data) and the binary for new virtual machines |
 /// | `.mesoform/` | credentials of the cluster |
 /// | `.vagrant/`, `.nspawn/` | data of the backends |
 #[derive(Debug, Clone)]
@@ -28,7 +28,7 @@ pub struct Folder {
     path: PathBuf,
 }
 
-/// Prevents other calls of `mesoform vagrant` from using the folder until it is dropped.
+/// Prevents other calls of `mesoform vagrant` from using the folder until this lock is dropped.
 #[derive(Debug)]
 pub struct FolderLock {
     _lock: Flock<File>,
@@ -65,9 +65,9 @@ impl Folder {
     /// # Errors
     /// Another process has locked it, or it cannot be created.
     pub fn lock(&self) -> Result<FolderLock, MachineError> {
-        let folder = |cause: String| MachineError::Folder { path: self.path.clone(), cause };
-        fs::create_dir_all(&self.path).map_err(|error| folder(error.to_string()))?;
-        access(&self.path, AccessFlags::W_OK).map_err(|errno| folder(errno.desc().to_owned()))?;
+        let folder_error = |cause: String| MachineError::Folder { path: self.path.clone(), cause };
+        fs::create_dir_all(&self.path).map_err(|error| folder_error(error.to_string()))?;
+        access(&self.path, AccessFlags::W_OK).map_err(|errno| folder_error(errno.desc().to_owned()))?;
         let folder = File::open(&self.path).map_err(MachineError::file(&self.path))?;
         match Flock::lock(folder, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => Ok(FolderLock { _lock: lock }),
@@ -81,12 +81,12 @@ impl Folder {
     /// A file cannot be written, or machines exist that do not allow the change.
     pub fn prepare(&self, new: SavedOptions) -> Result<(), MachineError> {
         let saved = self.options()?;
-        // Without `--provider`, Vagrant has chosen the provider of the existing machines. It is only compared with the
-        // new options, and not saved.
+        // Without `--provider`, Vagrant has chosen the provider of the existing machines. That
+        // provider is only compared with the new options, and is not saved.
         let provider = saved.provider.clone().or_else(|| vagrant::provider(&self.path));
-        let present = SavedOptions { provider, ..saved.clone() };
+        let current_options = SavedOptions { provider, ..saved.clone() };
         let provider = new.provider.clone().or(saved.provider);
-        let mut options = present.updated(new, self.has_machines())?;
+        let mut options = current_options.updated(new, self.has_machines())?;
         options.provider = provider;
         match options.backend() {
             BackendKind::Vagrant => self.write_vagrantfile()?,
@@ -147,10 +147,10 @@ impl Folder {
     /// Removes the credentials of a cluster whose machines no longer exist.
     ///
     /// # Errors
-    /// They cannot be removed.
+    /// The credentials cannot be removed.
     pub fn remove_credentials(&self) -> Result<(), MachineError> {
         remove(&self.path.join(".mesoform").join(CLUSTER))?;
-        // Other clusters may have credentials there.
+        // This fails if other clusters still have credentials in the folder.
         let _ = fs::remove_dir(self.path.join(".mesoform"));
         Ok(())
     }
@@ -196,8 +196,8 @@ impl Folder {
             .map_err(MachineError::file(self.hash_file()))
     }
 
-    /// The file with the hash of the Vagrantfile that mesoform wrote. A different hash shows that the user has changed
-    /// it.
+    /// The file with the hash of the Vagrantfile that mesoform wrote. A different hash shows that
+    /// the user has changed the Vagrantfile.
     fn hash_file(&self) -> PathBuf {
         self.path.join(".Vagrantfile.sha256")
     }
@@ -225,8 +225,8 @@ fn hash(bytes: &[u8]) -> String {
 }
 
 fn remove(path: &Path) -> Result<(), MachineError> {
-    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-    match removed {
+    let result = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    match result {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(MachineError::file(path)(error)),
         _ => Ok(()),
     }
@@ -278,17 +278,17 @@ mod tests {
         fs::create_dir_all(&machine).unwrap();
         fs::write(machine.join("id"), "5324e460").unwrap();
         assert!(folder.has_machines());
-        let with = |name: &str| SavedOptions {
+        let with_provider = |name: &str| SavedOptions {
             provider: Some(name.to_owned()),
             ..SavedOptions::default()
         };
-        let error = folder.prepare(with("qemu")).unwrap_err().to_string();
+        let error = folder.prepare(with_provider("qemu")).unwrap_err().to_string();
         assert!(error.contains("present value: libvirt"), "{error}");
-        folder.prepare(with("libvirt")).unwrap();
+        folder.prepare(with_provider("libvirt")).unwrap();
     }
 
     #[test]
-    fn file_has_the_limits_of_the_command_line() {
+    fn saved_options_have_the_same_limits_as_the_command_line() {
         let (_current, folder) = folder();
         let _lock = folder.lock().unwrap();
         for (options, cause) in [
@@ -305,8 +305,8 @@ mod tests {
         fs::create_dir(folder.path().join(".nspawn")).unwrap();
         let error = folder.options().unwrap_err().to_string();
         assert!(!error.contains("delete"), "the machines need the file: {error}");
-        let least = r#"{"count": 1, "memory": 256, "cpus": 1}"#;
-        fs::write(folder.path().join("machines.json"), least).unwrap();
+        let minimum = r#"{"count": 1, "memory": 256, "cpus": 1}"#;
+        fs::write(folder.path().join("machines.json"), minimum).unwrap();
         assert_eq!(folder.options().unwrap().count, Some(1));
     }
 

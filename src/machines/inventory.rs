@@ -4,7 +4,8 @@ use std::path::Path;
 
 /// Maximum number of masters. Each master also runs a voting member of the replicated store.
 const MAX_MASTERS: usize = 3;
-/// Longer intervals and time limits for emulated machines, which need seconds for what others do in milliseconds.
+/// Longer intervals and timeouts for emulated machines, which need seconds for work that takes
+/// milliseconds on other machines.
 const EMULATION_SETTINGS: &str = "mesoform_heartbeat_ms=1000\nmesoform_election_timeout_ms=10000\n\
                         mesoform_leadership_ttl_ms=60000\nansible_timeout=120\n";
 
@@ -14,7 +15,7 @@ pub(crate) fn text(machines: &[Machine], ssh_config: &Path, options: &SavedOptio
         "# Written by `mesoform vagrant up`. Put your own variables into group_vars/all.yml beside this file.\n\
          [masters]\n",
     );
-    // The store needs a majority of its members, so two tolerate no more failures than one.
+    // The store needs a majority of its members, so two members tolerate no more failures than one.
     let masters = if machines.len() < MAX_MASTERS { 1 } else { MAX_MASTERS };
     for machine in machines.iter().take(masters) {
         let _ = writeln!(text, "{}", machine.name);

@@ -36,7 +36,8 @@ pub struct SavedOptions {
     /// Vagrant: let QEMU emulate the processors
     #[serde(skip_serializing_if = "Option::is_none")]
     pub emulate: Option<bool>,
-    /// nspawn: chosen when the machines are created
+    /// nspawn: the network, which is chosen when the machines are created. Its stored name is
+    /// `site`.
     #[serde(rename = "site", skip_serializing_if = "Option::is_none")]
     pub network: Option<Network>,
 }
@@ -105,28 +106,28 @@ impl SavedOptions {
 
     /// Refuses changes that would have no effect on existing machines.
     fn check_fixed(&self, new: &Self) -> Result<(), MachineError> {
-        let refused = |option, present: String| Err(MachineError::FixedOption { option, present });
-        let shown = |present: Option<String>| present.unwrap_or_else(|| "the default".to_owned());
+        let refuse = |option, present: String| Err(MachineError::FixedOption { option, present });
+        let or_default = |present: Option<String>| present.unwrap_or_else(|| "the default".to_owned());
         let backend = self.backend();
         if new.backend.is_some_and(|new| new != backend) {
-            return refused("--backend", backend.name().to_owned());
+            return refuse("--backend", backend.name().to_owned());
         }
         let count = self.count.unwrap_or(DEFAULT_COUNT);
         if new.count.is_some_and(|new| new < count) {
-            return refused("a smaller --count", count.to_string());
+            return refuse("a smaller --count", count.to_string());
         }
         if is_changed(&new.image, &self.image) {
             let image = self.image.as_ref().map(|image| image.display().to_string());
-            return refused("another --image", shown(image));
+            return refuse("another --image", or_default(image));
         }
         if is_changed(&new.image_box, &self.image_box) {
-            return refused("another --box", shown(self.image_box.clone()));
+            return refuse("another --box", or_default(self.image_box.clone()));
         }
         if is_changed(&new.provider, &self.provider) {
-            return refused("another --provider", shown(self.provider.clone()));
+            return refuse("another --provider", or_default(self.provider.clone()));
         }
         if is_changed(&new.emulate, &self.emulate) {
-            return refused("--emulate", "no emulation".to_owned());
+            return refuse("--emulate", "no emulation".to_owned());
         }
         Ok(())
     }
@@ -155,8 +156,8 @@ mod tests {
     fn later_options_replace_earlier_ones() {
         let first = SavedOptions { count: Some(3), memory: Some(512), ..SavedOptions::default() };
         let more = SavedOptions { count: Some(5), ..SavedOptions::default() };
-        let both = first.clone().updated(more, MACHINES_EXIST).unwrap();
-        assert_eq!((both.count, both.memory), (Some(5), Some(512)));
+        let merged = first.clone().updated(more, MACHINES_EXIST).unwrap();
+        assert_eq!((merged.count, merged.memory), (Some(5), Some(512)));
         assert_eq!(first.clone().updated(SavedOptions::default(), MACHINES_EXIST).unwrap(), first);
     }
 

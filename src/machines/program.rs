@@ -15,7 +15,7 @@ pub struct Program {
     pub package: &'static str,
 }
 
-/// Number of output lines in an error.
+/// Number of output lines to keep for an error message.
 const LAST_LINES: usize = 12;
 /// Maximum length of an output line, in bytes. Longer lines are truncated.
 const MAX_LINE: usize = 4096;
@@ -74,7 +74,8 @@ pub(crate) async fn run_with_progress(
     silence_limit: Duration,
     mut on_line: impl FnMut(&str),
 ) -> Result<CommandResult, MachineError> {
-    /// Time limit for more output after the end of the command. A daemon that it started may keep the pipes open.
+    /// How long to wait for more output after the command has exited. A daemon that the command
+    /// started may keep the pipes open.
     const PIPE_TIMEOUT: Duration = Duration::from_secs(2);
     let command_text = command_line(command);
     let failed = |error: std::io::Error| MachineError::Command {
@@ -89,14 +90,14 @@ pub(crate) async fn run_with_progress(
             tokio::select! {
                 line = next_line(&mut out), if out.is_some() => Step::Line(line),
                 line = next_line(&mut err), if err.is_some() => Step::Line(line),
-                ended = child.wait(), if status.is_none() => Step::Ended(ended),
+                exit = child.wait(), if status.is_none() => Step::Exited(exit),
             }
         };
         let limit = if status.is_some() { PIPE_TIMEOUT } else { silence_limit };
         match tokio::time::timeout(limit, step).await {
             Err(_) if status.is_some() => break,
             Err(_) => return Err(MachineError::OutputTimeout { command: command_text, limit }),
-            Ok(Step::Ended(ended)) => status = Some(ended.map_err(failed)?),
+            Ok(Step::Exited(exit)) => status = Some(exit.map_err(failed)?),
             Ok(Step::Line(None)) => {}
             Ok(Step::Line(Some(line))) => {
                 on_line(&line);
@@ -121,7 +122,7 @@ pub(crate) async fn run_with_progress(
 /// What [`run_with_progress`] waits for.
 enum Step {
     Line(Option<String>),
-    Ended(std::io::Result<ExitStatus>),
+    Exited(std::io::Result<ExitStatus>),
 }
 
 type Lines<R> = tokio::io::Split<BufReader<R>>;
@@ -167,13 +168,13 @@ mod tests {
         let mut lines = Vec::new();
         let mut command = SH.command();
         command.args(["-c", "echo one; echo two >&2; exit 1"]);
-        let ended = run_with_progress(&mut command, Duration::from_secs(60), |line| {
+        let result = run_with_progress(&mut command, Duration::from_secs(60), |line| {
             lines.push(line.to_owned())
         });
-        let ended = ended.await.unwrap();
+        let result = result.await.unwrap();
         lines.sort();
         assert_eq!(lines, ["one", "two"]);
-        assert!(!ended.success && ended.last_lines.len() == 2);
+        assert!(!result.success && result.last_lines.len() == 2);
     }
 
     #[tokio::test]

@@ -212,7 +212,7 @@ pub struct OutputOptions {
 }
 
 impl OutputOptions {
-    /// For commands without these options.
+    /// The defaults, for commands that have no output options.
     pub const DEFAULT: Self = Self { output: OutputFormat::Text, color: ColorChoice::Auto };
 }
 

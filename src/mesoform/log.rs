@@ -3,8 +3,9 @@
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 
-/// Openraft logs every heartbeat that a dead voter does not answer. The quorum logs the start and
-/// end of such a failure itself, and exits with the cause if openraft stops.
+/// The default filter. It silences openraft, which logs every heartbeat that a dead voter does not
+/// answer. The quorum (the key-value store) logs the start and end of such a failure itself, and
+/// exits with the cause if openraft stops.
 const FILTER: &str = "info,openraft=error,openraft::replication=off,openraft::core::raft_core=off,\
     h2=warn,hyper=warn,tonic=warn,rustls=warn";
 
@@ -17,11 +18,11 @@ pub fn start() {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal());
     // The journal adds the time to each line.
-    let started = if std::env::var_os("JOURNAL_STREAM").is_some() {
+    let result = if std::env::var_os("JOURNAL_STREAM").is_some() {
         format.without_time().try_init()
     } else {
         format.try_init()
     };
-    // Ignore repeated calls.
-    drop(started);
+    // `try_init` fails on repeated calls, which is harmless.
+    drop(result);
 }

@@ -2,7 +2,8 @@
 //!
 //! musl copies overlapping memory bytewise (`std; rep movsb`) if the target has the higher address,
 //! which happens for every insertion into a page of a B-tree, and compares memory with a loop over
-//! bytes. In a profile of the quorum's writes, these functions took a sixth of the CPU time.
+//! bytes. In a profile of writes to the key-value store, these functions took a sixth of the CPU
+//! time.
 //!
 //! | best of 8 runs, x86-64 | musl | this module |
 //! |---|---|---|
@@ -99,7 +100,7 @@ global_asm!(
     "    movups [r8 + 32], xmm6",
     "    movups [r8 + 48], xmm7",
     "    ret",
-    // Read the start first.
+    // Copy backwards. Read the start first, since the loop may overwrite it.
     "60: movups xmm4, [rsi]",
     "    movups xmm5, [rsi + 16]",
     "    movups xmm6, [rsi + 32]",
@@ -198,16 +199,16 @@ mod tests {
         for bytes in lengths() {
             for distance in [0, 1, 2, 7, 8, 15, 16, 17, 31, 63, 64, 65, 100, 300, 5_000] {
                 for (from, to) in [(3, 3 + distance), (3 + distance, 3)] {
-                    let mut moved = pattern(bytes + distance + 10);
-                    let mut expected = moved.clone();
+                    let mut buffer = pattern(bytes + distance + 10);
+                    let mut expected = buffer.clone();
                     expected.copy_within(from..from + bytes, to);
                     // SAFETY: both ranges are within the vector.
                     let returns_target = unsafe {
-                        let start = moved.as_mut_ptr();
+                        let start = buffer.as_mut_ptr();
                         mesoform_memmove(start.add(to), start.add(from), bytes) == start.add(to)
                     };
                     assert!(
-                        returns_target && moved == expected,
+                        returns_target && buffer == expected,
                         "{bytes} bytes from {from} to {to}"
                     );
                 }
@@ -230,8 +231,8 @@ mod tests {
                     other[at] = byte;
                     // Later bytes do not count.
                     other[at + 1..].fill(!byte);
-                    let found = compare(&one, &other).signum();
-                    assert_eq!(found, one.cmp(&other) as c_int, "{bytes} bytes, {byte} at {at}");
+                    let sign = compare(&one, &other).signum();
+                    assert_eq!(sign, one.cmp(&other) as c_int, "{bytes} bytes, {byte} at {at}");
                 }
             }
         }

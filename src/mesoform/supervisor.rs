@@ -1,5 +1,6 @@
-//! Ends this process when the supervisor of a cluster on one machine (`mesoform up` without an inventory) is gone. Each
-//! service inherits a socket whose other end only the supervisor holds, so it closes however the supervisor ends.
+//! Ends this process when the supervisor of a cluster on one machine (`mesoform up` without an
+//! inventory) has exited. Each service inherits a socket whose other end only the supervisor holds,
+//! so the socket closes no matter how the supervisor ends.
 
 use mesoform_supervise::SUPERVISOR_FD;
 use std::fs::File;

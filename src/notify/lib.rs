@@ -4,9 +4,9 @@
 use sd_notify::NotifyState;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The environment variable with the number of a file descriptor that mesoform's supervisor passes to each unit.
-/// Reading from it returns EOF once the supervisor exits or closes it. The name never changes, since
-/// executors of earlier versions use it, too.
+/// The environment variable with the number of a file descriptor that mesoform's supervisor passes
+/// to each unit. Reading from the descriptor returns EOF once the supervisor exits or closes it.
+/// The name of the variable must not change, since executors of earlier versions use it, too.
 pub const SUPERVISOR_FD: &str = "MESOFORM_LIFELINE_FD";
 
 /// Sends the states `READY`, `STATUS` and `STOPPING`. Clones share the last status.

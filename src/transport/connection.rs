@@ -28,11 +28,11 @@ pub struct Connection {
     /// The error of sudo, su or doas after it refused the user or the password. Further commands get the same error,
     /// since hosts lock accounts after several wrong passwords.
     become_error: OnceLock<TransportError>,
-    slow_sudo: Option<SlowSudo>,
+    slow_sudo: Option<SlowSudoCallback>,
 }
 
 /// Called with the time that sudo has taken so far.
-type SlowSudo = Arc<dyn Fn(Duration) + Send + Sync>;
+type SlowSudoCallback = Arc<dyn Fn(Duration) + Send + Sync>;
 
 impl Connection {
     /// Connects, verifies the host key and authenticates. [`Target::timeout`] applies to the TCP
@@ -85,8 +85,8 @@ impl Connection {
             None => self.start_root_shell().await?,
         };
         let timed_out = |_| self.timeout_error(command);
-        let ran = tokio::time::timeout(EXEC_TIMEOUT, shell.run(command, input)).await;
-        let output = ran.map_err(timed_out)??;
+        let result = tokio::time::timeout(EXEC_TIMEOUT, shell.run(command, input)).await;
+        let output = result.map_err(timed_out)??;
         *idle_shell = Some(shell);
         Ok(output)
     }
@@ -96,8 +96,8 @@ impl Connection {
         self.transport.start(&with_sh(command)).await
     }
 
-    /// Starts a command as root, with the sudo settings of the target. It replaces the root shell, and
-    /// the next command starts another one.
+    /// Starts a command as root, with the sudo settings of the target. The command replaces the
+    /// root shell, and the next command starts a new root shell.
     pub async fn stream_as_root(&self, command: &str) -> Result<Channel> {
         let Some(encoded) = encode_newlines(command.as_bytes()) else {
             let (host, command) = (self.target.name.clone(), shorten(command));
@@ -125,11 +125,11 @@ impl Connection {
         let command = sudo::wrap(&shell, sudo, &sudo::prompt(&marker));
         let mut channel = self.transport.start(&command).await?;
         let method = sudo.method();
-        let from = sudo.password_from.clone().unwrap_or_else(|| sudo::PASSWORD_VARIABLE.to_owned());
+        let password_source = sudo.password_from.clone().unwrap_or_else(|| sudo::PASSWORD_VARIABLE.to_owned());
         channel.end.sudo_user = Some(SudoUser {
             user: user.clone(),
             method,
-            password_from: sudo.password.is_some().then_some(from),
+            password_from: sudo.password.is_some().then_some(password_source),
             password: sudo.password.clone(),
         });
         // su always asks for a password. If there is none, an empty line makes su fail at once.
@@ -157,20 +157,20 @@ impl Connection {
         let Channel { stdin: mut input, stdout, mut end } = channel;
         let mut output = Vec::new();
         let mut bounded = stdout.take(OUTPUT_LIMIT as u64 + 1);
-        let finishing = async {
+        let collect_output = async {
             let (_, read) =
                 tokio::join!(input.finish_with(stdin), bounded.read_to_end(&mut output));
             if output.len() > OUTPUT_LIMIT {
                 let (host, command) = (self.target.name.clone(), shorten(command));
                 return Err(TransportError::OutputTooLong { host, command, limit: OUTPUT_LIMIT });
             }
-            // `end` reports a lost connection.
+            // A read error is ignored, since `end.wait()` reports a lost connection.
             drop(read);
             let exit = end.wait().await?;
             Ok(Output { exit, stdout: std::mem::take(&mut output), stderr: end.stderr() })
         };
         let timed_out = |_| self.timeout_error(command);
-        tokio::time::timeout(EXEC_TIMEOUT, finishing).await.map_err(timed_out)?
+        tokio::time::timeout(EXEC_TIMEOUT, collect_output).await.map_err(timed_out)?
     }
 
     fn timeout_error(&self, command: &str) -> TransportError {

@@ -112,7 +112,8 @@ pub enum TransportError {
         cause: String,
         remedy: Box<str>,
     },
-    /// Images of cloud providers refuse root, and name the user who may log in.
+    /// The host refuses the login as root, and names the user to log in as. Images of cloud
+    /// providers do this.
     #[error("{host}: the host refuses user {user}: {message}; set ansible_user={instead}")]
     OtherUser { host: String, user: String, message: String, instead: String },
     /// The login has succeeded, but the host starts no command.

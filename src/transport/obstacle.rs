@@ -59,7 +59,8 @@ impl Obstacle {
         MESSAGES.iter().find(is_in).map(|(obstacle, _)| *obstacle)
     }
 
-    /// What the operator can do. `program` is `ssh` for a login.
+    /// What the operator can do about the obstacle. `program` is the program that reported it:
+    /// `ssh` for a login, or else sudo, su or doas.
     pub fn remedy(self, program: &str, user: &str) -> String {
         // `su` checks the account of root, while the other programs check the calling user's.
         let owner = if program == "su" { "root" } else { user };

@@ -40,21 +40,21 @@ impl TargetOptions {
 }
 
 /// `depth` is the number of jump hosts whose configuration has led to this host.
-fn resolve(wanted: TargetOptions, depth: usize) -> BoxFuture<'static, Result<Target>> {
+fn resolve(host_options: TargetOptions, depth: usize) -> BoxFuture<'static, Result<Target>> {
     Box::pin(async move {
-        if wanted.kind == Some(ConnectionKind::Local) {
-            return Ok(local_target(&wanted));
+        if host_options.kind == Some(ConnectionKind::Local) {
+            return Ok(local_target(&host_options));
         }
-        let alias = wanted.address.clone().unwrap_or_else(|| wanted.name.clone());
-        let config = SshConfig::find(&alias, &arguments(&wanted)).await?;
-        check_supported(&wanted.name, &alias, &config)?;
-        let mut target = merge(&wanted, &alias, &config);
+        let alias = host_options.address.clone().unwrap_or_else(|| host_options.name.clone());
+        let config = SshConfig::find(&alias, &arguments(&host_options)).await?;
+        check_supported(&host_options.name, &alias, &config)?;
+        let mut target = merge(&host_options, &alias, &config);
         if let Some(jump) = &config.proxy_jump {
-            target.jump_hosts = jump::resolve_all(&wanted, jump, depth).await?;
+            target.jump_hosts = jump::resolve_all(&host_options, jump, depth).await?;
             return Ok(target);
         }
         let jump_host = config.proxy_command.as_ref().and_then(|command| {
-            jump::parse_proxy_command(&wanted, command, &tokens(&target, &alias, &config))
+            jump::parse_proxy_command(&host_options, command, &tokens(&target, &alias, &config))
         });
         if let Some(jump_host) = jump_host {
             target.jump_hosts = jump::resolve_one(jump_host, depth).await?;
@@ -77,49 +77,49 @@ fn check_supported(host: &str, alias: &str, config: &SshConfig) -> Result<()> {
     Ok(())
 }
 
-/// The options for `ssh`, with those that the inventory sets, since `Match` blocks depend on them. For each option, the
-/// first value wins.
-fn arguments(wanted: &TargetOptions) -> Vec<String> {
+/// The arguments for `ssh -G`. They include the options that the inventory sets, since `Match`
+/// blocks depend on these. For each option, the first value wins.
+fn arguments(host_options: &TargetOptions) -> Vec<String> {
     let mut options = Vec::new();
-    options.extend(wanted.user.as_ref().map(|user| format!("User={user}")));
-    options.extend(wanted.port.map(|port| format!("Port={port}")));
+    options.extend(host_options.user.as_ref().map(|user| format!("User={user}")));
+    options.extend(host_options.port.map(|port| format!("Port={port}")));
     // Without an `IdentityFile`, `ssh` adds its default keys.
-    let key = wanted.key.as_ref().map(|key| format!("IdentityFile=\"{}\"", key.display()));
+    let key = host_options.key.as_ref().map(|key| format!("IdentityFile=\"{}\"", key.display()));
     options.extend(key);
     let options = options.into_iter().flat_map(|option| ["-o".to_owned(), option]);
-    options.chain(wanted.ssh_arguments.iter().cloned()).collect()
+    options.chain(host_options.ssh_arguments.iter().cloned()).collect()
 }
 
-fn local_target(wanted: &TargetOptions) -> Target {
-    let mut target = Target::local(&wanted.name);
+fn local_target(host_options: &TargetOptions) -> Target {
+    let mut target = Target::local(&host_options.name);
     target.user = std::env::var("USER").unwrap_or_default();
-    target.sudo = sudo_options(wanted, uid() == 0);
+    target.sudo = sudo_options(host_options, uid() == 0);
     target
 }
 
-fn merge(wanted: &TargetOptions, alias: &str, config: &SshConfig) -> Target {
-    let user = wanted.user.clone().or_else(|| config.user.clone()).unwrap_or_else(local_user);
+fn merge(host_options: &TargetOptions, alias: &str, config: &SshConfig) -> Target {
+    let user = host_options.user.clone().or_else(|| config.user.clone()).unwrap_or_else(local_user);
     let address = config.host_name.clone().unwrap_or_else(|| alias.to_owned());
-    let port = wanted.port.or(config.port).unwrap_or(22);
+    let port = host_options.port.or(config.port).unwrap_or(22);
     let prefers = |method: &str| {
         config.methods.is_empty() || config.methods.iter().any(|preferred| preferred == method)
     };
     let target = Target {
-        password: wanted.password.clone(),
+        password: host_options.password.clone(),
         batch_mode: config.batch_mode,
         uses_password: !config.no_password && prefers("password"),
         uses_prompts: !config.no_prompts && prefers("keyboard-interactive"),
         identities_only: config.identities_only,
-        host_key_checking: host_key_checking(wanted, config),
-        host_keys: wanted.host_keys.clone(),
+        host_key_checking: host_key_checking(host_options, config),
+        host_keys: host_options.host_keys.clone(),
         host_key_alias: config.host_key_alias.clone(),
         hash_known_hosts: config.hash_known_hosts,
         address_family: config.address_family,
         bind_address: config.bind_address.clone(),
-        timeout: wanted.timeout.or(config.connect_timeout).unwrap_or(DEFAULT_TIMEOUT),
-        retries: wanted.retries.unwrap_or_default(),
-        sudo: sudo_options(wanted, user == "root"),
-        ..Target::ssh(&wanted.name, &address, port, &user)
+        timeout: host_options.timeout.or(config.connect_timeout).unwrap_or(DEFAULT_TIMEOUT),
+        retries: host_options.retries.unwrap_or_default(),
+        sudo: sudo_options(host_options, user == "root"),
+        ..Target::ssh(&host_options.name, &address, port, &user)
     };
     let tokens = tokens(&target, alias, config);
     let paths = |files: &[String]| files.iter().map(|file| tokens.path(file)).collect::<Vec<_>>();
@@ -136,7 +136,7 @@ fn merge(wanted: &TargetOptions, alias: &str, config: &SshConfig) -> Target {
         return Target { identity_agent: Some("none".to_owned()), ..target };
     }
     Target {
-        keys: wanted.key.iter().map(|key| expand_home(key)).collect(),
+        keys: host_options.key.iter().map(|key| expand_home(key)).collect(),
         default_keys: paths(&config.identity_files),
         certificates: paths(&config.certificate_files),
         pkcs11_provider: config.pkcs11_provider.clone(),
@@ -154,11 +154,12 @@ fn merge(wanted: &TargetOptions, alias: &str, config: &SshConfig) -> Target {
 /// The socket of `ControlPath`, if it exists.
 fn control_path(config: &SshConfig, tokens: &Tokens) -> Option<PathBuf> {
     let path = tokens.path(config.control_path.as_deref()?);
-    let is_socket = std::fs::metadata(&path).is_ok_and(|found| found.file_type().is_socket());
+    let is_socket = std::fs::metadata(&path).is_ok_and(|metadata| metadata.file_type().is_socket());
     is_socket.then_some(path)
 }
 
-/// Leaves the `%` tokens for the host key unexpanded, since the key is not known yet.
+/// Splits and expands `KnownHostsCommand`. Leaves the `%` tokens for the host key unexpanded, since
+/// the key is not known yet.
 fn known_hosts_command(config: &SshConfig, tokens: &Tokens) -> Vec<String> {
     let words = config.known_hosts_command.as_deref().and_then(shlex::split).unwrap_or_default();
     words.iter().map(|word| tokens.argument(word)).collect()
@@ -175,7 +176,7 @@ fn tokens(target: &Target, alias: &str, config: &SshConfig) -> Tokens {
     }
 }
 
-/// Like Ansible, and unlike OpenSSH, uses `$HOME`.
+/// Expands `~` in the path of a key. Like Ansible, and unlike OpenSSH, uses `$HOME`.
 fn expand_home(key: &Path) -> PathBuf {
     match (key.strip_prefix("~"), std::env::home_dir()) {
         (Ok(rest), Some(home)) => home.join(rest),
@@ -186,9 +187,9 @@ fn expand_home(key: &Path) -> PathBuf {
 /// The inventory has priority. `StrictHostKeyChecking no` in ssh_config counts as `accept-new`.
 /// Only the inventory and Ansible's configuration (including their ssh options) can turn the check
 /// off, except for this machine (`NoHostAuthenticationForLocalhost`).
-fn host_key_checking(wanted: &TargetOptions, config: &SshConfig) -> HostKeyChecking {
+fn host_key_checking(host_options: &TargetOptions, config: &SshConfig) -> HostKeyChecking {
     let environment = || std::env::var("ANSIBLE_HOST_KEY_CHECKING").ok().map(|v| from_ansible(&v));
-    if let Some(checking) = wanted.host_key_checking.or_else(environment) {
+    if let Some(checking) = host_options.host_key_checking.or_else(environment) {
         return checking;
     }
     let address = config.host_name.as_deref().unwrap_or_default();
@@ -200,7 +201,7 @@ fn host_key_checking(wanted: &TargetOptions, config: &SshConfig) -> HostKeyCheck
     }
     let sets_checking = |word: &String| word.to_lowercase().contains("stricthostkeychecking");
     match config.strict.as_deref() {
-        Some("false" | "no" | "off") if wanted.ssh_arguments.iter().any(sets_checking) => {
+        Some("false" | "no" | "off") if host_options.ssh_arguments.iter().any(sets_checking) => {
             HostKeyChecking::Off
         }
         Some("accept-new" | "false" | "no" | "off") => HostKeyChecking::AcceptNew,
@@ -216,14 +217,14 @@ fn from_ansible(value: &str) -> HostKeyChecking {
     }
 }
 
-fn sudo_options(wanted: &TargetOptions, is_root: bool) -> Option<SudoOptions> {
-    let uses_sudo = wanted.sudo.unwrap_or(true) && !is_root;
+fn sudo_options(host_options: &TargetOptions, is_root: bool) -> Option<SudoOptions> {
+    let uses_sudo = host_options.sudo.unwrap_or(true) && !is_root;
     uses_sudo.then(|| SudoOptions {
-        password: wanted.sudo_password.clone(),
-        method: wanted.sudo_method,
-        exe: wanted.sudo_exe.clone(),
-        flags: wanted.sudo_flags.clone(),
-        password_from: wanted.sudo_password_from.clone(),
+        password: host_options.sudo_password.clone(),
+        method: host_options.sudo_method,
+        exe: host_options.sudo_exe.clone(),
+        flags: host_options.sudo_flags.clone(),
+        password_from: host_options.sudo_password_from.clone(),
     })
 }
 

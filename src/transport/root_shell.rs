@@ -47,7 +47,7 @@ pub(crate) fn encode_newlines(text: &[u8]) -> Option<String> {
 }
 
 impl RootShell {
-    /// Waits until the shell runs. `slow` is called once if this takes longer than [`SLOW_SUDO`].
+    /// Waits until the shell runs. `on_slow` is called once if this takes longer than [`SLOW_SUDO`].
     ///
     /// # Errors
     /// sudo refuses, asks a question that only the operator can answer, or does not answer at all.
@@ -56,7 +56,7 @@ impl RootShell {
         user: &str,
         marker: String,
         channel: Channel,
-        slow: impl Fn(Duration),
+        on_slow: impl Fn(Duration),
     ) -> Result<Self> {
         let Channel { mut stdin, stdout, mut end } = channel;
         let mut output = BufReader::new(stdout);
@@ -74,7 +74,7 @@ impl RootShell {
                     ready = &mut ready => break ready?,
                     never = &mut second_prompt => match never {},
                     () = &mut slow_timer, if !is_reported => {
-                        slow(SLOW_SUDO);
+                        on_slow(SLOW_SUDO);
                         is_reported = true;
                     }
                 }
@@ -104,7 +104,7 @@ impl RootShell {
             }
             if let Some(result) = stdout[line_start..].strip_prefix(self.marker.as_bytes()) {
                 let (exit, stderr) = parse_result(&String::from_utf8_lossy(result));
-                // Also removes the newline before the last line.
+                // Remove the marker line, and the newline that the shell prints before it.
                 stdout.truncate(line_start.saturating_sub(1));
                 return Ok(Output { exit, stdout, stderr });
             }
@@ -120,11 +120,11 @@ impl RootShell {
     }
 
     async fn send(&mut self, request: &str) -> Result<()> {
-        let sending = async {
+        let write_request = async {
             self.input.write_all(request.as_bytes()).await?;
             self.input.flush().await
         };
-        match sending.await {
+        match write_request.await {
             Ok(()) => Ok(()),
             Err(_) => Err(self.end_error().await),
         }

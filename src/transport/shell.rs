@@ -5,7 +5,8 @@ use std::fmt::Display;
 /// A substitute for newlines, which csh does not accept in quotes.
 pub(crate) const NEWLINE: char = '\u{1f}';
 
-/// Quotes a string. Even in single quotes, fish interprets backslashes, and csh exclamation marks.
+/// Quotes a string. Backslashes and exclamation marks are escaped, since fish interprets
+/// backslashes and csh interprets exclamation marks even in single quotes.
 pub(crate) fn quote(text: &str) -> String {
     let mut quoted = String::from("'");
     for character in text.chars() {

@@ -21,7 +21,7 @@ pub enum BecomeMethod {
     Sudo,
     /// Asks for the password of root. `SudoOptions::exe` may call it with sudo (`sudo su -`).
     Su,
-    /// Without a password, since it reads passwords from terminals only.
+    /// Works only without a password, since doas reads passwords from terminals only.
     Doas,
 }
 
@@ -39,7 +39,7 @@ impl BecomeMethod {
 #[derive(Debug, Clone, Default)]
 pub struct SudoOptions {
     pub method: BecomeMethod,
-    /// Without a password, sudo must not ask for one.
+    /// If there is no password, sudo is called with `-n`, so that it does not ask for one.
     pub password: Option<Secret>,
     /// Command to call instead of the method's program (`ansible_become_exe`).
     pub exe: Option<String>,
@@ -50,7 +50,8 @@ pub struct SudoOptions {
 }
 
 impl SudoOptions {
-    /// With `ansible_become_exe=sudo su -`, `su` runs the command, whatever the method.
+    /// The effective method. With `ansible_become_exe=sudo su -`, `su` runs the command even if the
+    /// method is sudo.
     pub(crate) fn method(&self) -> BecomeMethod {
         let calls_su = |exe: &String| exe.split_whitespace().skip(1).any(|word| word == "su");
         match self.method {
@@ -74,8 +75,8 @@ impl SudoUser {
     /// Removes lines that end with the password. Some hosts echo their input.
     pub fn without_password(&self, text: &str) -> String {
         let password = self.password.as_ref().map(Secret::expose).unwrap_or_default();
-        let repeats = |line: &str| !password.is_empty() && line.trim_end().ends_with(password);
-        text.split_inclusive('\n').filter(|line| !repeats(line)).collect()
+        let echoes_password = |line: &str| !password.is_empty() && line.trim_end().ends_with(password);
+        text.split_inclusive('\n').filter(|line| !echoes_password(line)).collect()
     }
 }
 
@@ -132,7 +133,8 @@ pub(crate) fn prompt(marker: &str) -> String {
     format!("password for {marker}:")
 }
 
-/// Removes our prompts. sudo-rs writes `[sudo: PROMPT] Password: `.
+/// Removes the prompts that [`prompt`] generates from standard error. sudo-rs wraps them as `[sudo:
+/// PROMPT] Password: `.
 pub(crate) fn without_prompt(stderr: &str) -> String {
     let (mut kept, mut rest) = (String::new(), stderr);
     while let Some((before, after)) = rest.split_once(PROMPT) {
@@ -150,8 +152,8 @@ pub(crate) fn asks_again(stderr: &str, prompt: &str) -> bool {
     stderr.matches(prompt).count() > 1 || again.iter().any(|words| stderr.contains(words))
 }
 
-/// Returns an error if sudo itself failed, which its messages show (in English, because of
-/// `LC_ALL=C`).
+/// Returns an error if sudo itself failed. This is recognised by sudo's messages, which are in
+/// English because of `LC_ALL=C`.
 pub(crate) fn sudo_error(
     host: &str,
     sudo_user: &SudoUser,

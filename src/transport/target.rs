@@ -15,7 +15,8 @@ pub struct Target {
     pub port: u16,
     pub user: String,
     pub password: Option<Secret>,
-    /// If the host wants a password, ask the operator for it. For jump hosts: inventories have no password for them.
+    /// If the host wants a password, ask the operator for it. Set for jump hosts, since inventories
+    /// have no password for them.
     pub asks_password: bool,
     /// Never ask the operator anything (`BatchMode`).
     pub batch_mode: bool,
@@ -52,7 +53,7 @@ pub struct Target {
     pub host_key_alias: Option<String>,
     /// Hash the names of new entries (`HashKnownHosts`).
     pub hash_known_hosts: bool,
-    /// In the order of the connections.
+    /// The jump hosts, in the order in which the connection passes through them.
     pub jump_hosts: Vec<Target>,
     /// Socket of a connection that the installed `ssh` holds open (`ControlPath`).
     pub control_path: Option<PathBuf>,

@@ -1,5 +1,5 @@
-//! Tokens (`%h`), environment variables (`${HOME}`) and `~` in settings of OpenSSH. `ssh -G` prints them as they are
-//! written.
+//! Expands tokens (`%h`), environment variables (`${HOME}`) and `~` in settings of OpenSSH. `ssh
+//! -G` prints them unexpanded.
 
 use std::ffi::OsString;
 use std::fmt::Write;
@@ -111,12 +111,12 @@ fn variables(text: &str) -> String {
     expanded + rest
 }
 
-/// The home folder of this user in /etc/passwd. OpenSSH ignores `$HOME`, too.
+/// The home folder of this user in /etc/passwd, as in OpenSSH. `$HOME` is only a fallback.
 fn home() -> String {
     static HOME: LazyLock<String> = LazyLock::new(|| {
-        let own = uid().to_string();
+        let own_uid = uid().to_string();
         // Users of a directory such as LDAP are not in this file.
-        home_of(|_, uid| uid == own)
+        home_of(|_, uid| uid == own_uid)
             .unwrap_or_else(|| std::env::home_dir().unwrap_or_default().display().to_string())
     });
     HOME.clone()
@@ -160,10 +160,10 @@ fn user_name(uid: u32) -> String {
     }
 }
 
-/// `u32::MAX` if the user is not known.
+/// The uid of this process, or `u32::MAX` if it is not known.
 pub(crate) fn uid() -> u32 {
-    let own = std::fs::metadata("/proc/self");
-    own.map_or(u32::MAX, |own| std::os::unix::fs::MetadataExt::uid(&own))
+    let metadata = std::fs::metadata("/proc/self");
+    metadata.map_or(u32::MAX, |metadata| std::os::unix::fs::MetadataExt::uid(&metadata))
 }
 
 fn local_host() -> String {

@@ -10,8 +10,8 @@ use tar::{Builder, EntryType, Header};
 const TOP_LEVEL_FILES: [&str; 4] = ["README.md", "CHANGELOG.md", "LICENSE-APACHE", "LICENSE-MIT"];
 const DOC_FOLDERS: [&str; 2] = ["docs", "docs/design"];
 
-/// Returns a gzipped tar archive with the folder `name`, which contains the binary and the documents. Files
-/// have no mtime or owner, so that the archive is reproducible.
+/// Returns a gzipped tar archive with the folder `name`, which contains the binary and the
+/// documentation. Files have no mtime or owner, so that the archive is reproducible.
 pub(super) fn create(
     name: &str,
     binary: &[u8],
@@ -25,8 +25,8 @@ pub(super) fn create(
     };
     add("mesoform", binary, 0o755)?;
     add("mesoform.cdx.json", sbom.as_bytes(), 0o644)?;
-    for text in TOP_LEVEL_FILES {
-        add(text, &read(&root.join(text))?, 0o644)?;
+    for file in TOP_LEVEL_FILES {
+        add(file, &read(&root.join(file))?, 0o644)?;
     }
     for page in doc_pages(root)? {
         add(&page, &read(&root.join(&page))?, 0o644)?;

@@ -34,8 +34,8 @@ impl GeneratedFiles {
         let folder =
             tempfile::tempdir().map_err(BundleError::io("write", &std::env::temp_dir()))?;
         run(binary, &["man", "--output-dir", &folder.path().to_string_lossy()])?;
-        let listed = fs::read_dir(folder.path()).map_err(BundleError::io("read", folder.path()))?;
-        for page in listed.flatten() {
+        let pages = fs::read_dir(folder.path()).map_err(BundleError::io("read", folder.path()))?;
+        for page in pages.flatten() {
             let path = page.path();
             let text = fs::read_to_string(&path).map_err(BundleError::io("read", &path))?;
             self.0.insert(format!("man/{}", page.file_name().to_string_lossy()), text);
@@ -53,8 +53,8 @@ impl GeneratedFiles {
         for (path, text) in &self.0 {
             let path = folder.join(path);
             let parent = path.parent().unwrap_or(folder);
-            let written = fs::create_dir_all(parent).and_then(|()| fs::write(&path, text));
-            written.map_err(BundleError::io("write", &path))?;
+            let result = fs::create_dir_all(parent).and_then(|()| fs::write(&path, text));
+            result.map_err(BundleError::io("write", &path))?;
         }
         Ok(())
     }

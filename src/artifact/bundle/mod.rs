@@ -62,7 +62,7 @@ pub async fn bundle(
     let generated = GeneratedFiles::create(&binary_paths)?;
     let mut release_dir =
         ReleaseDir::in_folder(options.dist.clone().unwrap_or_else(|| checkout.dist()))?;
-    // The same for all targets.
+    // The version is the same for all targets.
     let mut version = String::new();
     for (target, content) in &binaries {
         let project = Project::of(checkout, *target)?;

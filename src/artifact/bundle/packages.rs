@@ -64,8 +64,8 @@ pub(super) async fn build(
     let package = folder.join(format!("{name}.{}", format.extension()));
     let (triple, path) = (target.to_string(), package.to_string_lossy().into_owned());
     let mut args = format.arguments().to_vec();
-    // With this option, both tools replace `target/release/` in Cargo.toml by the folder of the
-    // profile.
+    // With `--profile`, cargo-deb and cargo-generate-rpm replace `target/release/` in Cargo.toml by
+    // the folder of the profile.
     args.extend(["--profile", Profile::Dist.name()]);
     args.extend(["--target", &triple, "--output", &path]);
     let output = checkout.cargo(Profile::Dist, &args).output().await;

@@ -20,13 +20,13 @@ pub struct ReleaseFile {
 /// The folder of a release. Files are replaced atomically.
 pub(super) struct ReleaseDir {
     folder: PathBuf,
-    written: BTreeMap<String, ReleaseFile>,
+    files: BTreeMap<String, ReleaseFile>,
 }
 
 impl ReleaseDir {
     pub fn in_folder(folder: PathBuf) -> Result<Self> {
         fs::create_dir_all(&folder).map_err(BundleError::io("write", &folder))?;
-        Ok(Self { folder, written: BTreeMap::new() })
+        Ok(Self { folder, files: BTreeMap::new() })
     }
 
     pub fn put(&mut self, name: &str, content: &[u8], mode: u32) -> Result<()> {
@@ -39,7 +39,7 @@ impl ReleaseDir {
         write().map_err(BundleError::io("write", &path))?;
         let sha256 = hex::encode(Sha256::digest(content));
         let file = ReleaseFile { name: name.to_owned(), path, bytes: content.len() as u64, sha256 };
-        self.written.insert(name.to_owned(), file);
+        self.files.insert(name.to_owned(), file);
         Ok(())
     }
 
@@ -52,10 +52,10 @@ impl ReleaseDir {
             .filter(|(_, name)| self.folder.join(name).is_file())
             .map(|(sum, name)| (name.to_owned(), sum.to_owned()))
             .collect();
-        sums.extend(self.written.values().map(|file| (file.name.clone(), file.sha256.clone())));
+        sums.extend(self.files.values().map(|file| (file.name.clone(), file.sha256.clone())));
         let text: String = sums.iter().map(|(name, sum)| format!("{sum}  {name}\n")).collect();
         self.put(CHECKSUMS, text.as_bytes(), 0o644)?;
-        Ok(self.written.into_values().collect())
+        Ok(self.files.into_values().collect())
     }
 }
 
@@ -67,19 +67,19 @@ mod tests {
     fn checksums_include_all_files() {
         let dir = tempfile::tempdir().unwrap();
         let sums = || fs::read_to_string(dir.path().join(CHECKSUMS)).unwrap();
-        let make = |name: &str, text: &str| {
+        let release_with = |name: &str, text: &str| {
             let mut release_dir = ReleaseDir::in_folder(dir.path().to_owned()).unwrap();
             release_dir.put(name, text.as_bytes(), 0o755).unwrap();
             release_dir.finish().unwrap()
         };
-        let written = make("a", "1");
-        assert_eq!((written.len(), written[1].name.as_str(), written[1].bytes), (2, "a", 1));
-        make("man/b", "2");
-        make("a", "3");
+        let files = release_with("a", "1");
+        assert_eq!((files.len(), files[1].name.as_str(), files[1].bytes), (2, "a", 1));
+        release_with("man/b", "2");
+        release_with("a", "3");
         let expected = format!("{}  a\n{}  man/b\n", sum("3"), sum("2"));
         assert_eq!(sums(), expected);
         fs::remove_file(dir.path().join("a")).unwrap();
-        make("man/b", "2");
+        release_with("man/b", "2");
         assert_eq!(sums(), format!("{}  man/b\n", sum("2")));
     }
 

@@ -64,12 +64,13 @@ mod tests {
         validate(&sbom);
         let has = |name: &str| sbom.contains(&format!("\"pkg:cargo/{name}@"));
         assert!(has("mesoform") && has("rustls") && has("openraft"), "{sbom}");
-        // Only used by tests, build scripts and macros.
+        // These crates are only used by tests, build scripts and macros.
         assert!(!has("proptest") && !has("tonic-build") && !has("serde_derive"));
         assert_eq!(sbom, create(&Project::of(&checkout, Target::STATIC[0]).unwrap()));
     }
 
-    /// Passes `sbom` to the validator of the CycloneDX project. The script installs it, and prints its path.
+    /// Passes `sbom` to the validator of the CycloneDX project. `cyclonedx.sh` installs the
+    /// validator, and prints its path.
     fn validate(sbom: &str) {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/oracles/cyclonedx.sh");
         let installation = Command::new(script).output().unwrap();
@@ -82,9 +83,9 @@ mod tests {
         let program = String::from_utf8(installation.stdout).unwrap();
         let mut command = Command::new(program.trim());
         command.stdin(Stdio::piped()).stderr(Stdio::piped());
-        let mut running = command.spawn().unwrap();
-        running.stdin.take().unwrap().write_all(sbom.as_bytes()).unwrap();
-        let result = running.wait_with_output().unwrap();
+        let mut validator = command.spawn().unwrap();
+        validator.stdin.take().unwrap().write_all(sbom.as_bytes()).unwrap();
+        let result = validator.wait_with_output().unwrap();
         assert!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
     }
 }

@@ -27,7 +27,8 @@ impl Profile {
 
 /// Separator in `CARGO_ENCODED_RUSTFLAGS`.
 const SEPARATOR: &str = "\u{1f}";
-/// A panic aborts the process, and a published binary has no symbols for backtraces. The tables would be 7 % of its size.
+/// Unwind tables would be 7 % of a published binary, which does not need them: a panic aborts the
+/// process, and the binary has no symbols for backtraces.
 const NO_UNWIND_TABLES: &str = "-Cforce-unwind-tables=no";
 
 impl Checkout {
@@ -44,11 +45,11 @@ impl Checkout {
         reason: &str,
         on_event: &(dyn Fn(BuildEvent) + Sync),
     ) -> Result<(), ArtifactError> {
-        let verb = if linker == Linker::Zig { "zigbuild" } else { "build" };
-        let is_current =
+        let subcommand = if linker == Linker::Zig { "zigbuild" } else { "build" };
+        let is_up_to_date =
             targets.iter().all(|target| self.up_to_date_binary(*target, profile).is_some());
         let targets: Vec<String> = targets.iter().map(Target::to_string).collect();
-        let mut args = vec![verb, "--locked", "--profile", profile.name(), "--package", "mesoform"];
+        let mut args = vec![subcommand, "--locked", "--profile", profile.name(), "--package", "mesoform"];
         args.extend(targets.iter().flat_map(|target| ["--target", target]));
         let command = format!("cargo {}", args.join(" "));
         let failed = |cause: String| {
@@ -70,7 +71,7 @@ impl Checkout {
             .map_err(|e| failed(e.to_string()))?;
         let target_names = targets.join(" and ");
         let mut build_reporter = BuildReporter::new(&target_names, &command, reason, on_event);
-        if !is_current {
+        if !is_up_to_date {
             build_reporter.announce();
         }
         let last_lines = match child.stderr.take() {
@@ -111,20 +112,21 @@ impl Checkout {
         command
     }
 
-    /// Flags that replace local paths in panic messages. Rust applies the last one whose path matches.
+    /// Flags that replace local paths in panic messages. rustc applies the last flag that matches a
+    /// path.
     fn remap_path_flags(&self) -> Vec<String> {
-        let mapped = |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
+        let remap_flag = |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
         let mut flags =
-            vec![mapped(&self.root, "/mesoform"), mapped(&self.target_dir, "/mesoform/target")];
+            vec![remap_flag(&self.root, "/mesoform"), remap_flag(&self.target_dir, "/mesoform/target")];
         let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
         let home = home.or_else(|| Some(std::env::home_dir()?.join(".cargo")));
-        flags.extend(home.map(|home| mapped(&home, "/cargo")));
-        flags.extend(self.library_sources().map(|(from, to)| mapped(&from, &to)));
+        flags.extend(home.map(|home| remap_flag(&home, "/cargo")));
+        flags.extend(self.library_sources().map(|(from, to)| remap_flag(&from, &to)));
         flags
     }
 
-    /// The folder where rustup installs the sources of Rust's standard library, and the path that rustc writes into
-    /// binaries if they are not installed.
+    /// The folder where rustup installs the sources of Rust's standard library, and the path that
+    /// rustc writes into binaries if these sources are not installed.
     fn library_sources(&self) -> Option<(PathBuf, String)> {
         let rustc = |args: &[&str]| {
             let mut command = std::process::Command::new("rustc");
@@ -164,7 +166,8 @@ mod tests {
     use std::fs;
     use std::sync::Mutex;
 
-    /// A checkout with a small program, and this machine's target for static binaries. `None` if it cannot be built.
+    /// A checkout with a small program, and this machine's target for static binaries. `None` if
+    /// the tools to build for this target are missing.
     fn checkout(folder: &Path, program: &str) -> Option<(Checkout, Target)> {
         let checkout = Checkout { root: folder.to_owned(), target_dir: folder.join("target") };
         let mut targets = Target::STATIC.into_iter();

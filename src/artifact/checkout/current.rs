@@ -11,12 +11,12 @@ impl Checkout {
     /// The binary for `target`, if it is newer than all its sources.
     pub(crate) fn up_to_date_binary(&self, target: Target, profile: Profile) -> Option<PathBuf> {
         let binary = self.binary_path(target, profile);
-        let built = modified(&binary)?;
+        let built_at = modified(&binary)?;
         // In this file, cargo lists all source files of the binary as a make rule.
         let rule = fs::read_to_string(binary.with_extension("d")).ok()?;
         let mut sources = sources(&rule)?;
         sources.extend(self.manifests());
-        let is_older = |source: &PathBuf| modified(source).is_some_and(|time| time <= built);
+        let is_older = |source: &PathBuf| modified(source).is_some_and(|time| time <= built_at);
         sources.iter().all(is_older).then_some(binary)
     }
 

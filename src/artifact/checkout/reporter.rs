@@ -22,7 +22,7 @@ pub(super) struct BuildReporter<'a> {
     command: &'a str,
     reason: &'a str,
     on_event: &'a (dyn Fn(BuildEvent) + Sync),
-    /// Locks of other cargo processes that were reported.
+    /// The resources for which a wait for another cargo process was already reported.
     reported_locks: BTreeSet<String>,
     /// When the build was announced.
     announced_at: Option<Instant>,

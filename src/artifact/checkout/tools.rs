@@ -18,9 +18,9 @@ pub enum Linker {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Tools {
     pub linker: Linker,
-    cargo: bool,
-    rustup: bool,
-    apt: bool,
+    has_cargo: bool,
+    has_rustup: bool,
+    has_apt: bool,
     is_root: bool,
     /// Targets with an installed standard library.
     libraries: BTreeSet<Target>,
@@ -50,9 +50,9 @@ impl Tools {
                 || succeeds(&["python3", "-m", "ziglang", "version"]));
         Self {
             linker: if zig { Linker::Zig } else { Linker::BuiltIn },
-            cargo: succeeds(&["cargo", "--version"]),
-            rustup: succeeds(&["rustup", "--version"]),
-            apt: succeeds(&["apt-get", "--version"]),
+            has_cargo: succeeds(&["cargo", "--version"]),
+            has_rustup: succeeds(&["rustup", "--version"]),
+            has_apt: succeeds(&["apt-get", "--version"]),
             is_root: nix::unistd::geteuid().is_root(),
             libraries: targets.iter().filter(has_library).copied().collect(),
             compilers: targets.iter().filter(|target| has_compiler(**target)).copied().collect(),
@@ -61,7 +61,7 @@ impl Tools {
 
     /// Returns the missing tools for `targets`. If cargo is missing, reports nothing else.
     pub fn missing(&self, targets: &[Target]) -> Option<MissingTools> {
-        if !self.cargo {
+        if !self.has_cargo {
             let remedy = "curl https://sh.rustup.rs | sh".to_owned();
             return Some(MissingTools { what: "cargo".to_owned(), remedy });
         }
@@ -74,7 +74,7 @@ impl Tools {
         if !libraries.is_empty() {
             what.push(format!("Rust's standard library for {}", libraries.join(" and ")));
             let names = libraries.join(" ");
-            remedies.push(match self.rustup {
+            remedies.push(match self.has_rustup {
                 true => format!("rustup target add {names}"),
                 // Rust packages of distributions support only some targets.
                 false => format!("curl https://sh.rustup.rs | sh -s -- --target {names}"),
@@ -90,14 +90,14 @@ impl Tools {
         if !compilers.is_empty() {
             let archs: Vec<&str> = compilers.iter().copied().collect();
             what.push(format!("a C compiler with headers for {}", archs.join(" and ")));
-            remedies.push(self.compiler_packages(&archs));
+            remedies.push(self.compiler_install_command(&archs));
         }
         (!what.is_empty())
             .then(|| MissingTools { what: what.join(", and "), remedy: remedies.join(" && ") })
     }
 
-    fn compiler_packages(&self, archs: &[&str]) -> String {
-        if !self.apt {
+    fn compiler_install_command(&self, archs: &[&str]) -> String {
+        if !self.has_apt {
             return "pip install cargo-zigbuild ziglang".to_owned();
         }
         let packages: Vec<&str> =
@@ -116,8 +116,8 @@ fn debian_packages(arch: &str) -> &'static [&'static str] {
     }
 }
 
-/// Environment variables that name the C compiler for build scripts, and the linker for cargo. Leaves out those that the
-/// user has set.
+/// Environment variables that name the C compiler for build scripts, and the linker for cargo.
+/// Omits variables that the user has set.
 pub(super) fn compiler_variables(target: &str) -> Vec<(String, String)> {
     let (arch, suffix) = (target.split('-').next().unwrap_or_default(), target.replace('-', "_"));
     let compiler = compiler(arch);
@@ -147,7 +147,7 @@ fn library_exists(checkout: &Checkout, target: Target) -> bool {
     })
 }
 
-/// A compiler without the headers of the C library is not sufficient.
+/// Whether both a C compiler and the headers of the C library are installed for `target`.
 fn has_compiler(target: Target) -> bool {
     let variable = format!("CC_{}", target.to_string().replace('-', "_"));
     let compiler = std::env::var(variable).unwrap_or_else(|_| compiler(target.arch));
@@ -169,9 +169,9 @@ mod tests {
     fn minimal() -> Tools {
         Tools {
             linker: Linker::BuiltIn,
-            cargo: true,
-            rustup: true,
-            apt: true,
+            has_cargo: true,
+            has_rustup: true,
+            has_apt: true,
             is_root: false,
             libraries: BTreeSet::new(),
             compilers: BTreeSet::new(),
@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn one_command_installs_all_missing_tools() {
-        let without_cargo = Tools { cargo: false, ..minimal() }.missing(&[other_arch()]).unwrap();
+        let without_cargo = Tools { has_cargo: false, ..minimal() }.missing(&[other_arch()]).unwrap();
         assert_eq!(without_cargo.remedy, "curl https://sh.rustup.rs | sh");
         let missing = minimal().missing(&[other_arch()]).unwrap();
         assert!(
@@ -205,7 +205,7 @@ mod tests {
         let zig = Tools { linker: Linker::Zig, libraries: libraries.clone(), ..minimal() };
         assert_eq!(zig.missing(&Target::STATIC), None);
         let missing =
-            Tools { apt: false, libraries, ..minimal() }.missing(&Target::STATIC).unwrap();
+            Tools { has_apt: false, libraries, ..minimal() }.missing(&Target::STATIC).unwrap();
         assert_eq!(missing.remedy, "pip install cargo-zigbuild ziglang");
     }
 }

@@ -1,4 +1,5 @@
-//! Control groups of a machine. Its systemd needs separate groups, and they identify the processes of the machine.
+//! Control groups of a machine. The machine's systemd needs groups of its own, and the groups
+//! identify the processes of the machine.
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -51,7 +52,8 @@ impl ControlGroups {
         self.signal(self.processes().into_iter().filter(is_nspawn), Signal::SIGTERM);
     }
 
-    /// Sends SIGKILL to all processes in the groups. Call it until none is left, since they may fork in the meantime.
+    /// Sends SIGKILL to all processes in the groups. Call this until no process is left, since
+    /// processes may fork in the meantime.
     pub fn kill(&self) {
         self.signal(self.processes().into_iter(), Signal::SIGKILL);
     }

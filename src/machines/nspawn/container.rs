@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 pub(super) struct Container {
     pub name: String,
     pub address: Ipv4Addr,
-    /// Its name for systemd-nspawn, control groups and interfaces.
+    /// The container's name for systemd-nspawn, which also names its control groups and interfaces.
     pub machine: String,
     dir: PathBuf,
     group: ControlGroups,
@@ -79,7 +79,7 @@ impl Container {
         let path = self.dir.join("console");
         let console = File::create(&path).map_err(MachineError::file(&path))?;
         let stderr = console.try_clone().map_err(MachineError::file(&path))?;
-        // A new session, so that it continues after the terminal is closed.
+        // Start a new session, so that the container keeps running after the terminal is closed.
         let mut command = Command::new(SETSID.find().unwrap_or_else(|| SETSID.name.into()));
         command.arg(NSENTER.find().unwrap_or_else(|| NSENTER.name.into()));
         command.arg(format!("--net={}", network.namespace().display()));
@@ -99,20 +99,21 @@ impl Container {
         // A killed systemd-nspawn would leave its lock files in /run. The lock of the machines' folder prevents a
         // second start.
         command.env("SYSTEMD_NSPAWN_LOCK", "0");
-        let failed = |error: std::io::Error| self.failed(error.to_string());
-        command.spawn().map(drop).map_err(failed)
+        let boot_error = |error: std::io::Error| self.boot_error(error.to_string());
+        command.spawn().map(drop).map_err(boot_error)
     }
 
     pub async fn wait_for_sshd(&self) -> Result<(), MachineError> {
         let started_at = Instant::now();
         while !self.sshd_answers().await {
-            // A new process needs a moment to join the control groups, and does not count as running before.
+            // A new process needs a moment to join the control groups. Until then, the container
+            // does not count as running.
             if started_at.elapsed() > Duration::from_secs(2) && !self.is_running() {
-                return Err(self.failed("it stopped during the boot".to_owned()));
+                return Err(self.boot_error("it stopped during the boot".to_owned()));
             }
             if started_at.elapsed() > BOOT_TIMEOUT {
                 let cause = format!("its sshd does not answer within {} s", BOOT_TIMEOUT.as_secs());
-                return Err(self.failed(cause));
+                return Err(self.boot_error(cause));
             }
             sleep(POLL_INTERVAL).await;
         }
@@ -167,7 +168,7 @@ impl Container {
         Ok(())
     }
 
-    fn failed(&self, cause: String) -> MachineError {
+    fn boot_error(&self, cause: String) -> MachineError {
         let console = std::fs::read(self.dir.join("console")).unwrap_or_default();
         let console = String::from_utf8_lossy(&console).into_owned();
         let lines: Vec<&str> = console.lines().collect();

@@ -61,7 +61,7 @@ fn escaped(path: &Path) -> String {
 /// Unmounts the overlay at `dir/root`.
 pub(super) fn unmount(dir: &Path) -> Result<(), Errno> {
     match umount2(&dir.join("root"), MntFlags::UMOUNT_NOFOLLOW) {
-        // It is not mounted, or does not exist.
+        // These errors mean that the folder is not mounted, or does not exist.
         Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
         Err(errno) => Err(errno),
     }
@@ -71,12 +71,12 @@ pub(super) fn unmount(dir: &Path) -> Result<(), Errno> {
 pub(super) async fn install_binary(root: &Path, binary: &Binary) -> Result<(), MachineError> {
     let path = root.join(binary.installed.strip_prefix("/").unwrap_or(&binary.installed));
     let (file, to) = (binary.file.clone(), path.clone());
-    let copying = tokio::task::spawn_blocking(move || {
+    let copy_task = tokio::task::spawn_blocking(move || {
         prepare_path(&to)?;
         fs::copy(&file, &to)?;
         fs::set_permissions(&to, fs::Permissions::from_mode(0o755))
     });
-    copying.await.unwrap_or_else(|error| Err(error.into())).map_err(MachineError::file(path))
+    copy_task.await.unwrap_or_else(|error| Err(error.into())).map_err(MachineError::file(path))
 }
 
 /// Writes the host name, the network settings and the operator's SSH key, and enables the network and sshd.
@@ -113,11 +113,11 @@ pub(super) fn write_settings(
 }
 
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), MachineError> {
-    let written = prepare_path(path).and_then(|()| {
+    let result = prepare_path(path).and_then(|()| {
         fs::write(path, text)?;
         fs::set_permissions(path, fs::Permissions::from_mode(mode))
     });
-    written.map_err(MachineError::file(path))
+    result.map_err(MachineError::file(path))
 }
 
 fn link(target: &Path, path: &Path) -> Result<(), MachineError> {

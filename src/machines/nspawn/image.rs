@@ -68,7 +68,7 @@ pub(super) fn check(image: &Path) -> Result<(), MachineError> {
     }
 }
 
-/// The path of a service within the image, if it exists.
+/// The path of a service's unit file within the image, if it exists.
 pub(super) fn unit(image: &Path, service: &str) -> Option<PathBuf> {
     let folders = ["/usr/lib/systemd/system", "/lib/systemd/system"];
     let mut units = folders.map(|folder| Path::new(folder).join(service)).into_iter();
@@ -141,7 +141,7 @@ fn debootstrap(to: &Path) -> Command {
     let mut command = DEBOOTSTRAP.command();
     command.args(["--variant=minbase", &format!("--include={PACKAGES}"), RELEASE]).arg(to);
     command.env("LC_ALL", "C").env("DEBIAN_FRONTEND", "noninteractive");
-    // debootstrap needs these folders, which are not in PATH after `su` without `-`.
+    // debootstrap needs /usr/sbin and /sbin, which are not in PATH after `su` without `-`.
     let path = std::env::var("PATH").unwrap_or_default();
     command.env("PATH", format!("{path}:/usr/sbin:/sbin"));
     command

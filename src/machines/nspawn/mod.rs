@@ -221,7 +221,7 @@ async fn boot(
     timed(&container.name, "boot", container.wait_for_sshd()).await
 }
 
-/// Logs how long a step takes. The name of the machine is empty for steps of all machines.
+/// Logs how long a step takes. `machine` is empty for steps that are common to all machines.
 async fn timed<T>(machine: &str, step: &str, work: impl Future<Output = T>) -> T {
     let begin = Instant::now();
     let result = work.await;
@@ -233,7 +233,7 @@ async fn timed<T>(machine: &str, step: &str, work: impl Future<Output = T>) -> T
 mod tests {
     use super::*;
 
-    /// Otherwise `destroy` would delete the files of a running machine, and leave it behind.
+    /// If such a machine were skipped, `destroy` would delete its files and leave it running.
     #[test]
     fn machines_beyond_the_count_are_removed() {
         let folder = tempfile::tempdir().unwrap();

@@ -51,8 +51,8 @@ impl Network {
         format!("m{number}-{}", self.id)
     }
 
-    /// Removes the interface of a killed machine. The kernel also does this, but only after a delay, and the restarted
-    /// machine needs the name.
+    /// Removes the interface of a killed machine. The kernel also does this, but only after a
+    /// delay, and the restarted machine needs an interface with the same name.
     pub async fn remove_interface(&self, machine: &str) {
         let _ = ip(&format!("-n {} link delete vb-{machine}", self.namespace_name())).await;
     }
@@ -72,18 +72,18 @@ impl Network {
         if !self.namespace().exists() {
             ip(&format!("netns add {namespace}")).await?;
         }
-        let inside = |arguments: &str| format!("-n {namespace} {arguments}");
-        if ip(&inside(&format!("link show {BRIDGE}"))).await.is_err() {
-            ip(&inside(&format!("link add {BRIDGE} type bridge forward_delay 0"))).await?;
+        let in_namespace = |arguments: &str| format!("-n {namespace} {arguments}");
+        if ip(&in_namespace(&format!("link show {BRIDGE}"))).await.is_err() {
+            ip(&in_namespace(&format!("link add {BRIDGE} type bridge forward_delay 0"))).await?;
         }
         if ip(&format!("link show {host_interface}")).await.is_err() {
             let peer = format!("peer name {UPLINK} netns {namespace}");
             ip(&format!("link add {host_interface} type veth {peer}")).await?;
         }
         for arguments in [
-            inside("link set lo up"),
-            inside(&format!("link set {BRIDGE} up")),
-            inside(&format!("link set {UPLINK} master {BRIDGE} up")),
+            in_namespace("link set lo up"),
+            in_namespace(&format!("link set {BRIDGE} up")),
+            in_namespace(&format!("link set {UPLINK} master {BRIDGE} up")),
             format!("address replace {}/24 dev {host_interface}", self.address(0)),
             format!("link set {host_interface} up"),
         ] {
@@ -97,7 +97,7 @@ impl Network {
         Ok(())
     }
 
-    /// The kernel removes the interfaces together with the namespace.
+    /// Deletes the namespace. The kernel removes the interfaces together with it.
     pub async fn disconnect(&self) -> Result<(), MachineError> {
         if self.namespace().exists() {
             ip(&format!("netns delete {}", self.namespace_name())).await?;

@@ -1,5 +1,5 @@
-//! The Vagrantfile: Vagrant itself validates it for the providers that can be installed here. A snapshot has the settings
-//! for the other providers, and for other processors.
+//! Tests of the Vagrantfile. Vagrant itself validates it for the providers that can be installed on
+//! the test machine. A snapshot has the settings for the other providers, and for other processors.
 
 #![allow(clippy::unwrap_used, clippy::print_stderr, reason = "tests print, and fail by panicking")]
 
@@ -33,7 +33,7 @@ fn folder(options: &str) -> tempfile::TempDir {
     folder
 }
 
-fn printed(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     let texts = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
     texts.concat()
 }
@@ -45,7 +45,8 @@ fn vagrant_accepts_the_vagrantfile() {
     }
     let validate = |provider: &str, cpu: &str| {
         let folder = folder(&format!(r#"{{"provider": "{provider}", "emulate": true}}"#));
-        // `documents` contains a boot document, but not the binary, as after the binary was deleted.
+        // `documents` contains a boot document (user data), but not the binary. This is the state
+        // after the binary was deleted.
         std::fs::create_dir(folder.path().join("documents")).unwrap();
         std::fs::write(folder.path().join("documents/node1.yaml"), "#cloud-config\n").unwrap();
         // Vagrant runs `VBoxManage` to get its version before it validates the file.
@@ -61,7 +62,7 @@ fn vagrant_accepts_the_vagrantfile() {
         vagrant.env("RUBYOPT", format!("-r{}", host.display()));
         vagrant.env("VAGRANT_HOME", folder.path()).env("VAGRANT_CHECKPOINT_DISABLE", "1");
         let output = vagrant.output().unwrap();
-        assert!(output.status.success(), "{provider} on {cpu}: {}", printed(&output));
+        assert!(output.status.success(), "{provider} on {cpu}: {}", output_text(&output));
     };
     std::thread::scope(|scope| {
         for (provider, cpu) in
@@ -94,8 +95,8 @@ fn settings_match_the_snapshot() {
         let mut ruby = Command::new("ruby");
         ruby.arg(repository("src/machines/tests/record.rb")).arg(folder.path().join("Vagrantfile"));
         let output = ruby.args([provider, cpu, os]).output().unwrap();
-        assert!(output.status.success(), "{}", printed(&output));
-        all += &format!("# {provider} on {os} ({cpu}) with {options}\n{}\n", printed(&output));
+        assert!(output.status.success(), "{}", output_text(&output));
+        all += &format!("# {provider} on {os} ({cpu}) with {options}\n{}\n", output_text(&output));
     }
     insta::assert_snapshot!(all);
 }

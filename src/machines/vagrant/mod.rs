@@ -53,7 +53,7 @@ impl Vagrant {
         command.args(arguments).arg("--machine-readable").current_dir(&self.folder);
         let file = self.folder.join(".addresses.json");
         command.env("VAGRANT_CHECKPOINT_DISABLE", "1").env("MESOFORM_ADDRESSES", &file);
-        // The user may have set these for another project.
+        // The user may have set these variables for another project.
         command.env_remove("VAGRANT_CWD").env_remove("VAGRANT_VAGRANTFILE");
         let mut lines = Vec::new();
         let result = run_with_progress(&mut command, SILENCE_LIMIT, |text| {
@@ -120,8 +120,8 @@ impl Vagrant {
     }
 
     async fn read_ssh_config(&self) -> Result<String, MachineError> {
-        let printed = self.call(&["ssh-config"], &|_| {}).await?;
-        let blocks = printed.lines.iter().filter(|line| line.kind == "ssh-config");
+        let output = self.call(&["ssh-config"], &|_| {}).await?;
+        let blocks = output.lines.iter().filter(|line| line.kind == "ssh-config");
         Ok(blocks
             .flat_map(|line| line.data.first())
             .map(|text| format!("{}\n\n", text.trim()))
@@ -138,7 +138,7 @@ impl Backend for Vagrant {
         Box::pin(self.read_machines())
     }
 
-    /// The Vagrantfile copies the binary, together with the boot documents.
+    /// Ignores the binary: the Vagrantfile copies it, together with the boot documents (user data).
     fn start<'a>(
         &'a self,
         machines: &'a [Machine],
@@ -200,7 +200,8 @@ pub(crate) fn provider(folder: &Path) -> Option<String> {
     created_machines(folder).pop().map(|machine| machine.provider)
 }
 
-/// Converts the state that Vagrant prints. Only these two names are the same for all providers.
+/// Converts the state that Vagrant prints. Only `not_created` and `running` have the same name for
+/// all providers.
 fn state(name: &str) -> State {
     match name {
         "not_created" => State::Missing,

@@ -25,9 +25,9 @@ pub struct BundleArgs {
 impl BundleArgs {
     /// The targets without duplicates.
     pub fn targets(&self) -> Vec<Target> {
-        let mut unique = BTreeSet::new();
-        let named = if self.targets.is_empty() { &Target::STATIC[..] } else { &self.targets };
-        named.iter().filter(|target| unique.insert(**target)).copied().collect()
+        let mut seen = BTreeSet::new();
+        let requested = if self.targets.is_empty() { &Target::STATIC[..] } else { &self.targets };
+        requested.iter().filter(|target| seen.insert(**target)).copied().collect()
     }
 
     pub fn package_formats(&self) -> BTreeSet<PackageFormat> {

@@ -92,8 +92,8 @@ pub enum Target {
     Digitalocean,
 }
 
-/// One minute to one week. The limit exists because all processes on a host can read the token in
-/// its user data.
+/// Parses the lifetime of a token: one minute to one week. The upper limit exists because all
+/// processes on a host can read the token in the user data.
 fn lifetime(text: &str) -> Result<SignedDuration, String> {
     let expected = || "a time from 1m to 168h".to_owned();
     let time: SignedDuration = text.parse().map_err(|_| expected())?;
@@ -115,7 +115,7 @@ impl RenderArgs {
         Ok(all)
     }
 
-    /// Maximum size of a document in bytes.
+    /// Maximum size of a boot document (user data) in bytes.
     pub fn limit(&self) -> usize {
         match (self.limit_bytes, self.target) {
             (Some(bytes), _) => usize::try_from(bytes).unwrap_or(usize::MAX),

@@ -41,7 +41,7 @@ fn common_errors_have_a_tip() {
     }
     let similar = parse_args(&["mesoform", "up", "--become"]).unwrap_err().to_string();
     assert!(!similar.contains("--ask-become-pass"), "{similar}");
-    // `down` would remove the whole cluster.
+    // `down` must not be suggested, since it would remove the whole cluster.
     let action = parse_args(&["mesoform", "hosts", "remove", "m1"]).unwrap_err().to_string();
     assert!(!action.contains("'down'"), "{action}");
     let hidden = parse_args(&["mesoform", "maste"]).unwrap_err().to_string();
@@ -65,7 +65,7 @@ fn output_option_is_found_in_invalid_command_lines() {
     }
 }
 
-/// All calls of `mesoform` in a document, after a prompt or in backticks.
+/// All calls of `mesoform` in a Markdown text, after a prompt or in backticks.
 fn calls(document: &str) -> Vec<String> {
     let (code, prose): (Vec<_>, Vec<_>) =
         document.split("```").enumerate().partition(|(n, _)| n % 2 == 1);
@@ -85,7 +85,7 @@ fn call(text: &str) -> Option<String> {
     Some(format!("mesoform {}", args.replace('\'', "")))
 }
 
-/// These commands are in string literals of `cluster::health`.
+/// The suggested commands are extracted from the string literals of `cluster::health`.
 #[test]
 fn commands_that_status_suggests_are_valid() {
     let cluster = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster");

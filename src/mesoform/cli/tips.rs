@@ -5,7 +5,7 @@ use clap::CommandFactory as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 /// Names of commands in other tools, and the command of mesoform that does the same.
-const COMMANDS: [(&[&str], &str); 4] = [
+const COMMAND_SYNONYMS: [(&[&str], &str); 4] = [
     (&["start", "install", "deploy", "create", "init", "upgrade"], "up"),
     (&["stop", "destroy", "delete", "remove", "uninstall", "reset"], "down"),
     (&["ps", "list", "show", "health", "info"], "status"),
@@ -13,7 +13,7 @@ const COMMANDS: [(&[&str], &str); 4] = [
 ];
 
 /// Options of Ansible that mesoform does not need, and the reasons.
-const OPTIONS: [(&[&str], &str); 2] = [
+const UNNEEDED_OPTIONS: [(&[&str], &str); 2] = [
     (&["-b", "--become"], "mesoform becomes root automatically if the login user is not root"),
     (&["-v", "--verbose"], "--output json prints each step"),
 ];
@@ -21,14 +21,16 @@ const OPTIONS: [(&[&str], &str); 2] = [
 /// Adds a hint to `error`. `command` is the first argument.
 pub fn add(mut error: clap::Error, command: Option<&str>) -> clap::Error {
     match error.kind() {
-        // After a command such as `hosts`, the word is meant as its subcommand, for which clap's suggestion is fine.
+        // After a command such as `hosts`, the unknown word is meant as a subcommand of that
+        // command, and clap's own suggestion is correct.
         ErrorKind::InvalidSubcommand if !command.is_some_and(is_command) => {
             suggest_command(&mut error);
         }
         ErrorKind::UnknownArgument => {
             let word = text(&error, ContextKind::InvalidArg).unwrap_or_default();
             if let Some(tip) = tip(&word, command.unwrap_or_default()) {
-                // clap suggests an option with a similar name, also in the usage line.
+                // Remove clap's suggestion of a similar option, which also appears in the usage
+                // line.
                 if error.remove(ContextKind::SuggestedArg).is_some() {
                     error.remove(ContextKind::Usage);
                 }
@@ -47,7 +49,7 @@ fn is_command(word: &str) -> bool {
 
 fn suggest_command(error: &mut clap::Error) {
     let word = text(error, ContextKind::InvalidSubcommand).unwrap_or_default();
-    let entry = COMMANDS.iter().find(|(words, _)| words.contains(&word.as_str()));
+    let entry = COMMAND_SYNONYMS.iter().find(|(words, _)| words.contains(&word.as_str()));
     let names = match (entry, error.get(ContextKind::SuggestedSubcommand)) {
         (Some((_, name)), _) => vec![(*name).to_owned()],
         (None, Some(ContextValue::Strings(names))) => {
@@ -69,7 +71,7 @@ fn suggest_command(error: &mut clap::Error) {
 
 fn tip(word: &str, command: &str) -> Option<String> {
     if word.starts_with('-') {
-        let entry = OPTIONS.iter().find(|(names, _)| names.contains(&word));
+        let entry = UNNEEDED_OPTIONS.iter().find(|(names, _)| names.contains(&word));
         return entry.map(|(_, tip)| (*tip).to_owned());
     }
     match command {

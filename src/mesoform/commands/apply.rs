@@ -18,20 +18,20 @@ use std::sync::Arc;
 pub fn run(args: ApplyArgs) -> anyhow::Result<Exit> {
     match (args.job, args.cloud_config) {
         // The job writes its outcome to the folder, where sessions read it.
-        (Some(dir), _) => drop(mesoform_apply::job(&dir, &AnyDocument)?),
+        (Some(dir), _) => drop(mesoform_apply::job(&dir, &AnyDocumentExecutor)?),
         (None, Some(file)) => return apply_document(&file, args.options),
-        // `--session`, since one of the three options is required.
+        // The option is `--session`, since clap requires one of the three options.
         (None, None) => {
-            mesoform_apply::session(std::io::stdin(), std::io::stdout(), Arc::new(AnyDocument))?;
+            mesoform_apply::session(std::io::stdin(), std::io::stdout(), Arc::new(AnyDocumentExecutor))?;
         }
     }
     Ok(Exit::Success)
 }
 
 /// Executes both kinds of documents: a `#cloud-config`, or a part of a play.
-struct AnyDocument;
+struct AnyDocumentExecutor;
 
-impl DocumentExecutor for AnyDocument {
+impl DocumentExecutor for AnyDocumentExecutor {
     fn execute(&self, request: &DocumentRequest, on_event: &mut dyn FnMut(Event)) -> Outcome {
         match request.language {
             Language::CloudConfig => CloudConfigExecutor.execute(request, on_event),
@@ -40,7 +40,7 @@ impl DocumentExecutor for AnyDocument {
     }
 }
 
-/// Reads and checks a document before anything is changed.
+/// Reads and checks a `#cloud-config` document before anything is changed.
 ///
 /// # Errors
 /// The file cannot be read, or the document has errors.
@@ -67,8 +67,8 @@ pub fn read_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Do
     Ok(DocumentRequest { language, name, text, check: options.check, diff: options.diff })
 }
 
-/// Converts UTF-16, and lines that all end with CR. Other documents stay unchanged, since hosts identify them by their
-/// hash.
+/// Decodes a document. Converts UTF-16 to UTF-8, and CR line endings to LF if the text has no LF.
+/// Other documents stay unchanged, since hosts identify them by their hash.
 fn decode(bytes: Vec<u8>) -> Option<String> {
     match String::from_utf8(bytes) {
         Ok(text) if text.contains('\n') => Some(text),

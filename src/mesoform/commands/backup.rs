@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
-/// `mesoform backup`: saves the data of the quorum to a file on this machine.
+/// `mesoform backup`: saves the data of the quorum (the key-value store) to a file on this machine.
 pub async fn run(args: BackupArgs) -> anyhow::Result<Exit> {
     let output = args.output();
     let observer = render::observer(output);
@@ -45,13 +45,13 @@ pub async fn run(args: BackupArgs) -> anyhow::Result<Exit> {
 /// Returns the file to replace. A symlink is followed instead of replaced, since it may point to another disk.
 fn follow_symlink(file: &Path) -> anyhow::Result<PathBuf> {
     // Checked before the symlink is resolved: /dev/stdout can point to a pipe, which has no path.
-    if let Ok(found) = std::fs::metadata(file) {
+    if let Ok(metadata) = std::fs::metadata(file) {
         let name = file.display();
-        if !found.is_file() && !found.is_dir() {
+        if !metadata.is_file() && !metadata.is_dir() {
             bail!("{name} is not a regular file; name the file for the backup");
         }
         let id = |file: &Metadata| (file.dev(), file.ino());
-        if std::fs::metadata("/dev/stdout").is_ok_and(|stdout| id(&stdout) == id(&found)) {
+        if std::fs::metadata("/dev/stdout").is_ok_and(|stdout| id(&stdout) == id(&metadata)) {
             bail!("{name} is the output of this command; name another file for the backup");
         }
     }

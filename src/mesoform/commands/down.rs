@@ -51,7 +51,8 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     // If hosts remain, instances move to them first, and the services are removed from non-cloud hosts.
     let removes_services = selected.is_some() || !non_cloud_hosts.is_empty();
     if removes_services {
-        // The question about the machines also names the other hosts.
+        // If there are machines to delete, the confirmation above has already covered the non-cloud
+        // hosts.
         let yes = args.yes || !devices.is_empty();
         remove(DownArgs { destroy: false, yes, ..args }).await.map_err(add_unreachable_hint)?;
     }
@@ -99,8 +100,8 @@ async fn remove(args: DownArgs) -> anyhow::Result<Exit> {
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
     let etcd_data = scope.spec.etcd.as_ref().map(EtcdLeftover::of);
-    // With `--limit`, other agents may remain: move the instances there first. This needs a run without the limit.
-    // Without `--limit`, `agents` is empty.
+    // With `--limit`, other agents may remain, and instances are moved to them first. Draining
+    // needs a run without the limit. Without `--limit`, `agents` is empty.
     let (agents, cluster_scope) = (scope.selected_agents(), scope.without_limit());
     let selected = scope.selected_hosts();
     let mut drain_run = None;
@@ -214,14 +215,14 @@ fn removal_message(cluster: &str, selected: Option<&[String]>) -> String {
     }
 }
 
-/// The question before services and their data are removed. `selected` as in [`removal_message`].
+/// The question before services and their data are removed. See [`removal_message`] for `selected`.
 fn removal_confirmation(
     cluster: &str,
     selected: Option<&[String]>,
     removals: &Removals,
 ) -> Confirmation {
     let changes =
-        removals.iter().flat_map(|(host, all)| all.iter().map(move |change| (host, change)));
+        removals.iter().flat_map(|(host, changes)| changes.iter().map(move |change| (host, change)));
     Confirmation {
         lines: changes.map(|(host, change)| format!("{host}: {change}")).collect(),
         question: match selected {
@@ -244,7 +245,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_selected_hosts_are_said_to_be_removed() {
+    fn removal_messages_name_only_the_selected_hosts() {
         let hosts = ["m1", "a1"].map(str::to_owned);
         for (selected, message, question) in [
             (None, "the cluster \"c\" was removed", "This removes the cluster \"c\" and all"),
@@ -252,8 +253,8 @@ mod tests {
             (Some(&hosts[..]), "m1, a1 were removed from", "This removes m1, a1 from the cluster"),
         ] {
             assert!(removal_message("c", selected).starts_with(message), "{message}");
-            let asked = removal_confirmation("c", selected, &Removals::new()).question;
-            assert!(asked.starts_with(question), "{asked}");
+            let prompt = removal_confirmation("c", selected, &Removals::new()).question;
+            assert!(prompt.starts_with(question), "{prompt}");
         }
     }
 

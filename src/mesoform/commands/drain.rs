@@ -12,8 +12,8 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Timeout for the request to the local scheduler, which waits up to 45 s for the leader. The operator's command times
-/// out after a minute.
+/// Timeout for the request to the local scheduler. It is longer than the 45 s that the scheduler
+/// waits for a leader, and shorter than the minute after which the operator's command times out.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(50);
 
 /// `mesoform drain HOST -i INV`.
@@ -27,9 +27,9 @@ pub async fn run(args: DrainArgs) -> anyhow::Result<Exit> {
     drop(run);
     drop(observer);
     let (summary, remaining) = drained;
-    let (names, took) = (args.names.join(", "), seconds(summary.millis()));
+    let (names, duration) = (args.names.join(", "), seconds(summary.millis()));
     let mut text = format!(
-        "no instances run on {names} now ({took}); `mesoform undrain {}` allows them again\n",
+        "no instances run on {names} now ({duration}); `mesoform undrain {}` allows them again\n",
         args.names.join(" ")
     );
     for (host, tasks) in &remaining {
@@ -65,7 +65,7 @@ pub async fn run_undrain(args: UndrainArgs) -> anyhow::Result<Exit> {
     finish(args.output, &summary, &summary_event("undrained", &args.names, &summary), &text)
 }
 
-/// `key` is the field with the names of the hosts.
+/// The JSON summary of a run. `key` is the name of the field that lists the hosts.
 fn summary_event(key: &str, names: &[String], summary: &RunSummary) -> Value {
     json!({ "event": "summary", key: names, "millis": summary.millis() })
 }

@@ -20,21 +20,21 @@ pub async fn run(args: HostsArgs) -> anyhow::Result<Exit> {
         HostsAction::List { options } => list(&machines, options)?,
         HostsAction::Events { host, options } => events(&machines, host, options).await?,
         HostsAction::Power { state, hosts, options } => {
-            let (action, done) = match state {
+            let (action, success_text) = match state {
                 Power::On => (Action::PowerOn, "is being switched on"),
                 Power::Off => (Action::PowerOff, "is being switched off"),
                 Power::Reboot => (Action::Reboot, "is being restarted"),
             };
-            change_machines(&machines, hosts, Some(action), done, options).await?;
+            change_machines(&machines, hosts, Some(action), success_text, options).await?;
         }
         HostsAction::Rescue { hosts, options } => {
-            let done = "boots a rescue system";
-            change_machines(&machines, hosts, Some(Action::Rescue), done, options).await?;
+            let success_text = "boots a rescue system";
+            change_machines(&machines, hosts, Some(Action::Rescue), success_text, options).await?;
         }
         HostsAction::Reinstall { hosts, yes, options } => {
             confirm_data_loss(&machines, hosts, *yes, "lose all data on its disks").await?;
-            let done = "is being installed";
-            change_machines(&machines, hosts, Some(Action::Reinstall), done, options).await?;
+            let success_text = "is being installed";
+            change_machines(&machines, hosts, Some(Action::Reinstall), success_text, options).await?;
         }
         HostsAction::Delete { hosts, yes, options } => {
             confirm_data_loss(&machines, hosts, *yes, "delete").await?;
@@ -58,7 +58,7 @@ fn list(machines: &Machines, options: &MachineOptions) -> anyhow::Result<()> {
         return Ok(());
     }
     let mut table = Table::new(&["HOST", "STATE", "ADDRESS", "PLAN", "PLACE", "ENDS", "ID"]);
-    // Some providers leave out the plan and the place.
+    // Some providers do not report the plan (machine type) and the location.
     let text = |value: Option<String>| {
         value.filter(|text| !text.is_empty()).unwrap_or_else(|| "-".to_owned())
     };
@@ -74,9 +74,9 @@ fn list(machines: &Machines, options: &MachineOptions) -> anyhow::Result<()> {
         ]);
     });
     for host in machines.found.missing() {
-        let missing = "-".to_owned();
+        let empty_cell = "-".to_owned();
         let mut row = vec![host.clone(), "missing".to_owned()];
-        row.resize(7, missing);
+        row.resize(7, empty_cell);
         table.row(row);
     }
     Ok(render::print_result(&table.text(render::width()))?)
@@ -107,12 +107,13 @@ fn find_all<'m>(machines: &'m Machines, hosts: &[String]) -> anyhow::Result<Vec<
     Ok(hosts.iter().map(find).collect::<Result<_, _>>()?)
 }
 
-/// Changes machines at the same time, or deletes them if there is no action. A machine that fails does not stop the others.
+/// Applies `action` to the machines concurrently, or deletes them if `action` is `None`. An error
+/// for one machine does not stop the others.
 async fn change_machines(
     machines: &Machines,
     hosts: &[String],
     action: Option<Action>,
-    done: &str,
+    success_text: &str,
     options: &MachineOptions,
 ) -> anyhow::Result<()> {
     find_all(machines, hosts)?;
@@ -126,18 +127,18 @@ async fn change_machines(
     });
     let results = join_all(changes).await;
     for (host, _) in hosts.iter().zip(&results).filter(|(_, result)| result.is_ok()) {
-        print_change(host, done, options)?;
+        print_change(host, success_text, options)?;
     }
     FleetError::combine(results).map_err(|error| machines.to_run_error(error).into())
 }
 
-fn print_change(host: &str, done: &str, options: &MachineOptions) -> std::io::Result<()> {
+fn print_change(host: &str, success_text: &str, options: &MachineOptions) -> std::io::Result<()> {
     match options.output.output {
         OutputFormat::Json => {
-            render::json_line(&json!({ "event": "machine-changed", "host": host, "text": done }));
+            render::json_line(&json!({ "event": "machine-changed", "host": host, "text": success_text }));
             Ok(())
         }
-        OutputFormat::Text => render::print_result(&format!("{host} {done}\n")),
+        OutputFormat::Text => render::print_result(&format!("{host} {success_text}\n")),
     }
 }
 
@@ -165,7 +166,7 @@ async fn confirm_data_loss(
     Ok(())
 }
 
-/// Describes a machine in a question.
+/// Describes a machine in a confirmation prompt.
 pub fn describe(device: &Device) -> String {
     let address = device.address().map(|address| address.to_string()).unwrap_or_default();
     let details = [device.plan.as_str(), device.location.as_str(), address.as_str()];

@@ -17,7 +17,7 @@ pub fn run(args: &InventoryArgs) -> anyhow::Result<Exit> {
         None if args.graph => inventory.graph(),
         None => inventory.list_json(),
     };
-    // Notices go to standard error, since other programs read the inventory.
+    // Notices go to standard error, since other programs parse standard output.
     let observer = render::observer(OutputOptions::DEFAULT);
     for notice in inventory.notices() {
         observer.on_event(RunEvent::Notice { message: notice.to_string() });
@@ -26,8 +26,8 @@ pub fn run(args: &InventoryArgs) -> anyhow::Result<Exit> {
     drop(observer);
     text.push('\n');
     render::print_result(&text)?;
-    // Not freed, since the process ends anyway, and freeing the variables of thousands of hosts takes as long as
-    // printing them.
+    // The inventory is not freed, since the process ends anyway, and freeing the variables of
+    // thousands of hosts takes as long as printing them.
     std::mem::forget(inventory);
     Ok(Exit::Success)
 }

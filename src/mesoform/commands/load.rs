@@ -18,7 +18,7 @@ static VAULT: OnceLock<VaultPasswords> = OnceLock::new();
 /// The options of the command line, with Ansible's configuration.
 ///
 /// # Errors
-/// All extra variables that cannot be parsed.
+/// Extra variables cannot be parsed. The error lists all of them.
 pub fn load_options(sources: &[String], extra_vars: &[String]) -> anyhow::Result<LoadOptions> {
     let settings = AnsibleSettings::from_environment();
     let passwords = || vault_passwords(settings.vault_ids.clone(), Vec::new());
@@ -36,9 +36,9 @@ pub fn load_options(sources: &[String], extra_vars: &[String]) -> anyhow::Result
 }
 
 /// Creates vault passwords that prompt on the terminal for identities such as `dev@prompt`.
-pub fn vault_passwords(ids: Vec<PathBuf>, typed: Vec<String>) -> VaultPasswords {
+pub fn vault_passwords(ids: Vec<PathBuf>, typed_passwords: Vec<String>) -> VaultPasswords {
     let ask = |question: &str| render::without_progress(|| prompt::secret(question));
-    VaultPasswords::new(ids, typed).with_prompt(ask)
+    VaultPasswords::new(ids, typed_passwords).with_prompt(ask)
 }
 
 /// Loads an inventory, adds the INI lines `additional_lines` at its end, and renders its templates.
@@ -89,7 +89,7 @@ pub fn load(sources: &[String], extra_vars: &[String]) -> anyhow::Result<LoadRes
 /// Loads `inventory` again, with the hosts of `mesoform_count` and the lines `additional_lines` at its end.
 ///
 /// # Errors
-/// All errors in the inventory.
+/// The inventory is invalid. The error lists all mistakes.
 pub fn load_with(
     inventory: &Inventory,
     sources: &[String],

@@ -18,7 +18,8 @@ pub fn install_prompt() {
     Prompt::install(Prompt::new(ask));
 }
 
-/// Asks on the terminal, or with the program in `SSH_ASKPASS` where `ssh` would use it.
+/// Asks on the terminal, or with the program in `SSH_ASKPASS` in the cases in which `ssh` would use
+/// that program.
 fn ask(question: &str) -> Option<Secret> {
     let is_set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     let has_display = is_set("DISPLAY") || is_set("WAYLAND_DISPLAY");
@@ -43,8 +44,8 @@ fn run_askpass(question: &str) -> Option<String> {
     Some(answer.lines().next().unwrap_or_default().to_owned())
 }
 
-/// Passwords for hosts whose variables set none: what the operator typed for `-k` and `-K`, or those that Ansible's
-/// configuration names.
+/// Default passwords for hosts whose variables set none. The operator has typed them for `-k` and
+/// `-K`, or they come from a password file.
 pub struct Passwords {
     pub login: Option<Secret>,
     pub root: Option<Secret>,
@@ -148,14 +149,15 @@ impl<'a> ChosenSource<'a> {
         if !self.source.asks {
             let Some(file) = &self.source.file else { return Ok(None) };
             if answer.get().is_none() {
-                // Another thread may have read it, too.
+                // This fails if another thread has already read the file.
                 let _ = answer.set(Some(self.password_in(file)?));
             }
             return Ok(answer.get().cloned().flatten());
         }
         match answer.get_or_init(|| ask(question)) {
             Some(password) => Ok(Some(password.clone())),
-            // The configuration also applies to commands and hosts that need no password.
+            // A prompt that only Ansible's configuration requests may fail, since the configuration
+            // also applies to commands and hosts that need no password.
             None if !self.is_from_command_line => Ok(None),
             None => bail!(
                 "{asking_option} needs a password from the terminal; without a terminal, set it in the \

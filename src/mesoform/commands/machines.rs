@@ -1,4 +1,5 @@
-//! Hosts that are machines of a cloud provider: their addresses and host keys, and the missing ones.
+//! Hosts that are machines of a cloud provider: finds their addresses and host keys, and creates
+//! missing machines.
 
 use crate::exit::CommandError;
 use anyhow::{Context as _, bail};
@@ -10,8 +11,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Time limit for the list of machines after an error, which may be that the provider does not answer.
-const LIST_LIMIT: Duration = Duration::from_secs(10);
+/// Timeout for listing the machines after an error. The error may have been that the provider does
+/// not answer.
+const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The machines of a cluster.
 pub struct Machines {
@@ -21,14 +23,14 @@ pub struct Machines {
 
 /// How `up` treats machines that are missing or failed.
 #[derive(Debug, Clone, Copy)]
-pub struct Creation {
+pub struct CreationOptions {
     /// Only report what would be created.
     pub check: bool,
     pub replace_failed: bool,
 }
 
 /// The result of [`Machines::create_missing`].
-pub struct Completed {
+pub struct CreationResult {
     pub machines: Machines,
     /// With `--check`: the number of machines that `up` would create.
     pub to_create: usize,
@@ -55,7 +57,8 @@ impl Machines {
         inventory.hosts().any(|host| host.var("mesoform_provider").is_some())
     }
 
-    /// Converts the error of a command that changes several machines. It may have changed the others.
+    /// Converts the error of a command that changes several machines. The command may have failed
+    /// for one machine after changing others.
     pub fn to_run_error(&self, error: FleetError) -> RunError {
         match self.fleet.has_changed_machines() {
             true => RunError::Failed(error.to_string()),
@@ -73,17 +76,18 @@ impl Machines {
         }
     }
 
-    /// Creates the missing machines, and waits until all are running. `binaries` are those that the operator named.
+    /// Creates the missing machines, and waits until all are running. `binaries` are the binaries
+    /// from `--binary`.
     ///
     /// # Errors
     /// The provider refuses, a machine failed, or Ctrl-C.
     pub async fn create_missing(
         self,
-        creation: Creation,
+        creation: CreationOptions,
         has_limit: bool,
         binaries: &NamedBinaries,
         observer: &dyn RunObserver,
-    ) -> anyhow::Result<Completed> {
+    ) -> anyhow::Result<CreationResult> {
         self.report_surplus(observer);
         let missing = self.found.missing();
         if has_limit && !missing.is_empty() {
@@ -115,15 +119,15 @@ impl Machines {
             fleet.create(&found, binaries, observer).await
         };
         let found = run_phase("create", "Create missing machines", observer, work).await?;
-        Ok(Completed { machines: Self { fleet, found }, to_create: 0 })
+        Ok(CreationResult { machines: Self { fleet, found }, to_create: 0 })
     }
 
     /// Reports which machines would be created.
     async fn preview(
         self,
-        creation: Creation,
+        creation: CreationOptions,
         observer: &dyn RunObserver,
-    ) -> anyhow::Result<Completed> {
+    ) -> anyhow::Result<CreationResult> {
         let failed = self.fleet.failed(&self.found).await;
         let replaced = if creation.replace_failed { &failed[..] } else { &[] };
         let hosts: Vec<&str> =
@@ -153,7 +157,7 @@ impl Machines {
             );
             observer.on_event(RunEvent::Notice { message });
         }
-        Ok(Completed { machines: self, to_create })
+        Ok(CreationResult { machines: self, to_create })
     }
 
     /// Hosts whose machine does not run, or was never logged in to.
@@ -212,7 +216,8 @@ impl Machines {
         }
     }
 
-    /// Refuses hosts that are to use private addresses and have none. They would use their public ones.
+    /// Refuses hosts that should use a private address but have none. Without this check, they
+    /// would use their public addresses.
     ///
     /// # Errors
     /// There is such a host. The error names all of them.
@@ -231,10 +236,11 @@ impl Machines {
         )
     }
 
-    /// Sets addresses for benchmarks (RFC 2544) in place of those that are not known yet. The existing hosts can then be
-    /// compared with their plans, which contain the addresses of the others.
+    /// Replaces addresses that are not known yet with placeholders from the range reserved for
+    /// benchmarks (RFC 2544). The existing hosts can then be compared with their plans, which
+    /// contain the addresses of the other hosts.
     pub fn put_placeholders(spec: &mut ClusterSpec) {
-        // Set by `Found::placeholder_lines`.
+        // `Found::placeholder_lines` gives this address to hosts whose address is unknown.
         let is_unknown = |host: &&mut HostSpec| host.address == format!("{}.invalid", host.name);
         for (number, host) in (1_u16..).zip(spec.hosts.iter_mut().filter(is_unknown)) {
             let [high, low] = number.to_be_bytes();
@@ -258,7 +264,8 @@ impl Machines {
     }
 }
 
-/// Variables for the host's line in the inventory, from its machine, as far as the inventory does not set them.
+/// Variables for the host's line in an INI inventory, derived from its machine. Omits variables
+/// that the inventory sets.
 fn variables(host: &Host, device: &Device) -> String {
     let mut text = String::new();
     if ["ansible_user", "ansible_ssh_user"].iter().all(|name| host.var(name).is_none()) {
@@ -284,7 +291,7 @@ async fn run_phase<T>(
     work: impl Future<Output = Result<T, FleetError>>,
 ) -> anyhow::Result<T> {
     observer.on_event(RunEvent::Phase { phase: name, title });
-    let begin = Instant::now();
+    let started_at = Instant::now();
     let result = tokio::select! {
         result = work => result.map_err(to_run_error)?,
         interrupted = tokio::signal::ctrl_c() => {
@@ -293,25 +300,26 @@ async fn run_phase<T>(
             return Err(CommandError::Interrupted(message.to_owned()).into());
         }
     };
-    let millis = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+    let millis = u64::try_from(started_at.elapsed().as_millis()).unwrap_or(u64::MAX);
     observer.on_event(RunEvent::PhaseDone { phase: name, title, millis });
     Ok(result)
 }
 
-/// Completes an error of `up`. If the run has changed machines, its exit code must not mean that nothing was changed, and
-/// the operator must learn which machines cost money.
+/// Adds the existing machines to an error of `up`. If the run has changed machines, its exit code
+/// must not mean that nothing was changed, and the operator must learn which machines cost money.
 pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyhow::Error {
     let is_interrupted = matches!(error.downcast_ref(), Some(CommandError::Interrupted(_)));
     if is_interrupted || !fleet.has_changed_machines() {
         return error;
     }
-    let found = tokio::time::timeout(LIST_LIMIT, fleet.find()).await.ok().and_then(Result::ok);
-    let hosts = |found: Found| found.devices().map(|(_, one)| one.labels.host.clone()).collect();
-    after_changes(&error, found.map(hosts)).into()
+    let found = tokio::time::timeout(LIST_TIMEOUT, fleet.find()).await.ok().and_then(Result::ok);
+    let hosts = |found: Found| found.devices().map(|(_, device)| device.labels.host.clone()).collect();
+    error_after_changes(&error, found.map(hosts)).into()
 }
 
-/// `hosts`: those with a machine, or `None` if the provider has not listed them.
-fn after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> RunError {
+/// The error of a run that has changed machines. `hosts` are the hosts that have a machine, or
+/// `None` if the provider could not list them.
+fn error_after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> RunError {
     const REMEDY: &str =
         "the next `mesoform up` continues with them, and `mesoform down --destroy` deletes them";
     let costs = match hosts {
@@ -323,7 +331,8 @@ fn after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> RunError 
             "\nthe machines that were ordered cost money; `mesoform hosts list` shows them, {REMEDY}"
         ),
     };
-    // The phases over SSH do not know about the machines.
+    // The phases that run over SSH do not know that machines were created, so their message may
+    // claim that nothing was changed.
     let cause = format!("{error:#}").replace("nothing was changed", "no host was set up");
     match error.downcast_ref() {
         Some(RunError::Unreachable(_)) => RunError::Unreachable(cause + &costs),
@@ -362,8 +371,8 @@ mod tests {
     fn error_after_changes_does_not_say_that_nothing_was_changed() {
         let refused = RunError::Refused("nothing was changed: one host is not ready".into()).into();
         let failed = RunError::Failed("no host was set up: one host is not ready".into());
-        assert_eq!(after_changes(&refused, Some(Vec::new())), failed);
-        let not_listed = after_changes(&refused, None).to_string();
+        assert_eq!(error_after_changes(&refused, Some(Vec::new())), failed);
+        let not_listed = error_after_changes(&refused, None).to_string();
         assert!(not_listed.contains("cost money; `mesoform hosts list` shows"), "{not_listed}");
     }
 }

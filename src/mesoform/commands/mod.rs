@@ -87,7 +87,7 @@ fn run_async(work: impl Future<Output = anyhow::Result<Exit>>) -> anyhow::Result
         .build()
         .context("cannot start the async runtime")?;
     let result = runtime.block_on(work);
-    // The command may have ended during a prompt without echo.
+    // Restore terminal echo, since the command may have ended during a password prompt.
     play::prompt::show_input();
     // Background work, such as name resolution, must not delay the exit.
     runtime.shutdown_background();

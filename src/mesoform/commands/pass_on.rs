@@ -19,11 +19,12 @@ use tokio::io::AsyncReadExt;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-/// The operator sends a heartbeat every five seconds.
+/// The operator's `mesoform up` sends a heartbeat every five seconds.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(30);
 /// The server stops after this time, even if the operator still sends heartbeats.
 const MAX_DURATION: Duration = Duration::from_secs(3600);
-/// Four hosts download at the same time; others may connect as well.
+/// Four hosts download at the same time. The limit is higher, since other clients may connect as
+/// well.
 const MAX_CONNECTIONS: usize = 64;
 /// User and group id of `nobody` on common systems.
 const NOBODY_ID: u32 = 65534;
@@ -32,7 +33,7 @@ pub fn run(args: PassOnArgs) -> anyhow::Result<Exit> {
     let binary = std::env::current_exe().context("the path of this binary is unknown")?;
     let binary = std::fs::read(&binary).with_context(|| binary.display().to_string())?;
     let binary = Bytes::from(binary);
-    // Must happen before other hosts can connect.
+    // Drop privileges before other hosts can connect.
     drop_privileges().context("cannot drop root privileges")?;
     run_async(async move {
         let server = bind(&args.listen).await?;
@@ -69,7 +70,7 @@ async fn bind(listen: &str) -> anyhow::Result<HttpServer> {
         Err(_) if address != all_addresses => {
             HttpServer::bind(&settings(all_addresses), no_identity).await
         }
-        bound => bound,
+        result => result,
     };
     Ok(server?.with_limits(limits))
 }

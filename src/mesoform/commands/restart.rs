@@ -10,8 +10,9 @@ use mesoform_cluster::{
 };
 use serde_json::json;
 
-/// `mesoform restart SERVICE -i INV`. With `--accept-quorum`, agents accept the masters of another quorum. With
-/// `--force-new-cluster`, one voter starts a new quorum with its data.
+/// `mesoform restart SERVICE -i INV`. With `--accept-quorum`, agents accept the masters of another
+/// quorum (key-value store). With `--force-new-cluster`, one voter starts a new quorum with its
+/// data.
 pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
     if args.accept_quorum && args.service != Service::Agent {
         bail!(CommandError::Usage("--accept-quorum is for agents: mesoform restart agent".into()));
@@ -33,8 +34,8 @@ pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
     let settings = RunSettings::new(OperatorDirUse::MustExist).with_timeout(args.timeout);
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let summary = if args.accept_quorum {
-        let confirm_change = async |wanted: &QuorumAcceptance| {
-            args.yes || confirm(acceptance_confirmation(wanted)).await
+        let confirm_change = async |acceptance: &QuorumAcceptance| {
+            args.yes || confirm(acceptance_confirmation(acceptance)).await
         };
         until_interrupted(&mut run, async |run| accept_quorum(run, confirm_change).await).await?
     } else if let Some(host) = &args.force_new_cluster {
@@ -59,12 +60,12 @@ pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
         "event": "summary", "service": args.service, "hosts": summary.hosts,
         "changed": summary.changed, "unreachable": summary.unreachable, "millis": summary.millis(),
     });
-    let took = seconds(summary.millis());
+    let duration = seconds(summary.millis());
     let text = if args.accept_quorum {
-        format!("{} accepted the quorum ({took})\n", count(summary.changed, "agent"))
+        format!("{} accepted the quorum ({duration})\n", count(summary.changed, "agent"))
     } else {
         let hosts = count(summary.hosts.saturating_sub(summary.unreachable.len()), "host");
-        format!("the {} was restarted on {hosts} ({took})\n", args.service)
+        format!("the {} was restarted on {hosts} ({duration})\n", args.service)
     };
     finish(args.output, &summary, &object, &text)
 }
@@ -117,8 +118,8 @@ fn new_cluster_confirmation(preview: &NewClusterPreview) -> Confirmation {
     }
 }
 
-fn acceptance_confirmation(wanted: &QuorumAcceptance) -> Confirmation {
-    let QuorumAcceptance { quorum, revision, master, agents } = wanted;
+fn acceptance_confirmation(acceptance: &QuorumAcceptance) -> Confirmation {
+    let QuorumAcceptance { quorum, revision, master, agents } = acceptance;
     let mut lines: Vec<String> = agents
         .iter()
         .map(|(host, agent)| {

@@ -12,7 +12,7 @@ use serde_json::json;
 use std::fs::File;
 use std::path::Path;
 
-/// `mesoform restore`: starts a new quorum with the data of a backup.
+/// `mesoform restore`: starts a new quorum (key-value store) with the data of a backup.
 pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let info = read_backup_info(&args.file)?;
     let observer = render::observer(args.output);
@@ -65,8 +65,8 @@ fn read_backup_info(path: &Path) -> anyhow::Result<BackupInfo> {
 fn check_cluster_name(args: &RestoreArgs, info: &BackupInfo, cluster: &str) -> anyhow::Result<()> {
     let (file, owner) = (args.file.display(), &info.cluster);
     match &args.from_cluster {
-        Some(named) if named != owner => {
-            bail!("{file} is a backup of the cluster `{owner}`, but --from-cluster names `{named}`")
+        Some(expected) if expected != owner => {
+            bail!("{file} is a backup of the cluster `{owner}`, but --from-cluster names `{expected}`")
         }
         None if owner != cluster => bail!(
             "{file} is a backup of the cluster `{owner}`, but the inventory describes `{cluster}`; \

@@ -2,7 +2,7 @@
 
 use super::load::{load, load_with};
 use super::login;
-use super::machines::{Completed, Creation, Machines};
+use super::machines::{CreationResult, CreationOptions, Machines};
 use crate::cli::{InventoryOptions, OutputFormat, OutputOptions};
 use crate::exit::{CommandError, Exit};
 use crate::render;
@@ -132,7 +132,8 @@ pub struct Scope {
 pub struct CreatedScope {
     /// The name of the cluster.
     pub cluster: String,
-    /// With `--check`, the hosts that can be compared; `None` if there are none.
+    /// With `--check`, only the hosts that can be compared with their plans; `None` if there are
+    /// none.
     pub scope: Option<Scope>,
     /// With `--check`, the number of machines that would be created.
     pub to_create: usize,
@@ -160,16 +161,16 @@ impl Scope {
         Ok(scope)
     }
 
-    /// Same as [`Self::of`], but first creates missing machines. `machines` are those of the inventory, and `binaries`
-    /// those that the operator named.
+    /// Same as [`Self::of`], but first creates missing machines. `machines` are the existing
+    /// machines of the inventory, and `binaries` are the binaries from `--binary`.
     ///
     /// # Errors
     /// Same as [`Self::of`], or machines cannot be created.
-    pub async fn created(
+    pub async fn after_creating_machines(
         inventory: Inventory,
         machines: Option<Machines>,
         options: &InventoryOptions,
-        creation: Creation,
+        creation: CreationOptions,
         binaries: &NamedBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<CreatedScope> {
@@ -180,11 +181,12 @@ impl Scope {
             return Ok(CreatedScope { cluster, scope: Some(scope), to_create: 0 });
         };
         if !creation.check && (creation.replace_failed || !machines.found.missing().is_empty()) {
-            // Finds mistakes in keys, passwords and `--limit` before machines cost money.
+            // Report mistakes in keys, passwords and `--limit` before creating machines that cost
+            // money.
             Self::read(&inventory, options)?;
         }
         let has_limit = options.limit.is_some();
-        let Completed { machines, to_create } =
+        let CreationResult { machines, to_create } =
             machines.create_missing(creation, has_limit, binaries, observer).await?;
         let mut scope = Self::with_machines(&machines, &inventory, options)?;
         report_ignored_settings(&inventory, &scope.spec, observer);
@@ -296,7 +298,7 @@ impl Scope {
         observer: Arc<dyn RunObserver>,
         settings: RunSettings,
     ) -> anyhow::Result<Run> {
-        let run = RunOptions {
+        let run_options = RunOptions {
             check: settings.check,
             diff: settings.diff,
             forks: options.forks.into(),
@@ -315,7 +317,7 @@ impl Scope {
                 with_run_log(state_dir, observer)?
             }
         };
-        Ok(Run::new(self.spec, operator_dir, run, observer))
+        Ok(Run::new(self.spec, operator_dir, run_options, observer))
     }
 }
 
@@ -333,9 +335,9 @@ pub fn with_run_log(
     Ok(Arc::new(log))
 }
 
-fn operator_dir(spec: &ClusterSpec, settings: OperatorDirUse) -> anyhow::Result<OperatorDir> {
+fn operator_dir(spec: &ClusterSpec, dir_use: OperatorDirUse) -> anyhow::Result<OperatorDir> {
     let dir = &spec.state_dir;
-    match settings {
+    match dir_use {
         OperatorDirUse::Adopt => Ok(OperatorDir::placeholder(dir, &spec.name)?),
         OperatorDirUse::MustExist if !OperatorDir::exists(dir) => {
             bail!("{}", missing_credentials_message(dir, &spec.name))
@@ -356,7 +358,7 @@ fn missing_credentials_message(dir: &Path, cluster: &str) -> String {
         .filter_map(|other| Some(other.file_name()?.to_str()?.to_owned()))
         .collect();
     others.sort();
-    let renamed = match others.as_slice() {
+    let rename_hint = match others.as_slice() {
         [] => String::new(),
         [old] => format!(
             "if the inventory was renamed, set mesoform_cluster_name={old}; \
@@ -370,7 +372,7 @@ fn missing_credentials_message(dir: &Path, cluster: &str) -> String {
     };
     format!(
         "there are no credentials for the cluster {cluster:?} on this machine ({} is missing); \
-         {renamed}`mesoform adopt` gets new ones from the cluster, or copy the folder from \
+         {rename_hint}`mesoform adopt` gets new ones from the cluster, or copy the folder from \
          another operator's machine",
         dir.display()
     )

@@ -78,10 +78,10 @@ fn reports_json(reports: &Reports) -> Map<String, Value> {
 fn details(reports: &Reports) -> String {
     let answers = reports.iter().filter_map(|(host, report)| Some((host, report.as_ref().ok()?)));
     let services = answers.flat_map(|(host, report)| {
-        report.services.iter().map(move |(service, found)| (host, service, found))
+        report.services.iter().map(move |(service, service_report)| (host, service, service_report))
     });
-    let line = |(host, service, found): (&String, &Service, &ServiceReport)| {
-        let detail = render::one_line(found.detail.as_ref()?);
+    let line = |(host, service, service_report): (&String, &Service, &ServiceReport)| {
+        let detail = render::one_line(service_report.detail.as_ref()?);
         Some(format!("detail: {host}: {service}: {detail}\n"))
     };
     services.filter_map(line).collect()
@@ -116,8 +116,8 @@ fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style)
     lines.join("\n") + "\n"
 }
 
-/// Lists old data of voters from before a new quorum started. Only the operator can decide to
-/// delete it.
+/// Lists old data that voters moved aside when a new quorum (key-value store) was started. Only the
+/// operator can decide to delete this data.
 fn old_voter_data(health: &Health, reports: &Reports) -> Option<String> {
     let line = |(host, report): (&String, &Result<HostReport, RunError>)| {
         let kept = &report.as_ref().ok()?.kept;
@@ -172,10 +172,10 @@ fn first_expiry(reports: &Reports) -> Option<String> {
     let answers = reports.iter().filter_map(|(host, report)| Some((host, report.as_ref().ok()?)));
     let all = answers.flat_map(|(host, report)| report.certificates.iter().map(move |c| (host, c)));
     let services = all.filter(|(_, view)| Service::ALL.iter().any(|s| s.name() == view.role));
-    let ends = services.filter_map(|(host, view)| Some((view.not_after?, host, &view.role)));
+    let expiries = services.filter_map(|(host, view)| Some((view.not_after?, host, &view.role)));
     // Expired certificates are reported as problems instead.
-    let (end, host, role) = ends.min().filter(|(end, ..)| *end > Timestamp::now())?;
-    let day = end.strftime("%Y-%m-%d");
+    let (expiry, host, role) = expiries.min().filter(|(expiry, ..)| *expiry > Timestamp::now())?;
+    let day = expiry.strftime("%Y-%m-%d");
     Some(format!("certificates: all are valid until {day} or longer ({role} of {host})"))
 }
 
@@ -213,13 +213,13 @@ fn add_rows(
         Ok(report) => {
             for service in &host.services {
                 let arch = report.arch.clone();
-                let found = report.services.get(service);
+                let service_report = report.services.get(service);
                 table.row(vec![
                     host.name.clone(),
                     arch,
                     service.to_string(),
-                    service_state(found),
-                    replace_addresses(spec, &service_status(found, leader_log_index)),
+                    service_state(service_report),
+                    replace_addresses(spec, &service_status(service_report, leader_log_index)),
                 ]);
             }
         }
@@ -265,7 +265,7 @@ fn service_status(report: Option<&ServiceReport>, leader_log_index: Option<u64>)
     }
 }
 
-/// The role of the voter, its revision, and how far it is behind.
+/// The role of the voter, its revision, and how many log entries it is behind the leader.
 fn voter_status(view: &QuorumView, leader_log_index: Option<u64>) -> String {
     let role = match view.leader_id {
         0 => "no leader",
@@ -296,8 +296,8 @@ fn size(view: &QuorumView) -> String {
     }
 }
 
-/// Shows the quorum's storage format version ("level") if this voter supports a newer one. The quorum upgrades once all
-/// voters support the newer one.
+/// Shows the level (version of the data format) of the quorum if this voter supports a newer level.
+/// The quorum upgrades once all voters support the newer level.
 fn format_level(view: &QuorumView) -> String {
     match view.level {
         0 => String::new(),
@@ -309,9 +309,9 @@ fn format_level(view: &QuorumView) -> String {
 /// Replaces addresses in the status texts by host names.
 fn replace_addresses(spec: &ClusterSpec, text: &str) -> String {
     let replace = |word: &str| {
-        let plain = word.trim_matches([',', ';', '(', ')']);
-        let host = spec.hosts.iter().find(|host| has_address(host, plain));
-        host.map_or_else(|| word.to_owned(), |host| word.replace(plain, &host.name))
+        let bare_word = word.trim_matches([',', ';', '(', ')']);
+        let host = spec.hosts.iter().find(|host| has_address(host, bare_word));
+        host.map_or_else(|| word.to_owned(), |host| word.replace(bare_word, &host.name))
     };
     text.split(' ').map(replace).collect::<Vec<_>>().join(" ")
 }
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn expired_certificates_are_not_called_valid() {
+    fn expired_certificates_are_not_reported_as_valid() {
         let first_expiry = |hours| {
             let certificate = CertificateView {
                 path: "/etc/mesoform/pki/master.crt".into(),
@@ -411,8 +411,8 @@ mod tests {
         let line = drained_line(&spec, &reports, drained);
         insta::assert_snapshot!(line, @"drained: n1 since 2026-12-20 04:00 UTC, with 1 instance left, and tasks of other frameworks (jenkins: 3); `mesoform undrain n1` lets instances run there again");
         let style = Style::of(ColorChoice::Never);
-        let shown = summary(&spec, &Health::default(), &reports, style);
-        assert!(shown.lines().any(|shown| shown == line), "{shown}");
+        let text = summary(&spec, &Health::default(), &reports, style);
+        assert!(text.lines().any(|printed| printed == line), "{text}");
     }
 
     #[test]
@@ -420,9 +420,10 @@ mod tests {
         let status_line = |level, newest_level| {
             voter_status(&QuorumView { level, newest_level, ..QuorumView::default() }, None)
         };
-        let later = "no leader, term 0, revision 0, 0 members, 0 KiB, level 1 (knows 2)";
-        assert_eq!(status_line(1, 2), later);
-        // All voters support the level, or the version does not report it.
+        let expected = "no leader, term 0, revision 0, 0 members, 0 KiB, level 1 (knows 2)";
+        assert_eq!(status_line(1, 2), expected);
+        // Nothing is shown if the quorum uses the newest level, or if the voter is too old to
+        // report levels.
         assert_eq!(
             [status_line(2, 2), status_line(0, 0)].map(|line| line.ends_with("KiB")),
             [true, true]
@@ -445,14 +446,14 @@ mod tests {
             "[masters]\nm1 ansible_host=10.0.0.1\n[agents]\na1 ansible_host=fd00::1\n10.0.0.11\n";
         let inventory = Inventory::parse(text, Path::new("h.ini"), &ExtraVars::default()).unwrap();
         let spec = resolve(&inventory).unwrap();
-        for (status, shown) in [
+        for (status, expected) in [
             ("registered with 10.0.0.1:5055", "registered with m1"),
             ("standing by; 10.0.0.1:8080 leads", "standing by; m1 leads"),
             ("waits for (10.0.0.1, [fd00::1]:5055)", "waits for (m1, a1)"),
             ("10.0.0.11:5055 and 10.0.0.12", "10.0.0.11 and 10.0.0.12"),
             ("nothing: at all", "nothing: at all"),
         ] {
-            assert_eq!(replace_addresses(&spec, status), shown);
+            assert_eq!(replace_addresses(&spec, status), expected);
         }
     }
 }

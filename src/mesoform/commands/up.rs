@@ -1,5 +1,5 @@
 use super::confirm::{Confirmation, confirm};
-use super::machines::{Creation, Machines, with_existing_machines};
+use super::machines::{CreationOptions, Machines, with_existing_machines};
 use super::run::{
     CreatedScope, OperatorDirUse, RunSettings, Scope, checked_inventory, finish, until_interrupted,
 };
@@ -40,9 +40,9 @@ async fn set_up(
     machines: Option<Machines>,
     observer: Arc<dyn RunObserver>,
 ) -> anyhow::Result<Exit> {
-    let creation = Creation { check: args.check, replace_failed: args.replace_failed };
+    let creation = CreationOptions { check: args.check, replace_failed: args.replace_failed };
     let CreatedScope { cluster, scope, to_create } =
-        Scope::created(inventory, machines, &args.hosts, creation, &binaries, &*observer).await?;
+        Scope::after_creating_machines(inventory, machines, &args.hosts, creation, &binaries, &*observer).await?;
     let Some(scope) = scope else {
         // Ends the live progress.
         drop(observer);
@@ -178,7 +178,8 @@ impl Endpoints {
     }
 }
 
-/// The start of a sentence, or nothing if no machine is missing.
+/// The start of a sentence about the machines to create, or an empty string if no machine is
+/// missing.
 fn machines_text(machines: usize) -> String {
     match machines {
         0 => String::new(),

@@ -29,7 +29,7 @@ const TICK: Duration = Duration::from_millis(100);
 /// The progress bars that the current run shows on the terminal.
 static ACTIVE_BARS: Mutex<Option<MultiProgress>> = Mutex::new(None);
 
-/// Hides the progress bars while the operator answers a question. Runs continue meanwhile.
+/// Hides the progress bars while the operator answers a question. The run continues meanwhile.
 pub fn without_progress<T>(ask: impl FnOnce() -> T) -> T {
     let active = ACTIVE_BARS.lock().unwrap_or_else(PoisonError::into_inner).clone();
     let Some(bars) = active else { return ask() };

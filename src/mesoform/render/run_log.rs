@@ -11,8 +11,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Number of logs to keep.
 const MAX_LOGS: usize = 50;
-/// Maximum number of lines buffered in memory until the cluster's folder exists. A run has a few per
-/// host.
+/// Maximum number of lines buffered in memory until the cluster's folder exists. Until then, a run
+/// logs a few lines per host.
 const MAX_BUFFERED_LINES: usize = 100_000;
 
 /// Writes events to a log, and forwards them to another observer.
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn runs_can_begin_at_the_same_time() {
+    fn concurrent_deletion_of_old_logs_succeeds() {
         let dir = tempfile::tempdir().unwrap();
         for old in 0..500 {
             std::fs::write(dir.path().join(format!("2000{old:04}.jsonl")), "").unwrap();

@@ -53,8 +53,8 @@ impl Table {
 /// Reduces the `widths` of the widest columns, except the last, until the table fits into `limit` characters. Returns
 /// how many columns to show, since there may be no space for the last one.
 fn narrow_columns(widths: &mut [usize], limit: usize) -> usize {
-    let all = widths.len();
-    let Some((last, columns)) = widths.split_last_mut() else { return all };
+    let count = widths.len();
+    let Some((last, columns)) = widths.split_last_mut() else { return count };
     let gaps = GAP.len() * columns.len().saturating_sub(1);
     while columns.iter().sum::<usize>() + gaps > limit {
         match columns.iter_mut().max() {
@@ -63,7 +63,7 @@ fn narrow_columns(widths: &mut [usize], limit: usize) -> usize {
         }
     }
     let used = columns.iter().sum::<usize>() + gaps + GAP.len();
-    if used + MIN_WIDTH.min(*last) > limit { all - 1 } else { all }
+    if used + MIN_WIDTH.min(*last) > limit { count - 1 } else { count }
 }
 
 fn truncate(line: &str, limit: Option<usize>) -> String {

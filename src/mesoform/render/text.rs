@@ -5,11 +5,11 @@ use std::io::{ErrorKind, IsTerminal, Write};
 
 /// Reads the usual environment variables: NO_COLOR, then CLICOLOR_FORCE.
 fn supports_colors(variable: impl Fn(&str) -> String, is_terminal: bool) -> bool {
-    let set = |name: &str| !matches!(variable(name).as_str(), "" | "0");
+    let is_set = |name: &str| !matches!(variable(name).as_str(), "" | "0");
     if !variable("NO_COLOR").is_empty() {
         return false;
     }
-    set("CLICOLOR_FORCE")
+    is_set("CLICOLOR_FORCE")
         || (is_terminal && variable("CLICOLOR") != "0" && variable("TERM") != "dumb")
 }
 
@@ -22,15 +22,15 @@ pub struct Style {
 impl Style {
     /// For standard error. With `auto`, respects `NO_COLOR`.
     pub fn of(choice: ColorChoice) -> Self {
-        Self::on(choice, &std::io::stderr())
+        Self::for_stream(choice, &std::io::stderr())
     }
 
     /// For standard output.
     pub fn of_stdout(choice: ColorChoice) -> Self {
-        Self::on(choice, &std::io::stdout())
+        Self::for_stream(choice, &std::io::stdout())
     }
 
-    fn on(choice: ColorChoice, stream: &impl IsTerminal) -> Self {
+    fn for_stream(choice: ColorChoice, stream: &impl IsTerminal) -> Self {
         let colored = match choice {
             ColorChoice::Always => true,
             ColorChoice::Never => false,
@@ -175,8 +175,8 @@ mod tests {
             (&[("CLICOLOR", "0")], false, false),
             (&[("TERM", "dumb")], false, false),
         ] {
-            let found = (colored(variables, true), colored(variables, false));
-            assert_eq!(found, (on_terminal, in_pipe), "{variables:?}");
+            let actual = (colored(variables, true), colored(variables, false));
+            assert_eq!(actual, (on_terminal, in_pipe), "{variables:?}");
         }
     }
 

@@ -23,12 +23,12 @@ pub(super) struct Agent {
 /// Connects to the agent. Errors are only logged, as in OpenSSH.
 pub(super) async fn connect(target: &Target, auth: &Auth) -> Option<Agent> {
     let socket = socket(target, auth)?;
-    let connecting = async {
+    let connect_and_list = async {
         let mut client = AgentClient::connect_uds(&socket).await?.dynamic();
         let identities = client.request_identities().await?;
         Ok::<_, russh::keys::Error>(Agent { client, identities })
     };
-    match tokio::time::timeout(AGENT_TIMEOUT, connecting).await {
+    match tokio::time::timeout(AGENT_TIMEOUT, connect_and_list).await {
         Ok(Ok(agent)) => Some(agent),
         Ok(Err(error)) => {
             tracing::warn!(socket = %socket.display(), %error, "the ssh-agent cannot be used");
@@ -41,8 +41,8 @@ pub(super) async fn connect(target: &Target, auth: &Auth) -> Option<Agent> {
     }
 }
 
-/// Signs with a specific key of the agent. This also works if the host was offered a certificate for
-/// that key from a file, which the agent does not have.
+/// Signs with a specific key of the agent. This also works if the host was offered a certificate
+/// for that key that comes from a file and is not in the agent.
 pub(super) struct AgentSigner<'a> {
     pub client: &'a mut Client,
     pub key: AgentIdentity,

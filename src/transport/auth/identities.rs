@@ -8,7 +8,7 @@ use super::keys::{KeyFile, Keys, Private};
 
 /// A key or certificate that can be offered to a host.
 pub(super) struct Identity<'a> {
-    /// For messages.
+    /// The description of the key in messages.
     pub label: String,
     /// `None` if the public key is known only after decryption.
     pub offer: Option<AgentIdentity>,
@@ -16,7 +16,7 @@ pub(super) struct Identity<'a> {
 }
 
 pub(super) enum Signer<'a> {
-    /// The agent, with this key.
+    /// The agent signs with this key.
     Agent(Box<AgentIdentity>),
     File(&'a KeyFile),
 }
@@ -43,7 +43,7 @@ pub(super) fn identities_to_offer<'a>(
     }
     let is_named = |identity: &AgentIdentity| {
         let key = identity.public_key();
-        files().filter_map(|file| file.public.as_ref()).any(|ours| is_same_key(ours, &key))
+        files().filter_map(|file| file.public.as_ref()).any(|file_key| is_same_key(file_key, &key))
     };
     let (named, others): (Vec<_>, Vec<_>) = agent.iter().partition(|identity| is_named(identity));
     let others = others.into_iter().filter(|_| !identities_only);
@@ -77,7 +77,7 @@ struct IdentityList<'a, 'b> {
 }
 
 impl<'a> IdentityList<'a, '_> {
-    /// Adds the certificate and the key of a file, if anything here can sign with them.
+    /// Adds the certificate and the key of a file, if the agent or the file has the private key.
     fn add_file(&mut self, file: &'a KeyFile) {
         if let Some(certificate) = &file.certificate {
             let label = format!("certificate {}-cert.pub", file.path.display());
@@ -110,9 +110,9 @@ impl<'a> IdentityList<'a, '_> {
 
     /// Returns the agent's identity for this key: the plain key, or else a certificate.
     fn find_in_agent(&self, key: &PublicKey) -> Option<AgentIdentity> {
-        let mut all = self.agent.iter().filter(|identity| is_same_key(&identity.public_key(), key));
+        let mut matching = self.agent.iter().filter(|identity| is_same_key(&identity.public_key(), key));
         let plain = |identity: &&AgentIdentity| matches!(identity, AgentIdentity::PublicKey { .. });
-        all.clone().find(plain).or_else(|| all.next()).cloned()
+        matching.clone().find(plain).or_else(|| matching.next()).cloned()
     }
 
     fn add(&mut self, label: String, offer: Option<AgentIdentity>, signer: Signer<'a>) {

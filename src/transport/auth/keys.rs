@@ -51,7 +51,7 @@ impl Keys {
     /// usable; errors with other keys are only logged.
     pub async fn load(target: &Target) -> Result<Self> {
         let target = target.clone();
-        let loading = tokio::task::spawn_blocking(move || {
+        let load_task = tokio::task::spawn_blocking(move || {
             let from_inventory = target
                 .keys
                 .iter()
@@ -63,8 +63,8 @@ impl Keys {
             let certificates = certificates.collect();
             Ok(Self { from_inventory, configured: configured(&target), certificates })
         });
-        // Happens only if a parser panics. The connection then continues without keys.
-        loading.await.unwrap_or_else(|_| Ok(Self::default()))
+        // The task fails only if a parser panics. The connection then continues without keys.
+        load_task.await.unwrap_or_else(|_| Ok(Self::default()))
     }
 }
 
@@ -157,25 +157,26 @@ fn load(path: &Path) -> Result<KeyFile, KeyFileError> {
     }
 }
 
-/// The file of a hardware key holds only a key handle, and russh is built without DSA.
+/// Whether russh can sign with this key. The file of a hardware key holds only a key handle, and
+/// russh is built without DSA.
 fn can_sign(key: &PrivateKey) -> bool {
     use Algorithm::{Dsa, SkEcdsaSha2NistP256, SkEd25519};
     !matches!(key.algorithm(), Dsa | SkEd25519 | SkEcdsaSha2NistP256)
 }
 
-/// Asks for the passphrase of an encrypted key.
+/// Asks for the passphrase of an encrypted key, and decrypts the key.
 pub(super) async fn unlock(
     path: &Path,
     text: &Arc<str>,
     prompt: &Arc<Prompt>,
 ) -> Option<Arc<PrivateKey>> {
     let text = Arc::clone(text);
-    let open = move |secret: &Secret| {
+    let decrypt_key = move |secret: &Secret| {
         let passphrase = secret.expose();
-        let other = || russh::keys::decode_secret_key(&text, Some(passphrase)).ok();
-        pem::decrypt(&text, passphrase).or_else(other)
+        let decode_with_russh = || russh::keys::decode_secret_key(&text, Some(passphrase)).ok();
+        pem::decrypt(&text, passphrase).or_else(decode_with_russh)
     };
-    prompt.unlock(path, open).await
+    prompt.unlock(path, decrypt_key).await
 }
 
 /// Signs with the key of a file. russh's own method for certificates (`authenticate_openssh_cert`) announces SHA-1 for

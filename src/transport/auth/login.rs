@@ -18,9 +18,9 @@ use crate::ssh::{Client, HostMessages};
 use crate::target::Target;
 use crate::{Result, TransportError};
 
-/// A host may query DNS or a directory service before it responds.
+/// Timeout for a response of the host, which may first query DNS or a directory service.
 pub(super) const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
-/// A hardware key waits for a touch.
+/// Timeout for a signed request. A hardware key waits until the user touches it.
 const SIGN_TIMEOUT: Duration = Duration::from_secs(90);
 /// The message of pam_nologin while a host boots or shuts down.
 const NO_LOGIN: &str = "Unprivileged users are not permitted to log in";
@@ -76,7 +76,7 @@ pub(super) struct Login<'a> {
     allows_password: bool,
     /// The failure is final: no other password can succeed.
     pub is_final: bool,
-    /// The message of the host with the reason, if it is an [`Obstacle`].
+    /// The host's message about why it refuses the user, if the reason is an [`Obstacle`].
     pub refusal: Option<String>,
 }
 
@@ -108,7 +108,8 @@ impl Login<'_> {
             return Ok(false);
         }
         if self.methods.is_none() {
-            // Returns the methods, and succeeds on hosts that need no authentication.
+            // The method `none` returns the accepted methods, and succeeds on hosts that need no
+            // authentication.
             let request = self.handle.authenticate_none(&self.target.user);
             let answer = with_timeout(RESPONSE_TIMEOUT, request).await?;
             if self.record_answer(answer) {
@@ -143,8 +144,8 @@ impl Login<'_> {
         }
     }
 
-    /// If the agent cannot sign with a key (for example because a smart card was removed), others
-    /// may still work.
+    /// Tries a key of the agent. If the agent cannot sign with it (for example because a smart card
+    /// was removed), other keys may still work.
     async fn try_agent_key(&mut self, key: AgentIdentity, offer: AgentIdentity) -> LoginResult {
         let Some(mut agent) = self.agent.take() else { return Ok(false) };
         let signer = AgentSigner { client: &mut agent.client, key };
@@ -222,7 +223,8 @@ impl Login<'_> {
         Ok(key)
     }
 
-    /// Never signs with SHA-1, even if the host does not list the algorithms that it accepts.
+    /// The hash algorithm for an RSA signature. It is never SHA-1, even if the host does not list
+    /// the algorithms that it accepts.
     async fn rsa_hash(&mut self, key: &PublicKey) -> Result<Option<HashAlg>, russh::Error> {
         if !key.algorithm().is_rsa() {
             return Ok(None);

@@ -18,7 +18,8 @@ pub(crate) use keys::{Keys, key_error};
 pub(crate) use login::log_in;
 pub use prompt::Prompt;
 
-/// The operator's side of all connections. [`crate::Target`] has the settings of single hosts.
+/// Authentication settings that all connections share. [`crate::Target`] has the settings of single
+/// hosts.
 #[derive(Clone, Default)]
 pub struct Auth {
     /// Socket of an ssh-agent.

@@ -14,11 +14,11 @@ use crate::one_line::one_line;
 /// How often the operator may type a password, as in OpenSSH (`NumberOfPasswordPrompts`).
 const ATTEMPTS: usize = 3;
 /// Maximum number of keyboard-interactive rounds in one attempt.
-const MAX_MESSAGES: usize = 8;
+const MAX_ROUNDS: usize = 8;
 
 impl Login<'_> {
-    /// Uses the password of the inventory once, since hosts lock accounts after wrong ones. For a jump host, asks the
-    /// operator.
+    /// Tries the password of the inventory only once, since hosts lock accounts after repeated
+    /// failures. For a jump host, asks the operator for the password.
     pub(super) async fn try_passwords(&mut self) -> LoginResult {
         if self.target.password.is_some()
             && !(self.target.uses_password || self.target.uses_prompts)
@@ -46,7 +46,8 @@ impl Login<'_> {
         if self.is_final {
             return Ok(false);
         }
-        // `try_password` sets it again if the host accepts the password.
+        // `try_password` sets this flag again if the host accepts the password but wants another
+        // method.
         self.needs_another_method = false;
         if self.try_password(password).await? {
             return Ok(true);
@@ -59,7 +60,7 @@ impl Login<'_> {
         if !self.target.uses_password || !self.accepts(MethodKind::Password) {
             return Ok(false);
         }
-        let typed = password.is_none();
+        let is_typed = password.is_none();
         let password = match password {
             Some(password) => password,
             None if self.operator_types_password() => {
@@ -75,14 +76,14 @@ impl Login<'_> {
         let request = self.handle.authenticate_password(&self.target.user, password.expose());
         let answer = with_timeout(RESPONSE_TIMEOUT, request).await?;
         let succeeds = self.record_answer(answer);
-        if typed && !succeeds && !self.needs_another_method {
+        if is_typed && !succeeds && !self.needs_another_method {
             self.forget_password().await;
         }
         Ok(succeeds)
     }
 
-    /// Hosts with PAM often accept a password only as the answer to a prompt, and may ask for a second factor.
-    /// Takes the password if a prompt asks for it.
+    /// Tries keyboard-interactive. Hosts with PAM often accept a password only as the answer to a
+    /// prompt, and may ask for a second factor. Sets `password` to `None` if a prompt has used it.
     async fn try_prompts(&mut self, password: &mut Option<Secret>) -> LoginResult {
         let knows_methods = self.methods.as_ref().is_some_and(|methods| !methods.is_empty());
         let can_answer =
@@ -95,7 +96,7 @@ impl Login<'_> {
         let user = self.target.user.clone();
         let start = self.handle.authenticate_keyboard_interactive_start(user, None::<String>);
         let mut response = with_timeout(RESPONSE_TIMEOUT, start).await?;
-        for _ in 0..MAX_MESSAGES {
+        for _ in 0..MAX_ROUNDS {
             let (instructions, prompts) = match response {
                 KeyboardInteractiveAuthResponse::Success => return Ok(true),
                 KeyboardInteractiveAuthResponse::Failure { remaining_methods, partial_success } => {
@@ -132,16 +133,17 @@ impl Login<'_> {
                 // The host expects an answer to each prompt, so a missing one is empty.
                 answers.push(answer.map_or_else(String::new, |answer| answer.expose().to_owned()));
             }
-            let answered = self.handle.authenticate_keyboard_interactive_respond(answers);
-            response = with_timeout(RESPONSE_TIMEOUT, answered).await?;
+            let request_with_answers = self.handle.authenticate_keyboard_interactive_respond(answers);
+            response = with_timeout(RESPONSE_TIMEOUT, request_with_answers).await?;
         }
         // russh ignores other requests until the last message has an answer.
         self.is_final = true;
         Ok(false)
     }
 
-    /// Whether a prompt is for the password. Any prompt without echo is, unless the host also accepts the password
-    /// method. In that case the prompt must contain "assword", as in `sshpass`.
+    /// Whether a prompt asks for the password. Any prompt without echo counts as such, unless the
+    /// host also accepts the password method. In that case the prompt must contain "assword", as in
+    /// `sshpass`.
     fn is_for_password(&self, question: &Question) -> bool {
         !question.echo
             && (question.prompt.contains("assword") || !self.accepts(MethodKind::Password))

@@ -49,13 +49,13 @@ impl Prompt {
     pub(super) async fn ask_operator(self: &Arc<Self>, question: String) -> Option<Secret> {
         let question_lock = Arc::clone(&self.question_lock).lock_owned().await;
         let prompt = Arc::clone(self);
-        let asked = tokio::task::spawn_blocking(move || {
+        let prompt_task = tokio::task::spawn_blocking(move || {
             let answer = (prompt.ask)(&question);
             // The prompt stays on the terminal even if the caller is cancelled, so hold the lock until it is answered.
             drop(question_lock);
             answer
         });
-        asked.await.ok().flatten().filter(|answer| !answer.expose().is_empty())
+        prompt_task.await.ok().flatten().filter(|answer| !answer.expose().is_empty())
     }
 
     /// Asks for the password of a login, or returns the one that was typed before.
@@ -74,30 +74,30 @@ impl Prompt {
         self.passwords.lock().await.remove(login);
     }
 
-    /// Decrypts a key with `open`, which returns `None` for a wrong passphrase.
+    /// Decrypts a key with `decrypt`, which returns `None` for a wrong passphrase.
     pub(super) async fn unlock(
         self: &Arc<Self>,
         path: &Path,
-        open: impl Fn(&Secret) -> Option<PrivateKey> + Clone + Send + 'static,
+        decrypt: impl Fn(&Secret) -> Option<PrivateKey> + Clone + Send + 'static,
     ) -> Option<Arc<PrivateKey>> {
         let mut keys = self.keys.lock().await;
         if let Some(cached) = keys.get(path) {
             return cached.clone();
         }
-        let mut found = None;
+        let mut key = None;
         for _ in 0..ATTEMPTS {
             let question = format!("Enter passphrase for key '{}': ", path.display());
             let Some(passphrase) = self.ask_operator(question).await else { break };
-            let open = open.clone();
+            let decrypt = decrypt.clone();
             // The key derivation takes up to a second.
-            let opened = tokio::task::spawn_blocking(move || open(&passphrase));
-            found = opened.await.ok().flatten().map(Arc::new);
-            if found.is_some() {
+            let decrypt_task = tokio::task::spawn_blocking(move || decrypt(&passphrase));
+            key = decrypt_task.await.ok().flatten().map(Arc::new);
+            if key.is_some() {
                 break;
             }
         }
-        keys.insert(path.to_path_buf(), found.clone());
-        found
+        keys.insert(path.to_path_buf(), key.clone());
+        key
     }
 }
 
@@ -110,16 +110,16 @@ mod tests {
 
     #[tokio::test]
     async fn questions_are_asked_one_after_the_other() {
-        let open = AtomicUsize::new(0);
+        let open_questions = AtomicUsize::new(0);
         let prompt = Prompt::new(move |question| {
-            assert_eq!(open.fetch_add(1, Ordering::SeqCst), 0, "{question}");
+            assert_eq!(open_questions.fetch_add(1, Ordering::SeqCst), 0, "{question}");
             std::thread::sleep(Duration::from_millis(2));
-            open.fetch_sub(1, Ordering::SeqCst);
+            open_questions.fetch_sub(1, Ordering::SeqCst);
             Some(Secret::new(question))
         });
         let hosts: Vec<String> = (0..8).map(|host| format!("h{host}")).collect();
-        let asked = hosts.iter().map(|host| prompt.ask_operator(host.clone()));
-        let answers = futures::future::join_all(asked).await;
+        let questions = hosts.iter().map(|host| prompt.ask_operator(host.clone()));
+        let answers = futures::future::join_all(questions).await;
         let answers: Vec<_> = answers.iter().flatten().map(Secret::expose).collect();
         assert_eq!(answers, hosts);
     }

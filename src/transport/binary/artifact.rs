@@ -87,7 +87,7 @@ impl Artifact {
     /// Returns the gzip form. It is cached in a file beside the binary.
     pub(crate) async fn compressed(&self) -> Result<Arc<Vec<u8>>> {
         let inner = self.inner.clone();
-        let make = || {
+        let read_or_compress = || {
             blocking(inner.path.clone(), move || {
                 let cache = cache_path(&inner.path, &inner.sha256);
                 if let Ok(cached) = std::fs::read(&cache) {
@@ -102,7 +102,7 @@ impl Artifact {
                 Ok(Arc::new(gz))
             })
         };
-        self.inner.compressed.get_or_try_init(make).await.cloned()
+        self.inner.compressed.get_or_try_init(read_or_compress).await.cloned()
     }
 }
 
@@ -116,8 +116,8 @@ struct Checksums {
 impl Checksums {
     /// Reads the file in chunks, without loading all of it into memory.
     fn of(path: &Path) -> Result<Self, String> {
-        let text = |error: std::io::Error| error.to_string();
-        let mut file = std::fs::File::open(path).map_err(text)?.take(MAX_SIZE + 1);
+        let to_text = |error: std::io::Error| error.to_string();
+        let mut file = std::fs::File::open(path).map_err(to_text)?.take(MAX_SIZE + 1);
         let (mut sha256, mut cksum) = (Sha256::new(), Cksum::new());
         let mut buffer = vec![0; BUFFER_SIZE];
         loop {
@@ -125,7 +125,7 @@ impl Checksums {
                 Ok(0) => break,
                 Ok(length) => length,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) => return Err(text(error)),
+                Err(error) => return Err(to_text(error)),
             };
             let chunk = &mut buffer[..length];
             sha256.update(&*chunk);
@@ -141,8 +141,8 @@ impl Checksums {
 fn read(path: &Path) -> Result<Vec<u8>, String> {
     let file = std::fs::File::open(path).map_err(|error| error.to_string())?;
     let mut content = Vec::new();
-    let taken = file.take(MAX_SIZE + 1).read_to_end(&mut content);
-    taken.map_err(|error| error.to_string())?;
+    let read_result = file.take(MAX_SIZE + 1).read_to_end(&mut content);
+    read_result.map_err(|error| error.to_string())?;
     check_size(content.len() as u64)?;
     Ok(content)
 }
@@ -174,8 +174,8 @@ fn compress_member(chunk: &[u8]) -> std::io::Result<Vec<u8>> {
     encoder.finish()
 }
 
-/// Path of the cached gzip form. It contains the hash, so that a new build does not use an old
-/// cache file.
+/// Path of the cached gzip form. The file name contains the hash, so that a new build does not use
+/// an old cache file.
 fn cache_path(path: &Path, sha256: &str) -> PathBuf {
     // `set_extension` would cut off the last part of a version number.
     let mut name = path.file_name().unwrap_or_default().to_owned();
@@ -189,7 +189,8 @@ fn save(path: &Path, cache: &Path, gz: &[u8]) {
     let write = || {
         let mut file = std::fs::File::create(&temporary)?;
         file.write_all(gz)?;
-        // Otherwise the cache file could be incomplete after a power failure, and hosts would refuse each upload.
+        // Without the sync, the cache file could be incomplete after a power failure, and hosts
+        // would refuse each upload.
         file.sync_all()?;
         std::fs::rename(&temporary, cache)
     };
@@ -208,13 +209,13 @@ fn remove_old_caches(path: &Path, cache: &Path) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let name = entry.file_name().to_string_lossy().into_owned();
         let parts = name.strip_prefix(&stem).and_then(|rest| rest.split_once(".gz"));
-        let is_ours = parts.is_some_and(|(hash, process)| {
-            let process = process.strip_prefix('.').unwrap_or(process);
+        let is_cache_file = parts.is_some_and(|(hash, pid)| {
+            let pid = pid.strip_prefix('.').unwrap_or(pid);
             hash.len() == 16
                 && hex::decode(hash).is_ok()
-                && process.bytes().all(|digit| digit.is_ascii_digit())
+                && pid.bytes().all(|digit| digit.is_ascii_digit())
         });
-        if is_ours && entry.path() != cache {
+        if is_cache_file && entry.path() != cache {
             let _ = std::fs::remove_file(entry.path());
         }
     }
@@ -226,7 +227,7 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T> {
     let failed = |cause: String| TransportError::BinaryUnreadable { path, cause };
     match tokio::task::spawn_blocking(work).await {
-        Ok(done) => done.map_err(failed),
+        Ok(result) => result.map_err(failed),
         Err(error) => Err(failed(error.to_string())),
     }
 }

@@ -8,7 +8,7 @@ use crate::channel::Channel;
 /// Prefix of the messages of `bootstrap.sh` and `mesoform pass-on`. Other output comes from the login shell and is
 /// ignored.
 pub(super) const PREFIX: &str = "mesoform-carry ";
-/// Message that a host serves its binary, followed by the port.
+/// The message with which a host reports that it serves its binary. The port follows.
 pub(super) const OFFERS: &str = "offers";
 /// Maximum number of bytes that a login shell may print before the message.
 const MAX_LOGIN_OUTPUT: usize = 64 * 1024;
@@ -39,7 +39,7 @@ pub(super) struct BootstrapError {
 async fn read_reply(
     stdout: &mut (impl AsyncRead + Unpin),
 ) -> Result<Result<BootstrapReply, BootstrapError>, String> {
-    let reading = async {
+    let read_line = async {
         let mut line = Vec::new();
         let mut bytes_read = 0;
         while bytes_read < MAX_LOGIN_OUTPUT {
@@ -50,14 +50,14 @@ async fn read_reply(
                 line.push(byte);
                 continue;
             }
-            if let Some(word) = parse(&String::from_utf8_lossy(&line)) {
-                return Ok(word);
+            if let Some(reply) = parse(&String::from_utf8_lossy(&line)) {
+                return Ok(reply);
             }
             line.clear();
         }
         Err(format!("the login shell prints more than {MAX_LOGIN_OUTPUT} bytes"))
     };
-    timeout(REPLY_TIMEOUT, reading)
+    timeout(REPLY_TIMEOUT, read_line)
         .await
         .unwrap_or_else(|_| Err("the host does not answer".to_owned()))
 }
@@ -78,7 +78,8 @@ pub(super) async fn next_message(
     match read_reply(&mut channel.stdout).await {
         Ok(reply) => Ok(reply.map_err(BootstrapFailure::Reported)),
         Err(cause) => {
-            // After endless output, or none at all, the command still runs.
+            // After endless output, or none at all, the command is still running, so wait only
+            // briefly for its exit.
             let exit = match timeout(EXIT_TIMEOUT, channel.end.wait()).await {
                 Ok(exit) => format!(" ({})", exit?),
                 Err(_) => String::new(),
@@ -132,7 +133,7 @@ mod tests {
         let missing = |reason: &str| Ok(Ok(BootstrapReply::Missing(reason.to_owned())));
         assert_eq!(read_reply(&mut input).await, missing("(7) refused"));
         assert_eq!(read_reply(&mut input).await, Ok(Ok(BootstrapReply::Offers(40123))));
-        assert_eq!(read_reply(&mut input).await, missing(""), "70000 is no port");
+        assert_eq!(read_reply(&mut input).await, missing(""), "70000 is not a valid port");
     }
 
     #[tokio::test]
@@ -153,7 +154,7 @@ mod tests {
             let mut channel = Channel { stdin, stdout: ChannelReader { inner, exit_watcher }, end };
             let reply = timeout(REPLY_TIMEOUT * 2, next_message(&mut channel))
                 .await
-                .expect("no time limit");
+                .expect("next_message must time out by itself");
             let Ok(Err(BootstrapFailure::NoMessage(cause))) = reply else { panic!("{expected}") };
             assert!(cause.contains(expected), "{cause}");
         }

@@ -1,5 +1,6 @@
-/// The CRC of POSIX `cksum`: over the content, followed by its length with the least significant byte first. `cksum`
-/// starts with the high bit of each byte and `crc32fast` with the low bit, so the bits of all bytes are reversed.
+/// The CRC of POSIX `cksum`. It covers the content, followed by the length of the content with the
+/// least significant byte first. `cksum` starts with the high bit of each byte and `crc32fast` with
+/// the low bit, so the bits of all bytes are reversed.
 pub(super) struct Cksum {
     hasher: crc32fast::Hasher,
     length: u64,
@@ -57,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn cksum_is_that_of_posix() {
+    fn checksum_matches_posix_cksum() {
         // As printed by `printf 123456789 | cksum`, and for the same text three times.
         assert_eq!(cksum(b"123456789", 100), 930_766_865);
         for chunk_length in [1, 16, 17, 100] {

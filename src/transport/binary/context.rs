@@ -62,7 +62,7 @@ impl<'a> UploadContext<'a> {
         )
     }
 
-    /// Waits until the host has the binary and executes it. Then returns the channel.
+    /// Waits until the host has the binary and executes it, and then returns the channel.
     pub async fn wait_until_ready(&self, mut channel: Channel) -> Result<Channel> {
         match self.read_reply(&mut channel).await? {
             BootstrapReply::Ready => Ok(channel),
@@ -83,7 +83,8 @@ impl<'a> UploadContext<'a> {
     }
 
     fn bootstrap_error(&self, error: &BootstrapError) -> TransportError {
-        // All other errors can come from a damaged cache file, which gzip or the hash reveals.
+        // Errors other than `full` and `root` can be caused by a damaged cache file, which makes
+        // gunzip or the hash check fail on the host.
         if !matches!(error.kind.as_str(), "full" | "root") {
             self.artifact.delete_cache();
         }
@@ -112,7 +113,8 @@ impl<'a> UploadContext<'a> {
     }
 }
 
-/// Sends the compressed binary. Ignores write errors: the next message, or the exit status, has the cause.
+/// Sends the compressed binary. Ignores write errors, since the next message or the exit status
+/// reports the cause.
 pub(super) async fn send(channel: &mut Channel, gz: &[u8], progress: &UploadProgress<'_>) {
     let mut sent = 0;
     for chunk in gz.chunks(CHUNK_SIZE) {

@@ -42,7 +42,8 @@ pub enum UploadMode {
 }
 
 impl Connection {
-    /// Starts a session with the installed version, or returns `None` if there is none.
+    /// Starts a session with the installed version of mesoform, or returns `None` if none is
+    /// installed.
     pub async fn installed_session(&self) -> Result<Option<Channel>> {
         start_installed(self).await
     }

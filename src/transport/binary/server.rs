@@ -12,8 +12,8 @@ use crate::connection::Connection;
 use crate::shell::quote;
 use crate::{Result, TransportError};
 
-/// Interval of heartbeats to a host that serves the binary. The host stops after 30 seconds without
-/// one, since it may not notice that the connection is lost.
+/// Interval of heartbeats to a host that serves the binary. The host stops serving after 30 seconds
+/// without a heartbeat, since it may not otherwise notice that the connection is lost.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 const START_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -23,7 +23,8 @@ pub struct BinaryServer {
     pub port: u16,
     /// Random path of the URL.
     pub path: String,
-    // Held only to keep the server running. Dropping them stops the heartbeats and closes the channel.
+    // These fields are held only to keep the server running. Dropping them stops the heartbeats and
+    // closes the channel.
     _heartbeats: AbortOnDropHandle<()>,
     _output: ChannelReader,
     _end: ChannelEnd,
@@ -49,7 +50,7 @@ pub(crate) async fn serve_binary(
         path: binary.clone(),
         cause,
     };
-    let starting = async {
+    let start_server = async {
         let mut channel = connection.stream(&command).await?;
         match next_message(&mut channel).await? {
             Ok(BootstrapReply::Offers(port)) => Ok((channel, port)),
@@ -60,8 +61,8 @@ pub(crate) async fn serve_binary(
             ) => Err(failed(message)),
         }
     };
-    let started = tokio::time::timeout(START_TIMEOUT, starting).await;
-    let (channel, port) = started.unwrap_or_else(|_| Err(failed("timed out".to_owned())))?;
+    let result = tokio::time::timeout(START_TIMEOUT, start_server).await;
+    let (channel, port) = result.unwrap_or_else(|_| Err(failed("timed out".to_owned())))?;
     let heartbeats = AbortOnDropHandle::new(tokio::spawn(send_heartbeats(channel.stdin)));
     Ok(BinaryServer {
         port,

@@ -39,7 +39,7 @@ fn find(tool: &str) -> Option<PathBuf> {
     std::env::split_paths(&path).map(|folder| folder.join(tool)).find(|file| file.exists())
 }
 
-/// Serves `content` at the path `once`. Ignores the connections with which bash tests the port.
+/// Serves `content` at the path `/once`. Ignores the connections with which bash tests the port.
 fn serve(content: Vec<u8>) -> String {
     let listener = TcpListener::bind(("127.0.0.1", 0)).unwrap();
     let authority = listener.local_addr().unwrap().to_string();
@@ -87,9 +87,9 @@ async fn output_with_download_tool(tool: Option<&str>) -> Option<(String, String
     let content = b"#!/bin/sh\necho \"called $*\"\n".repeat(3);
     std::fs::write(dir.path().join("binary"), &content).unwrap();
     let artifact = Artifact::load(&dir.path().join("binary")).await.unwrap();
-    let here = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let versions = dir.path().join("versions");
-    let context = UploadContext::new(&here, &artifact, versions.to_str().unwrap());
+    let context = UploadContext::new(&connection, &artifact, versions.to_str().unwrap());
     let output =
         run(&context.bootstrap(OnMissing::Wait, "some arguments"), &tools, &serve(content));
     Some((output, std::fs::read_to_string(log).unwrap_or_default()))
@@ -128,9 +128,9 @@ async fn missing_download_tools_are_reported() {
     assert!(reply.contains("missing there is none of curl, wget and bash"), "{reply}");
 }
 
-/// The help of busybox has tabs before its options.
+/// The fake wget prints its help like busybox, with tabs before the options.
 #[test]
-fn wget_of_busybox_gives_up_hosts_that_do_not_answer() {
+fn busybox_wget_is_called_with_a_timeout() {
     let tools = TempDir::new().unwrap();
     for name in ["sh", "timeout"] {
         symlink(find(name).unwrap(), tools.path().join(name)).unwrap();
@@ -161,14 +161,14 @@ async fn start_installed(tools: &[&str], damage: impl Fn(&Path)) -> (String, Str
     let binary = dir.path().join("binary");
     std::fs::write(&binary, &content).unwrap();
     let artifact = Artifact::load(&binary).await.unwrap();
-    let here = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let versions = dir.path().join("versions");
     let installed = versions.join(artifact.version()).join("mesoform");
     std::fs::create_dir_all(installed.parent().unwrap()).unwrap();
     std::fs::copy(&binary, &installed).unwrap();
     std::fs::set_permissions(&installed, Permissions::from_mode(0o755)).unwrap();
     damage(&installed);
-    let context = UploadContext::new(&here, &artifact, versions.to_str().unwrap());
+    let context = UploadContext::new(&connection, &artifact, versions.to_str().unwrap());
     let reply = run(&context.bootstrap(OnMissing::Fail, "some arguments"), &path, "");
     let line = |line: Option<&str>| line.unwrap_or_default().to_owned();
     (line(reply.lines().next()), line(reply.lines().last()))
@@ -196,7 +196,7 @@ async fn damaged_binary_counts_as_missing() {
 async fn a_host_that_cannot_serve_its_binary_is_reported() {
     let dir = TempDir::new().unwrap();
     let path = dir.path().join("mesoform");
-    // This machine has no version with this content.
+    // The content is unique, so this version is not installed on this machine.
     std::fs::write(&path, dir.path().as_os_str().as_encoded_bytes()).unwrap();
     let artifact = Artifact::load(&path).await.unwrap();
     let connection = Connection::open(&Target::local("h1"), &Default::default()).await.unwrap();

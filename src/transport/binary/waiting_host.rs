@@ -10,7 +10,7 @@ use crate::channel::Channel;
 /// Whether a host has a binary.
 #[derive(Debug)]
 pub enum BinaryStatus<'a> {
-    /// The host has it. The channel belongs to the session.
+    /// The host has the binary. The channel belongs to the session.
     Present(Channel),
     /// The host waits for the binary.
     Missing(WaitingHost<'a>),

@@ -10,7 +10,7 @@ use crate::{Result, TransportError};
 
 /// How the command ended.
 #[derive(Debug, Clone)]
-enum Ended {
+enum Outcome {
     Exit(Exit),
     /// The connection was lost.
     Lost(String),
@@ -18,33 +18,34 @@ enum Ended {
     Refused(String),
 }
 
-/// Reports how a command ended. If it is dropped without a report, the connection was lost.
+/// Reports how a command ended. Dropping the sender without a report means that the connection was
+/// lost.
 #[derive(Debug)]
-pub(crate) struct ExitSender(watch::Sender<Option<Ended>>);
+pub(crate) struct ExitSender(watch::Sender<Option<Outcome>>);
 
 impl ExitSender {
     pub fn exited(self, exit: Exit) {
-        self.0.send_replace(Some(Ended::Exit(exit)));
+        self.0.send_replace(Some(Outcome::Exit(exit)));
     }
 
     pub fn lost(self, cause: &str) {
-        self.0.send_replace(Some(Ended::Lost(cause.to_owned())));
+        self.0.send_replace(Some(Outcome::Lost(cause.to_owned())));
     }
 
     pub fn refused(self, cause: &str) {
-        self.0.send_replace(Some(Ended::Refused(cause.to_owned())));
+        self.0.send_replace(Some(Outcome::Refused(cause.to_owned())));
     }
 }
 
 /// Lets a reader distinguish a real EOF from a lost connection.
 #[derive(Debug, Clone)]
-pub(crate) struct ExitWatcher(watch::Receiver<Option<Ended>>);
+pub(crate) struct ExitWatcher(watch::Receiver<Option<Outcome>>);
 
 impl ExitWatcher {
     /// The cause if the connection was lost, or the host did not start the command.
     pub fn lost(&self) -> Option<String> {
         match &*self.0.borrow() {
-            Some(Ended::Lost(cause) | Ended::Refused(cause)) => Some(cause.clone()),
+            Some(Outcome::Lost(cause) | Outcome::Refused(cause)) => Some(cause.clone()),
             _ => None,
         }
     }
@@ -54,7 +55,7 @@ impl ExitWatcher {
 #[derive(Debug)]
 pub struct ChannelEnd {
     host: Arc<str>,
-    ended: watch::Receiver<Option<Ended>>,
+    outcome: watch::Receiver<Option<Outcome>>,
     stderr: StderrTail,
     /// Set if sudo, su or doas starts the command.
     pub(crate) sudo_user: Option<SudoUser>,
@@ -62,17 +63,17 @@ pub struct ChannelEnd {
 }
 
 impl ChannelEnd {
-    /// Returns the receiver and the sender of the exit status, the watcher for readers, and a token
-    /// that is cancelled when the receiver is dropped.
+    /// Returns the `ChannelEnd`, the sender of the exit status, the watcher for readers, and a
+    /// token that is cancelled when the `ChannelEnd` is dropped.
     pub(crate) fn new(
         host: Arc<str>,
         stderr: StderrTail,
     ) -> (Self, ExitSender, ExitWatcher, CancellationToken) {
-        let (sender, ended) = watch::channel(None);
+        let (sender, outcome) = watch::channel(None);
         let hangup = CancellationToken::new();
-        let exit_watcher = ExitWatcher(ended.clone());
+        let exit_watcher = ExitWatcher(outcome.clone());
         let guard = hangup.clone().drop_guard();
-        let end = Self { host, ended, stderr, sudo_user: None, _hangup: guard };
+        let end = Self { host, outcome, stderr, sudo_user: None, _hangup: guard };
         (end, ExitSender(sender), exit_watcher, hangup)
     }
 
@@ -93,17 +94,17 @@ impl ChannelEnd {
     /// Waits until the command has ended. Its output must be read at the same time; otherwise the
     /// command may block.
     pub async fn wait(&mut self) -> Result<Exit> {
-        let ended = match self.ended.wait_for(Option::is_some).await {
-            Ok(ended) => ended.clone(),
+        let outcome = match self.outcome.wait_for(Option::is_some).await {
+            Ok(outcome) => outcome.clone(),
             Err(_) => None,
         };
-        let ended = ended.unwrap_or_else(|| Ended::Lost("the connection was closed".to_owned()));
-        match ended {
-            Ended::Exit(exit) => self.check_sudo(exit),
-            Ended::Refused(cause) => {
+        let outcome = outcome.unwrap_or_else(|| Outcome::Lost("the connection was closed".to_owned()));
+        match outcome {
+            Outcome::Exit(exit) => self.check_sudo(exit),
+            Outcome::Refused(cause) => {
                 Err(TransportError::CommandRefused { host: self.host(), cause })
             }
-            Ended::Lost(cause) => {
+            Outcome::Lost(cause) => {
                 Err(TransportError::Lost { host: self.host(), during: "a command ran", cause })
             }
         }

@@ -21,11 +21,11 @@ impl AsyncRead for ChannelReader {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.inner).poll_read(cx, buffer);
-        let is_end = matches!(polled, Poll::Ready(Ok(())))
+        let is_eof = matches!(polled, Poll::Ready(Ok(())))
             && buffer.filled().len() == before
             && buffer.remaining() > 0;
         match self.exit_watcher.lost() {
-            Some(cause) if is_end => {
+            Some(cause) if is_eof => {
                 Poll::Ready(Err(io::Error::new(io::ErrorKind::ConnectionAborted, cause)))
             }
             _ => polled,

@@ -7,7 +7,8 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 /// Standard input of a command. `shutdown` closes it.
 pub struct ChannelWriter {
-    /// `None` after the shutdown: a pipe ends only when all its writers are dropped.
+    /// `None` after the shutdown. The writer is dropped then, since a pipe reaches EOF only when
+    /// all its writers are dropped.
     inner: Option<Box<dyn AsyncWrite + Send + Unpin>>,
 }
 
@@ -46,9 +47,9 @@ impl AsyncWrite for ChannelWriter {
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Some(inner) = &mut self.inner else { return Poll::Ready(Ok(())) };
-        let shut = ready!(Pin::new(inner).poll_shutdown(cx));
+        let result = ready!(Pin::new(inner).poll_shutdown(cx));
         self.inner = None;
-        Poll::Ready(shut)
+        Poll::Ready(result)
     }
 }
 

@@ -21,19 +21,20 @@ pub(crate) fn append(file: &Path, name: &str, key: &PublicKey, hash: bool) -> io
         DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
     }
     // `UserKnownHostsFile /dev/null` discards new keys. Devices support neither seeking nor syncing.
-    if file.metadata().is_ok_and(|found| !found.is_file()) || is_recorded(file, name, key) {
+    if file.metadata().is_ok_and(|metadata| !metadata.is_file()) || is_recorded(file, name, key) {
         return Ok(false);
     }
-    let mut open =
+    let mut handle =
         OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(file)?;
-    let start = if ends_with_newline(&mut open)? { "" } else { "\n" };
+    let start = if ends_with_newline(&mut handle)? { "" } else { "\n" };
     let line = format!("{start}{} {}\n", name_field(name, hash), key_fields(key)?);
-    open.write_all(line.as_bytes())?;
-    open.sync_all()?;
+    handle.write_all(line.as_bytes())?;
+    handle.sync_all()?;
     Ok(true)
 }
 
-/// Several connections through the same jump host may have recorded its key at the same time.
+/// Whether the file already has this key. Another connection to the same jump host may have
+/// recorded it in the meantime.
 fn is_recorded(file: &Path, name: &str, key: &PublicKey) -> bool {
     let known = KnownHosts::read(&[file.to_path_buf()], name);
     matches!(known.check(key.key_data()), KeyStatus::Known)

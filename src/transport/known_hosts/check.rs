@@ -18,7 +18,7 @@ pub enum KeyStatus {
     Known,
     /// There is no key for this name.
     Unknown,
-    /// There are other keys for this name; this is the first one.
+    /// There are other keys for this name. Contains the first of them.
     Changed(Box<KnownHost>),
     Revoked(FileLine),
 }
@@ -26,25 +26,25 @@ pub enum KeyStatus {
 impl KnownHosts {
     /// Reads the lines for `name`. Ignores missing and unreadable files, as OpenSSH does.
     pub fn read(files: &[PathBuf], name: &str) -> Self {
-        let mut all = Self::default();
+        let mut known_hosts = Self::default();
         for file in files {
             match std::fs::read(file) {
-                Ok(bytes) => all.add(&String::from_utf8_lossy(&bytes), file, name),
+                Ok(bytes) => known_hosts.add(&String::from_utf8_lossy(&bytes), file, name),
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 Err(error) => {
                     tracing::warn!(file = %file.display(), %error, "known_hosts cannot be read")
                 }
             }
         }
-        all
+        known_hosts
     }
 
     /// Trusts exactly `keys` for `name`, without reading any file.
     pub fn of_keys(keys: &[String], name: &str) -> Self {
         let lines: String = keys.iter().map(|key| format!("{name} {key}\n")).collect();
-        let mut all = Self::default();
-        all.add(&lines, Path::new("host_keys"), name);
-        all
+        let mut known_hosts = Self::default();
+        known_hosts.add(&lines, Path::new("host_keys"), name);
+        known_hosts
     }
 
     /// Adds the lines for `name` from the text of a file.
@@ -56,7 +56,7 @@ impl KnownHosts {
     }
 
     /// A different key counts as changed even if its type is new, because an attacker may present a
-    /// key of another type (`check_hostkeys_by_key_or_type`).
+    /// key of another type (`check_hostkeys_by_key_or_type` in OpenSSH).
     pub fn check(&self, key: &KeyData) -> KeyStatus {
         if let Some(entry) = self.marked(Marker::Revoked).find(|entry| has_key(entry, key)) {
             return KeyStatus::Revoked(entry.at.clone());
@@ -80,7 +80,7 @@ impl KnownHosts {
     }
 
     /// Types of the known keys, in the order of the lines. The client asks for these types first,
-    /// so that a host with several keys presents a known one (`order_hostkeyalgs`).
+    /// so that a host with several keys presents a known one (`order_hostkeyalgs` in OpenSSH).
     pub fn kinds(&self) -> Vec<Algorithm> {
         self.marked(Marker::Host).map(|entry| entry.key.algorithm()).collect()
     }

@@ -45,7 +45,7 @@ impl NewHostKeys {
         match added.as_slice() {
             [] => {}
             [key] => messages
-                .push(format!("Permanently added {} to the list of known hosts.", shown(key))),
+                .push(format!("Permanently added {} to the list of known hosts.", describe(key))),
             keys => messages.push(format!(
                 "Permanently added {} hosts to the list of known hosts: {}",
                 keys.len(),
@@ -64,14 +64,14 @@ impl NewHostKeys {
 }
 
 fn list(keys: &[&NewHostKey]) -> String {
-    let mut names: Vec<String> = keys.iter().take(MAX_SHOWN).map(|key| shown(key)).collect();
+    let mut names: Vec<String> = keys.iter().take(MAX_SHOWN).map(|key| describe(key)).collect();
     if keys.len() > MAX_SHOWN {
         names.push(format!("and {} others", keys.len() - MAX_SHOWN));
     }
     names.join(", ")
 }
 
-fn shown(key: &NewHostKey) -> String {
+fn describe(key: &NewHostKey) -> String {
     format!("'{}' ({})", key.name, key.kind)
 }
 

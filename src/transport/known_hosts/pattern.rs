@@ -41,7 +41,7 @@ impl Names {
             }
             Self::Patterns(patterns) => {
                 let mut is_match = false;
-                for pattern in patterns.iter().filter(|pattern| pattern.covers(name)) {
+                for pattern in patterns.iter().filter(|pattern| pattern.matches_name(name)) {
                     if pattern.negated {
                         return false;
                     }
@@ -69,7 +69,7 @@ impl Pattern {
         (!text.is_empty()).then(|| Self { negated, text: text.to_lowercase() })
     }
 
-    fn covers(&self, name: &str) -> bool {
+    fn matches_name(&self, name: &str) -> bool {
         matches_wildcards(self.text.as_bytes(), name.as_bytes())
     }
 }

@@ -17,8 +17,8 @@ use crate::file_line::FileLine;
 /// First bytes of a key revocation list.
 const REVOCATION_LIST: &[u8] = b"SSHKRL\n\0";
 
-/// Refuses `host` if `file` revokes the key or certificate that it presents, or cannot be read completely. OpenSSH
-/// does the same (`sshkey_check_revoked`).
+/// Refuses `host` if `file` revokes the key or certificate that the host presents, or if `file`
+/// cannot be read completely. OpenSSH does the same (`sshkey_check_revoked`).
 pub(crate) async fn check_revoked(
     file: &Path,
     host: &str,
@@ -93,7 +93,7 @@ fn parse_key(line: &str) -> Option<KeyData> {
 
 /// Asks `ssh-keygen`, which ends with exit code 1 for revoked keys. `key` is a public key or a certificate.
 async fn is_in_revocation_list(file: &Path, key: &str) -> Result<bool, String> {
-    let asked = async {
+    let run_keygen = async {
         let mut process = Command::new("ssh-keygen");
         process.arg("-Qf").arg(file).arg("/dev/stdin").kill_on_drop(true);
         process.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -103,8 +103,8 @@ async fn is_in_revocation_list(file: &Path, key: &str) -> Result<bool, String> {
         }
         process.wait().await
     };
-    let asked = tokio::time::timeout(COMMAND_TIMEOUT, asked).await;
-    let status = asked.map_err(|_| "ssh-keygen does not answer".to_owned())?;
+    let result = tokio::time::timeout(COMMAND_TIMEOUT, run_keygen).await;
+    let status = result.map_err(|_| "ssh-keygen does not answer".to_owned())?;
     let status = status.map_err(|error| format!("ssh-keygen: {error}"))?;
     match status.code() {
         Some(0) => Ok(false),
@@ -118,7 +118,7 @@ pub(crate) fn revoked_key(host: &str, at: String, key: &KeyData) -> TransportErr
     TransportError::HostKeyRevoked { host: host.to_owned(), at, fingerprint: fingerprint(key) }
 }
 
-/// The error for a host certificate that is revoked at `at`, alone or with its CA.
+/// The error for a host certificate if the certificate or its CA is revoked at `at`.
 pub(crate) fn revoked_certificate(
     host: &str,
     at: String,

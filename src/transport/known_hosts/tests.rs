@@ -57,7 +57,7 @@ fn host_patterns_match() {
 }
 
 #[test]
-fn changed_key_has_file_and_line() {
+fn changed_and_revoked_keys_are_reported_with_file_and_line() {
     let text = format!("# first\n\nweb {OTHER}\n");
     assert_eq!(status(&text, "web"), "changed at known_hosts:3");
     assert_eq!(status(&format!("{text}web {KEY}\n"), "web"), "known");

@@ -13,7 +13,7 @@ const MAX_JUMP_HOSTS: usize = 8;
 /// Resolves the jump hosts of `ProxyJump` (`[user@]host[:port],…`). Each has its own configuration. Only the
 /// `ProxyJump` of the first jump host applies, since the later ones are reached through it.
 pub(super) async fn resolve_all(
-    wanted: &TargetOptions,
+    host_options: &TargetOptions,
     jump: &str,
     depth: usize,
 ) -> Result<Vec<Target>> {
@@ -21,16 +21,16 @@ pub(super) async fn resolve_all(
     for (index, text) in jump.split(',').enumerate() {
         if depth + index >= MAX_JUMP_HOSTS {
             return Err(TransportError::SshConfig {
-                host: wanted.name.clone(),
-                context: format!("ssh -G {}", wanted.name),
+                host: host_options.name.clone(),
+                context: format!("ssh -G {}", host_options.name),
                 cause: format!("there are more than {MAX_JUMP_HOSTS} jump hosts: {jump}"),
             });
         }
-        let mut target = resolve(parse_jump_host(wanted, text)?, depth + 1).await?;
+        let mut target = resolve(parse_jump_host(host_options, text)?, depth + 1).await?;
         target.asks_password = true;
-        let before = std::mem::take(&mut target.jump_hosts);
+        let earlier_jump_hosts = std::mem::take(&mut target.jump_hosts);
         if index == 0 {
-            jump_hosts.extend(before);
+            jump_hosts.extend(earlier_jump_hosts);
         }
         jump_hosts.push(target);
     }
@@ -38,25 +38,26 @@ pub(super) async fn resolve_all(
 }
 
 /// Resolves one jump host, with its own jump hosts before it.
-pub(super) async fn resolve_one(wanted: TargetOptions, depth: usize) -> Result<Vec<Target>> {
+pub(super) async fn resolve_one(host_options: TargetOptions, depth: usize) -> Result<Vec<Target>> {
     if depth >= MAX_JUMP_HOSTS {
         return Err(TransportError::SshConfig {
-            host: wanted.name.clone(),
-            context: format!("ssh -G {}", wanted.name),
+            host: host_options.name.clone(),
+            context: format!("ssh -G {}", host_options.name),
             cause: format!("there are more than {MAX_JUMP_HOSTS} jump hosts"),
         });
     }
-    let mut target = resolve(wanted, depth + 1).await?;
+    let mut target = resolve(host_options, depth + 1).await?;
     target.asks_password = true;
     let mut jump_hosts = std::mem::take(&mut target.jump_hosts);
     jump_hosts.push(target);
     Ok(jump_hosts)
 }
 
-/// Returns the jump host of `ssh -W %h:%p HOST`, the usual command before `ProxyJump` existed. Hosts behind a jump
-/// host share one connection, while the command would open one per host. Returns `None` for other commands.
+/// Converts the ProxyCommand `ssh -W %h:%p HOST`, which was usual before `ProxyJump` existed, to a
+/// jump host. Hosts behind a jump host share one connection, while the command would open one per
+/// host. Returns `None` for other commands.
 pub(super) fn parse_proxy_command(
-    wanted: &TargetOptions,
+    host_options: &TargetOptions,
     command: &str,
     tokens: &Tokens,
 ) -> Option<TargetOptions> {
@@ -73,58 +74,60 @@ pub(super) fn parse_proxy_command(
     if !options.iter().any(forwards) {
         return None;
     }
-    // The options for the connection, such as `-i`, and not those for port forwarding, such as `-W`.
-    let kept = options.into_iter().filter(|(option, _)| "bFIiJlop".contains(*option));
+    // Keep the options for the connection, such as `-i`, and drop those for port forwarding, such
+    // as `-W`.
+    let connection_options = options.into_iter().filter(|(option, _)| "bFIiJlop".contains(*option));
     let ssh_arguments =
-        kept.flat_map(|(option, value)| [format!("-{option}"), tokens.expand(&value)]).collect();
+        connection_options.flat_map(|(option, value)| [format!("-{option}"), tokens.expand(&value)]).collect();
     let host = tokens.expand(host);
     let (user, address) = match host.rsplit_once('@') {
         Some((user, address)) => (Some(user.to_owned()), address.to_owned()),
         None => (None, host),
     };
-    Some(TargetOptions { ssh_arguments, ..jump_host(wanted, user, address, None) })
+    Some(TargetOptions { ssh_arguments, ..jump_host(host_options, user, address, None) })
 }
 
-/// The options for a jump host of the host `wanted`.
+/// The options for a jump host of the host `host_options`.
 fn jump_host(
-    wanted: &TargetOptions,
+    host_options: &TargetOptions,
     user: Option<String>,
     address: String,
     port: Option<u16>,
 ) -> TargetOptions {
     TargetOptions {
-        // All hosts behind the jump host share its connection, so its name must not depend on them.
+        // All hosts behind the jump host share its connection, so the jump host's name must not
+        // depend on any of them.
         name: format!("{address} (jump host)"),
         address: Some(address),
         port,
         user,
-        key: wanted.key.clone(),
-        host_key_checking: wanted.host_key_checking,
-        timeout: wanted.timeout,
-        retries: wanted.retries,
+        key: host_options.key.clone(),
+        host_key_checking: host_options.host_key_checking,
+        timeout: host_options.timeout,
+        retries: host_options.retries,
         sudo: Some(false),
         ..TargetOptions::default()
     }
 }
 
 /// Parses `[user@]host[:port]`.
-pub(super) fn parse_jump_host(wanted: &TargetOptions, text: &str) -> Result<TargetOptions> {
+pub(super) fn parse_jump_host(host_options: &TargetOptions, text: &str) -> Result<TargetOptions> {
     let text = text.trim().trim_start_matches("ssh://");
     let (user, host_and_port) = match text.rsplit_once('@') {
         Some((user, host_and_port)) => (Some(user.to_owned()), host_and_port),
         None => (None, text),
     };
     let (address, port) = split_port(host_and_port).ok_or_else(|| TransportError::SshConfig {
-        host: wanted.name.clone(),
-        context: format!("ssh -G {}", wanted.name),
+        host: host_options.name.clone(),
+        context: format!("ssh -G {}", host_options.name),
         cause: format!("the port of the jump host {text:?} is not valid"),
     })?;
-    let ssh_arguments = config_file(&wanted.ssh_arguments);
-    Ok(TargetOptions { ssh_arguments, ..jump_host(wanted, user, address, port) })
+    let ssh_arguments = config_file(&host_options.ssh_arguments);
+    Ok(TargetOptions { ssh_arguments, ..jump_host(host_options, user, address, port) })
 }
 
-/// A jump host uses the configuration file of the host's options, and no other option, as with `ssh
-/// -J`.
+/// Returns the option `-F` of a host's arguments. As with `ssh -J`, it is the only option that a
+/// jump host inherits.
 fn config_file(arguments: &[String]) -> Vec<String> {
     let parsed = SshArguments::parse(arguments.iter().cloned()).unwrap_or_default();
     let file = parsed.options.into_iter().find(|(option, _)| *option == 'F');

@@ -54,7 +54,7 @@ fn proxy_use_fdpass_is_an_error() {
 }
 
 #[test]
-fn smart_card_is_known() {
+fn pkcs11_provider_is_read_from_ssh_config() {
     let target = |text: &str| merge(&host_options(), "h1", &SshConfig::parse(text));
     let library = target("pkcs11provider /lib/card.so\n").pkcs11_provider;
     assert_eq!(library.as_deref(), Some("/lib/card.so"));
@@ -83,9 +83,9 @@ fn jump_hosts_are_parsed() {
         ("ssh://bob@[2001:db8::1]:22", Some("bob"), "2001:db8::1", Some(22)),
         ("2001:db8::1", None, "2001:db8::1", None),
     ] {
-        let read = parse_jump_host(&host_options(), text).unwrap();
-        let got = (read.user.as_deref(), read.address.as_deref(), read.port);
-        assert_eq!(got, (user, Some(address), port), "{text}");
+        let parsed = parse_jump_host(&host_options(), text).unwrap();
+        let actual = (parsed.user.as_deref(), parsed.address.as_deref(), parsed.port);
+        assert_eq!(actual, (user, Some(address), port), "{text}");
     }
     assert!(parse_jump_host(&host_options(), "jump:x").is_err());
 }

@@ -39,20 +39,20 @@ impl StartingShell<'_> {
     ) -> Result<()> {
         let ready = format!("{} ready", self.marker);
         let mut login_output = output.take(MAX_LOGIN_OUTPUT);
-        let (mut line, mut printed) = (Vec::new(), String::new());
-        let began = Instant::now();
+        let (mut line, mut earlier_lines) = (Vec::new(), String::new());
+        let started_at = Instant::now();
         let (mut size, mut last_output) = (0, Instant::now());
         loop {
-            if began.elapsed() >= START_TIMEOUT {
-                return Err(self.timed_out(end));
+            if started_at.elapsed() >= START_TIMEOUT {
+                return Err(self.timeout_error(end));
             }
             // If the line is not complete within `CHECK_INTERVAL`, `line` keeps its beginning.
-            let reading = login_output.read_until(b'\n', &mut line);
-            let is_complete = timeout(CHECK_INTERVAL, reading).await.is_ok();
+            let read_line = login_output.read_until(b'\n', &mut line);
+            let is_complete = timeout(CHECK_INTERVAL, read_line).await.is_ok();
             let text = String::from_utf8_lossy(&line).into_owned();
             if !is_complete {
                 let stderr = end.tail().text();
-                let new_size = printed.len() + text.len() + stderr.len();
+                let new_size = earlier_lines.len() + text.len() + stderr.len();
                 if new_size != size {
                     (size, last_output) = (new_size, Instant::now());
                 }
@@ -60,7 +60,7 @@ impl StartingShell<'_> {
                     && let Some(question) = self.open_question(&text, &stderr, end)
                     && Obstacle::find(&question).is_some()
                 {
-                    return Err(self.refused(&question, end));
+                    return Err(self.obstacle_error(&question, end));
                 }
                 continue;
             }
@@ -75,7 +75,7 @@ impl StartingShell<'_> {
                     instead: instead.to_owned(),
                 });
             }
-            printed += &text;
+            earlier_lines += &text;
             line.clear();
             if !text.ends_with('\n') {
                 break;
@@ -85,15 +85,16 @@ impl StartingShell<'_> {
             let cause = format!("its login shell prints more than {MAX_LOGIN_OUTPUT} bytes");
             return Err(TransportError::CommandRefused { host: self.host.to_owned(), cause });
         }
-        let ended = timeout(START_TIMEOUT.saturating_sub(began.elapsed()), end.wait()).await;
-        let Ok(exit) = ended else { return Err(self.timed_out(end)) };
+        let wait_result = timeout(START_TIMEOUT.saturating_sub(started_at.elapsed()), end.wait()).await;
+        let Ok(exit) = wait_result else { return Err(self.timeout_error(end)) };
         let exit = exit?;
         let message =
-            format!("{}\n{}", last_lines(printed.trim()), last_lines(end.stderr().trim()));
-        Err(self.ended(&exit, &message, end))
+            format!("{}\n{}", last_lines(earlier_lines.trim()), last_lines(end.stderr().trim()));
+        Err(self.exit_error(&exit, &message, end))
     }
 
-    /// Returns the prompt that a program printed last, with the preceding line, unless it has been answered.
+    /// Returns the last prompt that a program printed, with the preceding line, unless that prompt
+    /// has been answered.
     fn open_question(&self, stdout: &str, stderr: &str, end: &ChannelEnd) -> Option<String> {
         if is_question(stdout) {
             return Some(stdout.to_owned());
@@ -114,9 +115,9 @@ impl StartingShell<'_> {
     }
 
     /// The error after the shell, or the program that should start it, has ended.
-    fn ended(&self, exit: &Exit, message: &str, end: &ChannelEnd) -> TransportError {
+    fn exit_error(&self, exit: &Exit, message: &str, end: &ChannelEnd) -> TransportError {
         if Obstacle::find(message).is_some() {
-            return self.refused(message, end);
+            return self.obstacle_error(message, end);
         }
         let (program, message) = match &end.sudo_user {
             Some(sudo_user) if sudo_user.method != BecomeMethod::Sudo => {
@@ -130,7 +131,7 @@ impl StartingShell<'_> {
     }
 
     /// The error for a message with an [`Obstacle`].
-    fn refused(&self, message: &str, end: &ChannelEnd) -> TransportError {
+    fn obstacle_error(&self, message: &str, end: &ChannelEnd) -> TransportError {
         match (&end.sudo_user, Obstacle::find(message)) {
             (Some(sudo_user), _) if !message.contains(REFUSED_BY_SSHD) => {
                 sudo::refusal(self.host, sudo_user, message)
@@ -139,13 +140,13 @@ impl StartingShell<'_> {
                 host: self.host.to_owned(),
                 user: self.user.to_owned(),
                 message: one_line(message),
-                remedy: obstacle.map(|found| found.remedy("ssh", self.user)).unwrap_or_default(),
+                remedy: obstacle.map(|obstacle| obstacle.remedy("ssh", self.user)).unwrap_or_default(),
             },
         }
     }
 
     /// The error if the shell has not started in time. Quotes the last line of its output if that is a question.
-    fn timed_out(&self, end: &ChannelEnd) -> TransportError {
+    fn timeout_error(&self, end: &ChannelEnd) -> TransportError {
         let (host, seconds) = (self.host.to_owned(), START_TIMEOUT.as_secs());
         let stderr = end.stderr();
         let last = stderr.lines().last().filter(|line| is_question(line)).map(one_line);
@@ -193,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn other_user_is_found_in_messages_of_images() {
+    fn suggested_user_is_extracted_from_cloud_image_messages() {
         for (line, user) in [
             (
                 "Please login as the user \"debian\" rather than the user \"root\".\n",

@@ -87,9 +87,9 @@ async fn command_with_control_characters_is_refused() {
 #[tokio::test]
 async fn sudo_password_is_sent_first() {
     let dir = tempfile::tempdir().unwrap();
-    let asks =
+    let prompting_sudo =
         format!("IFS= read -r password; [ \"$password\" = sesame ] || exit 1; {RUN_COMMAND}");
-    for sudo in [asks.as_str(), RUN_COMMAND] {
+    for sudo in [prompting_sudo.as_str(), RUN_COMMAND] {
         let connection = connect(dir.path(), sudo, Some("sesame")).await;
         for _ in 0..2 {
             let output = connection.exec_as_root("cat", b"input").await.unwrap();
@@ -102,8 +102,8 @@ async fn sudo_password_is_sent_first() {
 #[tokio::test]
 async fn sudo_refusal_is_reported() {
     let dir = tempfile::tempdir().unwrap();
-    let refuses = "echo 'sudo: a password is required' >&2; exit 1";
-    let connection = connect(dir.path(), refuses, None).await;
+    let refusing_script = "echo 'sudo: a password is required' >&2; exit 1";
+    let connection = connect(dir.path(), refusing_script, None).await;
     let error = connection.exec_as_root("true", b"").await.unwrap_err();
     assert!(matches!(error, TransportError::SudoPassword { .. }), "{error}");
     let connection = connect(dir.path(), "echo 'no such luck' >&2; exit 7", None).await;
@@ -112,10 +112,10 @@ async fn sudo_refusal_is_reported() {
 }
 
 #[tokio::test]
-async fn repeated_password_is_not_in_messages() {
+async fn echoed_password_is_removed_from_messages() {
     let dir = tempfile::tempdir().unwrap();
-    let repeats = "IFS= read -r line; echo Sorry; echo \"$line\"; echo \"$line\" >&2; exit 7";
-    let connection = connect(dir.path(), repeats, Some("sesame")).await;
+    let echoing_sudo = "IFS= read -r line; echo Sorry; echo \"$line\"; echo \"$line\" >&2; exit 7";
+    let connection = connect(dir.path(), echoing_sudo, Some("sesame")).await;
     let error = connection.exec_as_root("true", b"").await.unwrap_err().to_string();
     assert!(error.contains("Sorry") && !error.contains("sesame"), "{error}");
 }
@@ -124,10 +124,10 @@ async fn repeated_password_is_not_in_messages() {
 #[tokio::test]
 async fn wrong_sudo_password_is_tried_once() {
     let dir = tempfile::tempdir().unwrap();
-    let asks =
+    let prompting_sudo =
         "for i in 1 2 3; do printf %s \"$3\" >&2; IFS= read -r password || break; tried=$i; done
                 echo \"sudo: $tried incorrect password attempt\" >&2; exit 1";
-    let connection = connect(dir.path(), asks, Some("wrong")).await;
+    let connection = connect(dir.path(), prompting_sudo, Some("wrong")).await;
     for _ in 0..2 {
         let error = connection.exec_as_root("true", b"").await.unwrap_err();
         assert!(matches!(error, TransportError::SudoWrongPassword { .. }), "{error}");
@@ -170,7 +170,7 @@ async fn slow_sudo_is_reported_once() {
 
 /// `sudo -i` passes the command through a login shell, which keeps neither newlines nor variables.
 #[tokio::test]
-async fn login_shell_of_root_may_run_the_commands() {
+async fn commands_work_through_the_login_shell_of_root() {
     let dir = tempfile::tempdir().unwrap();
     let login = "while [ \"$1\" != -- ]; do shift; done; shift
         escaped=$(for word; do printf %s \"$word\" | sed 's/[^A-Za-z0-9_$-]/\\\\&/g'; printf ' '; done | tr -d '\\n')
@@ -183,7 +183,7 @@ async fn login_shell_of_root_may_run_the_commands() {
 #[tokio::test]
 async fn su_and_doas_are_supported() {
     let dir = tempfile::tempdir().unwrap();
-    // Like su, it asks without a terminal and runs the last argument.
+    // Like su, this script asks for the password without a terminal, and runs its last argument.
     let su = "printf 'Password: ' >&2; IFS= read -r password
         [ \"$password\" = sesame ] || { echo 'su: Authentication failure' >&2; exit 1; }
         while [ $# -gt 1 ]; do shift; done; exec sh -c \"$1\"";
@@ -202,8 +202,8 @@ async fn su_and_doas_are_supported() {
         assert!(error.contains("ansible_become_password"), "{error}");
     }
     assert_eq!(open(RUN_COMMAND, BecomeMethod::Doas, None).await.unwrap().stdout, b"input");
-    let refuses = "echo 'doas: Authentication required' >&2; exit 1";
-    let error = open(refuses, BecomeMethod::Doas, None).await.unwrap_err().to_string();
+    let refusing_script = "echo 'doas: Authentication required' >&2; exit 1";
+    let error = open(refusing_script, BecomeMethod::Doas, None).await.unwrap_err().to_string();
     assert!(error.contains("doas: Authentication required") && error.contains("nopass"), "{error}");
 }
 
@@ -264,16 +264,16 @@ async fn questions_that_need_a_terminal_end_the_attempt() {
         target.user = "ann".to_owned();
         target.sudo = Some(SudoOptions { method, exe, password, ..SudoOptions::default() });
         let connection = Connection::open(&target, &Auth::default()).await.unwrap();
-        let began = std::time::Instant::now();
+        let started_at = std::time::Instant::now();
         let error = connection.exec_as_root("true", b"").await.unwrap_err();
         assert!(matches!(error, TransportError::BecomeRefused { .. }), "{error}");
         assert!(error.to_string().contains(remedy), "{error}");
-        assert!(began.elapsed() < Duration::from_secs(30), "{:?}: {error}", began.elapsed());
+        assert!(started_at.elapsed() < Duration::from_secs(30), "{:?}: {error}", started_at.elapsed());
     }
 }
 
 #[tokio::test]
-async fn lecture_of_sudo_has_no_effect() {
+async fn sudo_lecture_is_not_mistaken_for_a_prompt() {
     let dir = tempfile::tempdir().unwrap();
     let lecture = "echo 'You must change your password: every 90 days.' >&2";
     // The pause is longer than `PROMPT_IDLE_TIMEOUT`, after which an unanswered question would end the attempt.

@@ -24,8 +24,8 @@ pub(super) fn channel(
 ) -> Channel {
     let stderr = StderrTail::default();
     let (end, exit_sender, exit_watcher, hangup) = ChannelEnd::new(host, stderr.clone());
-    // Uses one direction of each duplex. Unlike the halves of a `simplex`, they end when the other
-    // side is dropped.
+    // Only one direction of each duplex is used. Unlike the halves of a `simplex`, a duplex stream
+    // ends when its other side is dropped.
     let (stdout, stdout_in) = duplex(PIPE_SIZE);
     let (stdin_out, stdin) = duplex(PIPE_SIZE);
     let ended = CancellationToken::new();
@@ -102,7 +102,7 @@ async fn copy_output(
     ended.cancel();
 }
 
-/// Discards output after the caller has closed its side.
+/// Writes output to the caller, or discards it if the caller has closed its side.
 async fn deliver(stdout: &mut Option<DuplexStream>, data: &[u8]) {
     if let Some(pipe) = stdout
         && pipe.write_all(data).await.is_err()

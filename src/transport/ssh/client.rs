@@ -67,10 +67,10 @@ impl russh::client::Handler for Client {
 
     async fn check_server_key(
         &mut self,
-        shown: &PublicKeyOrCertificate,
+        presented: &PublicKeyOrCertificate,
     ) -> Result<bool, ClientError> {
-        self.apply_host_key_settings(shown).await.map_err(Box::new).map_err(ClientError::Host)?;
-        let checked = match shown {
+        self.apply_host_key_settings(presented).await.map_err(Box::new).map_err(ClientError::Host)?;
+        let result = match presented {
             PublicKeyOrCertificate::PublicKey { key, .. } => self.check_key(key),
             PublicKeyOrCertificate::Certificate(certificate) => self.check_certificate(certificate),
         };
@@ -79,7 +79,7 @@ impl russh::client::Handler for Client {
                 HostCertificateRevoked, HostKeyChanged, HostKeyDiffersAtProvider, HostKeyRevoked,
             };
             let differs = matches!(
-                checked,
+                result,
                 Err(HostKeyChanged { .. }
                     | HostKeyDiffersAtProvider { .. }
                     | HostKeyRevoked { .. }
@@ -88,7 +88,7 @@ impl russh::client::Handler for Client {
             self.key_differs.store(differs, Ordering::Relaxed);
             return Ok(true);
         }
-        checked.map(|()| true).map_err(|error| ClientError::Host(Box::new(error)))
+        result.map(|()| true).map_err(|error| ClientError::Host(Box::new(error)))
     }
 }
 
@@ -96,14 +96,14 @@ impl Client {
     /// Checks `RevokedHostKeys`, and runs `KnownHostsCommand`. OpenSSH does so even if host key checking is off.
     async fn apply_host_key_settings(
         &mut self,
-        shown: &PublicKeyOrCertificate,
+        presented: &PublicKeyOrCertificate,
     ) -> Result<(), TransportError> {
         let target = Arc::clone(&self.target);
         if let Some(file) = &target.revoked_host_keys {
-            known_hosts::check_revoked(file, &target.name, shown).await?;
+            known_hosts::check_revoked(file, &target.name, presented).await?;
         }
         let known = Arc::make_mut(&mut self.known);
-        add_lines_of_command(known, &target, Some(&shown.public_key())).await
+        add_lines_of_command(known, &target, Some(&presented.public_key())).await
     }
 
     fn check_key(&self, key: &PublicKey) -> Result<(), TransportError> {
@@ -136,13 +136,13 @@ impl Client {
         if !trusted.contains(&certificate.signature_key().fingerprint(HashAlg::Sha256)) {
             return self.check_key(&PublicKey::new(certificate.public_key().clone(), ""));
         }
-        let checked = self.check_contents(certificate).and_then(|()| {
+        let result = self.check_contents(certificate).and_then(|()| {
             let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
             certificate
                 .validate_at(now, &trusted)
                 .map_err(|_| "its signature or its validity period is wrong".to_owned())
         });
-        checked.map_err(|cause| TransportError::HostCertificate {
+        result.map_err(|cause| TransportError::HostCertificate {
             host: self.target.name.clone(),
             lookup: self.principal(),
             cause,
@@ -169,7 +169,8 @@ impl Client {
         Ok(())
     }
 
-    /// Certificates contain host names without ports.
+    /// The name that a host certificate must be issued for. Certificates contain host names without
+    /// ports.
     fn principal(&self) -> String {
         let alias = self.target.host_key_alias.as_ref();
         alias.unwrap_or(&self.target.address).to_lowercase()
@@ -186,7 +187,7 @@ impl Client {
         }
         let name = self.target.lookup_name();
         let hash = self.target.hash_known_hosts;
-        // OpenSSH continues as well if the file cannot be written.
+        // Like OpenSSH, continue if the file cannot be written.
         let failure = match known_hosts::append(file, &name, key, hash) {
             Ok(false) => return Ok(()),
             Ok(true) => None,

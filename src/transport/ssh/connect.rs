@@ -40,8 +40,8 @@ impl From<TransportError> for Failure {
     }
 }
 
-/// Connects and logs in. Tries again if the host cannot be reached, as often as `ansible_ssh_retries` says, and more
-/// often if it drops the connection.
+/// Connects and logs in. If the host cannot be reached, retries as often as `ansible_ssh_retries`
+/// says. If the host drops the connection, retries at least [`DROPPED_RETRIES`] times.
 pub(super) async fn connect_with_retries(
     target: &Target,
     auth: &Auth,
@@ -89,13 +89,15 @@ async fn attempt(
     };
     // A changed host key may indicate a man-in-the-middle attack, so send no password, as in OpenSSH.
     let allows_password = !key_differs;
-    let logged_in = log_in(&mut handle, target, auth, keys, &messages, allows_password).await;
-    // A host that is still booting ends the connection, like a busy one.
-    logged_in.map_err(|error| Failure { is_dropped: error.is_unreachable(), error })?;
+    let login_result = log_in(&mut handle, target, auth, keys, &messages, allows_password).await;
+    // A host that is still booting closes the connection, like a busy sshd, and gets the same
+    // retries.
+    login_result.map_err(|error| Failure { is_dropped: error.is_unreachable(), error })?;
     Ok(handle)
 }
 
-/// Also returns whether known_hosts has another key for the host, which is possible if host key checking is off.
+/// Performs the key exchange. Also returns whether known_hosts has another key for the host, which
+/// is only tolerated if host key checking is off.
 async fn exchange_keys(
     target: &Target,
     stream: Box<dyn HostStream>,

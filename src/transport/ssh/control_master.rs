@@ -22,7 +22,7 @@ use crate::{Result, TransportError};
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The exit code with which `ssh` reports a lost connection.
 const LOST_EXIT_CODE: i32 = 255;
-/// `ssh` must not open another connection if this one has ended.
+/// These options prevent `ssh` from opening a new connection if the master connection has ended.
 const OPTIONS: [&str; 6] = ["-F", "none", "-o", "ProxyCommand=false", "-o", "BatchMode=yes"];
 /// `ssh` requires the name of a host, but does not use it: the socket belongs to one connection.
 const UNUSED_HOST_NAME: &str = "host";

@@ -6,10 +6,12 @@ use tokio::time::timeout;
 
 use crate::one_line::one_line;
 
-/// Only the last strings are kept, since a ProxyCommand may print debug messages as long as it runs.
+/// Only this many of the latest messages are kept, since a ProxyCommand may print debug messages as
+/// long as it runs.
 const MAX_TEXTS: usize = 5;
 
-/// Messages of a ProxyCommand's `ssh` after which another attempt would fail, too. Hosts block clients that try too often.
+/// Messages of a ProxyCommand's `ssh` after which another attempt would fail, too. Such attempts
+/// are not repeated, since hosts block clients that try too often.
 const REFUSALS: [&str; 3] =
     ["Permission denied", "Host key verification failed", "Too many authentication failures"];
 

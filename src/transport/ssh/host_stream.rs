@@ -50,7 +50,8 @@ pub(super) async fn open_stream(
 /// Connects by TCP. Retries within the time limit if the connection is refused or gets no answer,
 /// since the host may be booting. Other errors are final.
 async fn connect_directly(target: &Target) -> Result<Box<dyn HostStream>> {
-    // The crate `provider` gives such an address, which no host has (RFC 6761), to hosts without a machine.
+    // The crate `provider` gives an address in the reserved domain `.invalid` (RFC 6761) to hosts
+    // whose machine does not exist yet.
     if target.address.ends_with(".invalid") {
         return Err(TransportError::Unreachable {
             host: target.name.clone(),

@@ -1,5 +1,5 @@
-//! Connections to jump hosts. All hosts behind a jump host share one, since sshd refuses many new connections at the
-//! same time (`MaxStartups`).
+//! Connections to jump hosts. All hosts behind a jump host share one connection, since sshd refuses
+//! many new connections at the same time (`MaxStartups`).
 
 use std::collections::HashMap;
 use std::sync::{Arc, LazyLock, PoisonError, Weak};
@@ -21,7 +21,7 @@ const REFUSAL_TTL: Duration = Duration::from_secs(30);
 /// An authenticated connection to a jump host. It ends when the last host behind it is closed.
 pub(super) struct JumpHost {
     pub handle: Handle<Client>,
-    /// Keeps the connection to the previous jump host open, through which this one leads.
+    /// Keeps the connection to the previous jump host open, which carries this connection.
     _previous: Option<Arc<JumpHost>>,
 }
 
@@ -29,8 +29,8 @@ pub(super) struct JumpHost {
 #[derive(Default)]
 struct SharedConnection {
     open: Weak<JumpHost>,
-    /// The last error and its time. Hosts that were waiting for the connection get it, too, and after a refused login
-    /// all others within [`REFUSAL_TTL`].
+    /// The last error and its time. Hosts that were waiting for the connection get the same error.
+    /// After a refused login, all hosts get it until [`REFUSAL_TTL`] has passed.
     failed: Option<(Instant, TransportError)>,
 }
 
@@ -58,13 +58,13 @@ pub(super) fn open<'a>(
                 return Err(error.clone());
             }
         }
-        let opened = async {
+        let connect_and_log_in = async {
             let previous = open(previous, auth).await?;
             let through = previous.as_deref().map(|previous| &previous.handle);
             let handle = connect_with_retries(last, auth, through).await?;
             Ok(Arc::new(JumpHost { handle, _previous: previous }))
         };
-        match opened.await {
+        match connect_and_log_in.await {
             Ok(open) => {
                 shared.open = Arc::downgrade(&open);
                 Ok(Some(open))

@@ -59,8 +59,9 @@ async fn log_in(target: &Target, auth: &Auth) -> Result<Ssh> {
     Ok(Ssh { host, handle, timeout: target.timeout, _jump_host: jump_host })
 }
 
-/// Connects to the last jump host, if there is one. Also returns `target`. If the jump host refuses the login, and the
-/// installed `ssh` holds a connection to it open, `target` gets a ProxyCommand that uses this connection.
+/// Connects to the last jump host, if there is one, and returns that connection and the target to
+/// use. If the jump host refuses the login, and the installed `ssh` holds a connection to it open,
+/// the returned target has a ProxyCommand that uses the connection of `ssh`.
 async fn open_jump_host<'a>(
     target: &'a Target,
     auth: &Auth,
@@ -82,8 +83,8 @@ async fn open_jump_host<'a>(
 impl Transport for Ssh {
     fn start<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel>> {
         Box::pin(async move {
-            let opened = timeout(self.timeout, self.handle.channel_open_session()).await;
-            let channel = match opened {
+            let result = timeout(self.timeout, self.handle.channel_open_session()).await;
+            let channel = match result {
                 Ok(Ok(channel)) => channel,
                 Ok(Err(error)) => return Err(self.lost(&error.to_string())),
                 Err(_) => return Err(self.lost("the host did not open a channel in time")),
@@ -96,8 +97,8 @@ impl Transport for Ssh {
 
     fn close(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let bye = self.handle.disconnect(Disconnect::ByApplication, "", "");
-            let _ = timeout(Duration::from_secs(1), bye).await;
+            let disconnect_request = self.handle.disconnect(Disconnect::ByApplication, "", "");
+            let _ = timeout(Duration::from_secs(1), disconnect_request).await;
         })
     }
 }

@@ -27,18 +27,18 @@ pub(super) async fn connect(target: &Target) -> io::Result<TcpStream> {
         };
         has_family && (target.bind_address.is_none() || source_for(address).is_some())
     };
-    let found = lookup_host((target.address.as_str(), target.port)).await?;
-    let addresses: Vec<SocketAddr> = found.filter(is_allowed).collect();
+    let resolved = lookup_host((target.address.as_str(), target.port)).await?;
+    let addresses: Vec<SocketAddr> = resolved.filter(is_allowed).collect();
     first_success(addresses, |address| connect_from(source_for(&address), address)).await
 }
 
 /// The addresses of `BindAddress`, with port 0; none without this setting.
 async fn bind_addresses(target: &Target) -> io::Result<Vec<SocketAddr>> {
     let Some(name) = &target.bind_address else { return Ok(Vec::new()) };
-    let found = lookup_host((name.as_str(), 0)).await.map_err(|error| {
+    let resolved = lookup_host((name.as_str(), 0)).await.map_err(|error| {
         io::Error::new(ErrorKind::AddrNotAvailable, format!("BindAddress {name}: {error}"))
     })?;
-    Ok(found.collect())
+    Ok(resolved.collect())
 }
 
 async fn connect_from(source: Option<SocketAddr>, address: SocketAddr) -> io::Result<TcpStream> {
@@ -109,7 +109,7 @@ mod tests {
     #[tokio::test]
     async fn bind_address_is_never_ignored() {
         assert_eq!(source("127.0.0.2").await.unwrap(), "127.0.0.2");
-        // The short form is resolved like a host name, but without DNS.
+        // The short form 127.2 is resolved like a host name, but without DNS.
         assert_eq!(source("127.2").await.unwrap(), "127.0.0.2");
         assert_eq!(source("::1").await.unwrap_err().kind(), ErrorKind::AddrNotAvailable);
     }

@@ -44,8 +44,8 @@ pub(super) fn read(host: &str, arguments: &[String]) -> Result<SshConfig, String
         }
     }
     reader.read_files(file.as_deref())?;
-    if reader.has_final {
-        reader.is_final = true;
+    if reader.has_match_final {
+        reader.is_second_pass = true;
         reader.read_files(file.as_deref())?;
     }
     Ok(reader.into_config())
@@ -57,9 +57,9 @@ struct Reader {
     original: String,
     settings: Vec<(String, String)>,
     /// Whether there is a `Match final` block, for which the files are read a second time.
-    has_final: bool,
+    has_match_final: bool,
     /// Whether the files are read for the second time.
-    is_final: bool,
+    is_second_pass: bool,
 }
 
 impl Reader {
@@ -92,7 +92,8 @@ impl Reader {
         }
     }
 
-    /// Resolves relative paths in an `Include` against `folder`.
+    /// Evaluates the text of a configuration file. Relative paths in an `Include` are resolved
+    /// against `folder`.
     fn read_text(&mut self, text: &str, folder: &Path, depth: usize) -> Result<(), String> {
         // Whether the lines belong to a block for this host, or to no block.
         let mut applies = true;
@@ -120,7 +121,8 @@ impl Reader {
         }
     }
 
-    /// Has no effect if the keyword has a value, unless it is one of [`REPEATABLE`].
+    /// Sets a keyword. Has no effect if the keyword already has a value, unless it is one of
+    /// [`REPEATABLE`].
     fn set(&mut self, keyword: &str, value: String) {
         // ProxyJump and ProxyCommand exclude each other: whichever comes first wins.
         let alternative = match keyword {
@@ -157,7 +159,7 @@ impl Reader {
     /// Whether all criteria of a `Match` line are met. An unsupported criterion is never met, even if negated.
     fn matches(&mut self, words: &[String]) -> bool {
         let mut words = words.iter();
-        let mut all = true;
+        let mut all_met = true;
         while let Some(word) = words.next() {
             let (negated, criterion) = match word.strip_prefix('!') {
                 Some(criterion) => (true, criterion),
@@ -165,21 +167,22 @@ impl Reader {
             };
             let met = match criterion.to_lowercase().as_str() {
                 "all" => Some(true),
-                // As in OpenSSH, met in each second pass, also without `CanonicalizeHostname`.
-                "canonical" => Some(self.is_final),
+                // As in OpenSSH, `canonical` is met in the second pass, even without
+                // `CanonicalizeHostname`.
+                "canonical" => Some(self.is_second_pass),
                 "final" => {
-                    self.has_final = true;
-                    Some(self.is_final)
+                    self.has_match_final = true;
+                    Some(self.is_second_pass)
                 }
                 criterion => {
                     let Some(value) = words.next() else { return false };
                     // A command runs only if the criteria before it are met.
-                    if all { self.is_met(criterion, value) } else { None }
+                    if all_met { self.is_met(criterion, value) } else { None }
                 }
             };
-            all &= met.is_some_and(|met| met != negated);
+            all_met &= met.is_some_and(|met| met != negated);
         }
-        all
+        all_met
     }
 
     /// Returns `None` for unsupported criteria.
@@ -262,7 +265,8 @@ fn words(text: &str) -> Vec<String> {
     }
 }
 
-/// A negated pattern that matches excludes the host.
+/// Whether the patterns of a `Host` line match `host`. A negated pattern that matches excludes the
+/// host.
 fn host_matches(patterns: &[String], host: &str) -> bool {
     let matches = |pattern: &str| matches_wildcards(pattern.as_bytes(), host.as_bytes());
     let is_excluded = patterns.iter().filter_map(|pattern| pattern.strip_prefix('!')).any(matches);

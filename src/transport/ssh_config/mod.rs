@@ -62,8 +62,8 @@ impl SshConfig {
             return Ok(config);
         }
         let (name, arguments) = (host.to_owned(), arguments.to_vec());
-        let reading = tokio::task::spawn_blocking(move || file::read(&name, &arguments));
-        let config = match tokio::time::timeout(READ_TIMEOUT, reading).await {
+        let read_task = tokio::task::spawn_blocking(move || file::read(&name, &arguments));
+        let config = match tokio::time::timeout(READ_TIMEOUT, read_task).await {
             Ok(read) => read.unwrap_or_else(|error| Err(error.to_string())),
             Err(_) => Err(format!("not finished within {} s", READ_TIMEOUT.as_secs())),
         };
@@ -108,18 +108,18 @@ impl SshConfig {
     }
 
     fn set(&mut self, keyword: &str, value: &str) {
-        let given = (value != "none").then(|| value.to_owned());
+        let value_unless_none = (value != "none").then(|| value.to_owned());
         let is_file = |word: &&str| !word.eq_ignore_ascii_case("none");
         let files = || value.split_whitespace().filter(is_file).map(str::to_owned).collect();
         match keyword {
-            "hostname" => self.host_name = given,
-            "user" => self.user = given,
+            "hostname" => self.host_name = value_unless_none,
+            "user" => self.user = value_unless_none,
             "port" => self.port = value.parse().ok(),
-            "identityfile" => self.identity_files.extend(given),
-            "certificatefile" => self.certificate_files.extend(given),
+            "identityfile" => self.identity_files.extend(value_unless_none),
+            "certificatefile" => self.certificate_files.extend(value_unless_none),
             "identitiesonly" => self.identities_only = is_yes(value),
             "identityagent" => self.identity_agent = Some(value.to_owned()),
-            "pkcs11provider" => self.pkcs11_provider = given,
+            "pkcs11provider" => self.pkcs11_provider = value_unless_none,
             "pubkeyauthentication" => self.no_public_keys = is_no(value),
             "passwordauthentication" => self.no_password = is_no(value),
             "kbdinteractiveauthentication" | "challengeresponseauthentication" => {
@@ -131,7 +131,7 @@ impl SshConfig {
             "batchmode" => self.batch_mode = is_yes(value),
             "userknownhostsfile" => self.user_known_hosts = files(),
             "globalknownhostsfile" => self.global_known_hosts = files(),
-            "hostkeyalias" => self.host_key_alias = given,
+            "hostkeyalias" => self.host_key_alias = value_unless_none,
             "stricthostkeychecking" => {
                 // Normalize to the spelling of `ssh -G`.
                 self.strict = Some(match value {
@@ -141,8 +141,8 @@ impl SshConfig {
                 });
             }
             "hashknownhosts" => self.hash_known_hosts = is_yes(value),
-            "knownhostscommand" => self.known_hosts_command = given,
-            "revokedhostkeys" => self.revoked_host_keys = given,
+            "knownhostscommand" => self.known_hosts_command = value_unless_none,
+            "revokedhostkeys" => self.revoked_host_keys = value_unless_none,
             "nohostauthenticationforlocalhost" => self.trusts_localhost = is_yes(value),
             "addressfamily" => {
                 self.address_family = match value {
@@ -152,10 +152,10 @@ impl SshConfig {
                 };
             }
             "bindaddress" => self.bind_address = Some(value.to_owned()),
-            "proxyjump" => self.proxy_jump = given,
-            "proxycommand" => self.proxy_command = given,
+            "proxyjump" => self.proxy_jump = value_unless_none,
+            "proxycommand" => self.proxy_command = value_unless_none,
             "proxyusefdpass" => self.passes_socket = is_yes(value),
-            "controlpath" => self.control_path = given,
+            "controlpath" => self.control_path = value_unless_none,
             // In OpenSSH, 0 stands for no limit.
             "connecttimeout" => {
                 let seconds = value.parse::<u64>().ok().filter(|seconds| *seconds != 0);

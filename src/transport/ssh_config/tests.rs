@@ -79,9 +79,9 @@ async fn files_are_evaluated_like_openssh() {
         ] {
             let words = [&["-F", file.as_str()][..], more].concat();
             let arguments: Vec<String> = words.into_iter().map(str::to_owned).collect();
-            let theirs = SshConfig::query("web", &arguments).await.unwrap().unwrap();
-            let ours = file::read("web", &arguments).unwrap();
-            assert_eq!(ours, theirs, "{more:?}\n{text}");
+            let from_openssh = SshConfig::query("web", &arguments).await.unwrap().unwrap();
+            let from_mesoform = file::read("web", &arguments).unwrap();
+            assert_eq!(from_mesoform, from_openssh, "{more:?}\n{text}");
         }
     }
 }
@@ -113,7 +113,7 @@ fn errors_in_files_are_reported() {
 proptest! {
     /// No text causes a panic. `exec` is left out, since it runs commands.
     #[test]
-    fn any_text_is_read(
+    fn arbitrary_config_does_not_panic(
         lines in prop::collection::vec("(Host|Match|Port|User|HostName|ProxyJump|IdentityFile|=| )[ =\"'\\\\#!*?,%a-dü\r\t]{0,20}", 0..12),
     ) {
         let dir = tempfile::tempdir().unwrap();

@@ -50,7 +50,7 @@ fn sudo_messages_are_distinguished_from_output() {
 }
 
 #[test]
-fn messages_of_sudo_rs_are_known() {
+fn messages_of_sudo_rs_are_recognised() {
     let one = Exit::Code(1);
     let needs = "sudo: interactive authentication is required\n";
     let needs = sudo_error("h", &without_password(), &one, needs);

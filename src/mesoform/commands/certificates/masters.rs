@@ -19,14 +19,14 @@ pub struct Masters {
 
 impl Masters {
     pub fn new(mut addresses: Vec<String>, runtime: Handle) -> Self {
-        // Process ids differ between hosts, so that their requests are distributed over the masters.
+        // Process ids differ between hosts, so different hosts try different masters first.
         let first = usize::try_from(std::process::id()).unwrap_or(0) % addresses.len().max(1);
         addresses.rotate_left(first);
         Self { addresses, runtime }
     }
 
-    /// Returns the signed certificate chain of the first master that answers. The files in `paths`
-    /// authenticate this host. Blocks.
+    /// Returns the signed certificate chain from the first master that answers. The files in
+    /// `paths` authenticate this host. This function blocks.
     pub fn request_renewal(&self, csr_pem: &str, paths: &PkiPaths) -> anyhow::Result<String> {
         let tls = Identity::load(paths)?.client_config_to(&[Role::Master], &[b"http/1.1"])?;
         let client = certificate_request::client((*tls).clone(), TIMEOUT)?;

@@ -21,14 +21,14 @@ pub async fn run(args: CertificatesArgs) -> anyhow::Result<Exit> {
     let masters = Masters::new(settings.masters.clone(), tokio::runtime::Handle::current());
     let now = Timestamp::now();
     let CertificatesSettings { cluster, pki, .. } = settings.clone();
-    let renewed = tokio::task::spawn_blocking(move || {
+    let renewal = tokio::task::spawn_blocking(move || {
         let mut certificates = CertificateRenewal::real(&cluster, &pki)?;
         Ok::<_, ApplyError>(
             certificates
                 .renew(now, |request, paths| masters.request_renewal(&request.csr_pem, paths)),
         )
     });
-    let RenewalResult { renewed, next } = renewed.await??;
+    let RenewalResult { renewed, next } = renewal.await??;
     let errors = print_results(&renewed)?;
     if renewed.is_empty() {
         render::print_result(&format!("{}\n", not_due_message(next)))?;
@@ -61,8 +61,8 @@ fn print_results(renewed: &[RenewedCertificate]) -> std::io::Result<Vec<String>>
                     "the certificate of the {role} was renewed until {day}\n"
                 ))?;
             }
-            // Not an error: the run that changes the host may renew the certificate itself, and the timer
-            // calls this command again.
+            // Another mesoform run is changing this host. This is not an error: that run may renew
+            // the certificate itself, and the timer calls this command again.
             Err(error @ (ApplyError::LockBusy { .. } | ApplyError::JobStillRuns { .. })) => {
                 render::print_result(&format!("{role}: postponed: {}\n", error.failure()))?;
             }

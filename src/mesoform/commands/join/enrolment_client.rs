@@ -24,8 +24,9 @@ pub enum EnrolmentAnswer {
 }
 
 impl EnrolmentClient {
-    /// If the boot document lacks the host's settings, the server sends them and thus decides what the host runs.
-    /// Such a host trusts only the operator's server (`mesoform serve`). Other hosts also trust the masters.
+    /// If the boot document (user data) lacks the host's settings, the server sends them and thus
+    /// decides what the host runs. Such a host trusts only the operator's server (`mesoform
+    /// serve`). Other hosts also trust the masters.
     pub fn new(host: &JoiningHost) -> anyhow::Result<Self> {
         let roles: &[Role] = match host.document_lacks_settings() {
             true => &[Role::Enroller],

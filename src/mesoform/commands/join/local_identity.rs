@@ -21,7 +21,8 @@ pub fn name_and_address(endpoints: &[String]) -> Result<(String, IpAddr)> {
     Err(last_error)
 }
 
-/// Connecting a UDP socket sends nothing, but selects the local address.
+/// The local address that the kernel uses to reach `endpoint`. Connecting a UDP socket selects this
+/// address, and sends nothing.
 fn address_to(endpoint: &str) -> Result<IpAddr> {
     let resolved = endpoint.to_socket_addrs()?.next();
     let endpoint = resolved.ok_or_else(|| Error::other(format!("cannot resolve {endpoint}")))?;

@@ -1,4 +1,5 @@
-//! `mesoform join`, called by a unit at the first boot of a host that a boot document sets up.
+//! `mesoform join`, called by a unit at the first boot of a host that was set up by a boot document
+//! (user data).
 
 mod enrolment_client;
 mod local_identity;
@@ -46,7 +47,7 @@ pub async fn run() -> anyhow::Result<Exit> {
     }
 }
 
-/// Prints repeated messages once.
+/// Logs `message`, unless it equals the previous message.
 fn print_once(last_message: &mut String, message: &str) {
     let message = render::one_line(message);
     if message != *last_message {
@@ -56,7 +57,7 @@ fn print_once(last_message: &mut String, message: &str) {
 }
 
 enum Attempt {
-    /// There is no file with a token. The host deletes it when it has joined.
+    /// There is no file with a token. The host deletes that file when it has joined.
     NoJoinFile,
     Joined,
     /// Other hosts have to join first. Contains the message of the server.
@@ -64,7 +65,7 @@ enum Attempt {
 }
 
 async fn attempt() -> anyhow::Result<Attempt> {
-    let prepared = tokio::task::spawn_blocking(|| {
+    let prepare_task = tokio::task::spawn_blocking(|| {
         let Some(host) = JoiningHost::real(local_identity::name_and_address).map_err(message_of)?
         else {
             return Ok(None);
@@ -72,7 +73,7 @@ async fn attempt() -> anyhow::Result<Attempt> {
         let request = host.request().map_err(message_of)?;
         anyhow::Ok(Some((host, request)))
     });
-    let Some((mut host, request)) = prepared.await?? else { return Ok(Attempt::NoJoinFile) };
+    let Some((mut host, request)) = prepare_task.await?? else { return Ok(Attempt::NoJoinFile) };
     let answer = match request {
         Some(request) => {
             match EnrolmentClient::new(&host)?.join(host.endpoints(), &request).await? {
@@ -80,11 +81,11 @@ async fn attempt() -> anyhow::Result<Attempt> {
                 EnrolmentAnswer::Wait(message) => return Ok(Attempt::Waiting(message)),
             }
         }
-        // Nothing is missing: installing the empty answer deletes the token.
+        // The host needs no certificates or secrets. Installing an empty answer deletes the token.
         None => JoinResponse::default(),
     };
-    let installed = tokio::task::spawn_blocking(move || host.install(answer).map_err(message_of));
-    installed.await??;
+    let install_task = tokio::task::spawn_blocking(move || host.install(answer).map_err(message_of));
+    install_task.await??;
     Ok(Attempt::Joined)
 }
 

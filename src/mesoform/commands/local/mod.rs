@@ -35,17 +35,17 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
         let message = "--check, --diff, --limit and --binary need an inventory; name one with -i";
         bail!(CommandError::Usage(message.to_owned()));
     }
-    let begin = Instant::now();
+    let started_at = Instant::now();
     let data_dir = data_dir(args.data_dir.as_deref())?;
     let extra = ExtraVars::parse(&args.hosts.extra_vars)?;
     let cluster = LocalCluster::new(&data_dir, &extra)?;
-    create_private(&data_dir)?;
+    create_private_dir(&data_dir)?;
     let lock = SupervisorLock::take(&data_dir)?;
     check_ports(&cluster)?;
     apply_plan(&cluster)?;
     let executable = std::env::current_exe().context("the path of this program is unknown")?;
     let units = cluster.services(&executable).into_iter().map(unit).collect();
-    supervise(&cluster, lock, units, &args, begin).await
+    supervise(&cluster, lock, units, &args, started_at).await
 }
 
 /// The data folder of this machine's cluster: `--data-dir` or the default.
@@ -91,13 +91,13 @@ async fn renew_certificates(cluster: &LocalCluster) -> std::convert::Infallible 
     }
 }
 
-/// Ignores errors, so that a closed terminal does not stop the cluster.
+/// Prints the error. Ignores write errors, so that a closed terminal does not stop the cluster.
 fn report_renewal_error(error: &anyhow::Error) {
     let _ = writeln!(std::io::stderr().lock(), "certificates cannot be renewed: {error:#}");
 }
 
-/// Creates the folder for the current user only, since it contains private keys.
-fn create_private(dir: &Path) -> anyhow::Result<()> {
+/// Creates a folder that only the current user can access, since it will contain private keys.
+fn create_private_dir(dir: &Path) -> anyhow::Result<()> {
     use std::os::unix::fs::DirBuilderExt;
     std::fs::DirBuilder::new()
         .recursive(true)
@@ -129,9 +129,9 @@ fn unit(unit: LocalService) -> Unit {
 fn print_addresses(
     cluster: &LocalCluster,
     output: OutputOptions,
-    took: Duration,
+    startup_time: Duration,
 ) -> std::io::Result<()> {
-    let millis = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+    let millis = u64::try_from(startup_time.as_millis()).unwrap_or(u64::MAX);
     let is_root = nix::unistd::geteuid().is_root();
     match output.output {
         OutputFormat::Json => render::json_line(&welcome::object(cluster, millis, is_root)),
@@ -168,7 +168,7 @@ async fn supervise(
     lock: SupervisorLock,
     units: Vec<Unit>,
     args: &UpArgs,
-    begin: Instant,
+    started_at: Instant,
 ) -> anyhow::Result<Exit> {
     let (sender, events) = mpsc::channel(256);
     let handle = Supervisor::start(lock, units, sender)?;
@@ -185,7 +185,7 @@ async fn supervise(
         _ = terminate.recv() => Some(interrupted("stopped")),
     };
     if failure.is_none() {
-        print_addresses(cluster, args.output, begin.elapsed())?;
+        print_addresses(cluster, args.output, started_at.elapsed())?;
         tokio::select! {
             _ = tokio::signal::ctrl_c() => {}
             _ = terminate.recv() => {}

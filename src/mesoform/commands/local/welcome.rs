@@ -24,13 +24,13 @@ pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
 /// Addresses of the cluster and an example request. `is_root`: whether the cluster runs as root.
 pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) -> String {
     let ports = cluster.spec.options.ports;
-    let (up, took, data) =
+    let (up, startup_time, data) =
         (style.good("The cluster is running"), seconds(millis), data_dir(cluster));
     let (scheduler, master, agent, quorum) =
         (ports.scheduler, ports.master, ports.agent, ports.quorum_client);
     let warning = if is_root { format!("{}\n", style.bad(ROOT_WARNING)) } else { String::new() };
     format!(
-        r#"{up} after {took}
+        r#"{up} after {startup_time}
   apps (Marathon)   http://127.0.0.1:{scheduler}
   master (Mesos)    http://127.0.0.1:{master}
   agent             http://127.0.0.1:{agent}
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_of_root_has_warning() {
+    fn warning_is_printed_if_the_cluster_runs_as_root() {
         let cluster = LocalCluster::new(Path::new("/data"), &ExtraVars::default()).unwrap();
         let text = |is_root| text(&cluster, 118, is_root, Style::of(ColorChoice::Never));
         assert_eq!(text(true), format!("{}{ROOT_WARNING}\n", text(false)));

@@ -24,7 +24,7 @@ pub enum HostRequest {
         /// The files as earlier tasks would have left them, for check mode.
         predicted: Predicted,
     },
-    /// Run one module, `with` the rights of a user.
+    /// Run one module. `with` names the user who runs it.
     Call { call: Box<Call>, with: Become },
 }
 
@@ -52,7 +52,7 @@ pub fn execute_request(request: &DocumentRequest, on_event: &mut dyn FnMut(Event
     };
     let unflushed = Some(UnflushedFiles::default());
     let worker = Worker { program: std::env::current_exe().ok(), unflushed };
-    let mut flushed = Ok(());
+    let mut flush_result = Ok(());
     let mut reply = |reply: &HostReply| on_event(Event::Report { report: json!(reply) });
     match host_request {
         HostRequest::Segment { segment, login, predicted } => {
@@ -66,36 +66,36 @@ pub fn execute_request(request: &DocumentRequest, on_event: &mut dyn FnMut(Event
                 let thread =
                     std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, work);
                 // The next tasks run while the files of earlier ones are flushed.
-                while flushed.is_ok()
+                while flush_result.is_ok()
                     && let Ok(first) = results.recv()
                 {
                     let ready: Vec<ModuleResult> = once(first).chain(results.try_iter()).collect();
-                    flushed = worker.flush();
-                    if flushed.is_ok() {
+                    flush_result = worker.flush();
+                    if flush_result.is_ok() {
                         ready.into_iter().for_each(|result| reply(&HostReply::Module(result)));
                     }
                 }
-                // After a failed flush, this ends the interpreter.
+                // After a failed flush, dropping the receiver ends the interpreter.
                 drop(results);
                 thread.ok().and_then(|thread| thread.join().ok())
             });
             if finished.is_none() {
                 return fail("the interpreter panicked, which is a bug", "report it");
             }
-            if flushed.is_ok() {
+            if flush_result.is_ok() {
                 let predicted = predicted.lock().unwrap_or_else(PoisonError::into_inner).clone();
                 reply(&HostReply::End { predicted });
             }
         }
         HostRequest::Call { call, with } => {
             let (result, _) = worker.run(*call, Some(&with));
-            flushed = worker.flush();
-            if flushed.is_ok() {
+            flush_result = worker.flush();
+            if flush_result.is_ok() {
                 reply(&HostReply::Result(result));
             }
         }
     }
-    match flushed {
+    match flush_result {
         Ok(()) => Outcome::Done { changed: 0 },
         Err(error) => fail(&error.to_string(), "check the disk of the host"),
     }
@@ -144,7 +144,7 @@ mod tests {
         document(serde_json::to_string(&request).unwrap())
     }
 
-    /// Like a full disk, a socket in place of a file makes the flush fail.
+    /// The test makes the flush fail, as a full disk would, by replacing a file with a socket.
     #[test]
     fn no_task_runs_after_a_failed_flush() {
         let folder = tempfile::tempdir().unwrap();
@@ -161,7 +161,7 @@ mod tests {
 ";
         let playbook = playbook.replace("DIR", folder.path().to_str().unwrap());
         std::fs::write(path("site.yml"), playbook).unwrap();
-        // Files are flushed only between reports.
+        // Files are flushed only between reports, so no flush runs during this callback.
         let outcome = execute_request(&segment(&path("site.yml")), &mut |_| {
             if !path("go").exists() {
                 std::fs::write(path("go"), "").unwrap();

@@ -69,16 +69,17 @@ pub fn text(
             }
         }
         if args.list_tags {
-            let all = tasks.iter().flat_map(|task| &task.tags).chain(&play.tags);
-            let all: BTreeSet<&String> = all.collect();
-            let all: Vec<&str> = all.into_iter().map(String::as_str).collect();
-            text.push_str(&format!("      TASK TAGS: [{}]\n", all.join(", ")));
+            let tags = tasks.iter().flat_map(|task| &task.tags).chain(&play.tags);
+            let tags: BTreeSet<&String> = tags.collect();
+            let tags: Vec<&str> = tags.into_iter().map(String::as_str).collect();
+            text.push_str(&format!("      TASK TAGS: [{}]\n", tags.join(", ")));
         }
     }
     Ok(text)
 }
 
-/// The name that the playbook gives a task. Without one, `include_role` is named after its role, but not in lists.
+/// The name that the playbook gives a task. An unnamed `include_role` gets a default name from its
+/// role, which the lists do not show.
 fn written_name(task: &Task) -> Option<&str> {
     let role = task.args.get("name").filter(|_| task.action.name() == "include_role");
     let default = role.map(|role| format!("{} : {}", task.written, text_of(role)));

@@ -39,7 +39,7 @@ pub async fn run(args: PlayArgs) -> anyhow::Result<Exit> {
     inventory.decrypt_values();
     let options = options(&args, &inventory, &load_options)?;
     if let Some(password) = options.elevation.password.as_ref().filter(|text| !text.is_empty()) {
-        // Sessions with hosts need root, too.
+        // The password is also needed to start the sessions on the hosts, which run as root.
         load_options.settings.set("ansible_become_password", password, "--ask-become-pass");
     }
     let playbook = load(&args.playbooks, &options.load)?;
@@ -68,10 +68,10 @@ pub async fn run(args: PlayArgs) -> anyhow::Result<Exit> {
         inventory = load_options.load(&additional_lines).map_err(|(errors, _)| errors)?;
         inventory.decrypt_values();
     }
-    let remote =
+    let remote_hosts =
         playbook_run::remote_hosts(&playbook, &inventory, &options).map_err(anyhow::Error::msg)?;
     let sessions =
-        HostSessions::open(&args, load_options, &additional_lines, machines.as_ref(), remote)
+        HostSessions::open(&args, load_options, &additional_lines, machines.as_ref(), remote_hosts)
             .await?;
     let printer = Arc::new(Printer::new(&args));
     let observer = Arc::clone(&printer);
@@ -105,14 +105,14 @@ async fn find_machines(
 /// playbook.
 fn inventory_options(args: &PlayArgs) -> anyhow::Result<LoadOptions> {
     let mut settings = AnsibleSettings::from_environment();
-    let mut typed = Vec::new();
+    let mut typed_passwords = Vec::new();
     if args.ask_vault_password {
-        typed.push(ask_password("--ask-vault-password", "Vault password: ")?);
+        typed_passwords.push(ask_password("--ask-vault-password", "Vault password: ")?);
     }
     let ids = args.vault_id.iter().map(PathBuf::from).chain(args.vault_password_file.clone());
     // As in Ansible, the options add to the passwords of the configuration.
     let ids = ids.chain(settings.vault_ids.clone());
-    let vault = vault_passwords(ids.collect(), typed);
+    let vault = vault_passwords(ids.collect(), typed_passwords);
     let timeout = args.timeout.map(|seconds| seconds.to_string());
     for (variable, value, option) in [
         ("ansible_user", &args.user, "--user"),
@@ -156,7 +156,7 @@ fn options(
         load_options.extra.iter().map(|(name, var)| (name.to_owned(), var.value.clone())).collect();
     let limit = args.limit.as_deref().map(inline_pattern_files).transpose()?;
     if let Some(pattern) = &limit {
-        // Before the run, a pattern without a match is an error.
+        // Check before the run that the pattern matches a host.
         inventory.select_for_play(pattern)?;
     }
     let password = match runs_no_tasks(args) {
@@ -248,11 +248,11 @@ fn split_paths(path: &str) -> Vec<PathBuf> {
 
 /// Warnings about options of `ansible-playbook` that have no effect here.
 fn warnings_about_options(args: &PlayArgs) -> Vec<String> {
-    let sent = "files are sent over the same connection as commands";
+    let file_transfer_reason = "files are sent over the same connection as commands";
     let options = [
         (args.flush_cache, "--flush-cache", "facts are not stored after a run"),
-        (args.scp_extra_args.is_some(), "--scp-extra-args", sent),
-        (args.sftp_extra_args.is_some(), "--sftp-extra-args", sent),
+        (args.scp_extra_args.is_some(), "--scp-extra-args", file_transfer_reason),
+        (args.sftp_extra_args.is_some(), "--sftp-extra-args", file_transfer_reason),
     ];
     let used = options.into_iter().filter(|(is_used, ..)| *is_used);
     used.map(|(_, option, reason)| format!("{option} has no effect: {reason}")).collect()

@@ -43,8 +43,8 @@ fn prompt(text: &str, echo: bool) -> Option<String> {
     if !echo {
         hide_input(&terminal).ok()?;
     }
-    let written = terminal.write_all(text.as_bytes());
-    let read = written.and_then(|()| read_line(&terminal));
+    let write_result = terminal.write_all(text.as_bytes());
+    let read = write_result.and_then(|()| read_line(&terminal));
     if !echo {
         show_input();
         drop(terminal.write_all(b"\n"));
@@ -60,7 +60,8 @@ fn prompt(text: &str, echo: bool) -> Option<String> {
     Some(answer.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// Switches the echo off. Ctrl-C ends the line instead of the process, which would leave the terminal without echo.
+/// Switches the echo off. Ctrl-C then ends the line instead of the process, since a killed process
+/// would leave the terminal without echo.
 fn hide_input(terminal: &File) -> io::Result<()> {
     let original = tcgetattr(terminal)?;
     let mut hidden = original.clone();
@@ -72,7 +73,8 @@ fn hide_input(terminal: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Restores the terminal after a hidden prompt. A command may also end while a prompt is open.
+/// Restores the terminal after a hidden prompt. Also called when a command ends, since a prompt may
+/// still be open.
 pub fn show_input() {
     let hidden = HIDDEN_PROMPT.lock().unwrap_or_else(PoisonError::into_inner).take();
     if let Some((terminal, original)) = hidden {
@@ -112,7 +114,8 @@ mod tests {
         show_input();
         let after = tcgetattr(&terminal).unwrap();
         assert_eq!(after.local_flags, original.local_flags);
-        // libc's array is longer than the kernel's, so its last elements are not set.
+        // Compare only one control character: libc's array is longer than the kernel's, so its last
+        // elements are not set.
         let end_of_line = SpecialCharacterIndices::VEOL as usize;
         assert_eq!(after.control_chars[end_of_line], original.control_chars[end_of_line]);
     }

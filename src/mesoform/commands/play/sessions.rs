@@ -77,7 +77,7 @@ impl HostSessions {
         if remote.is_empty() {
             return Ok(sessions);
         }
-        let mut spec = resolve_hosts(&with_password(args, load_options, additional_lines)?)?;
+        let mut spec = resolve_hosts(&load_inventory_with_password(args, load_options, additional_lines)?)?;
         machines.into_iter().for_each(|machines| machines.put_host_keys(&mut spec));
         let options = RunOptions {
             check: args.check,
@@ -183,7 +183,7 @@ impl HostSessions {
             name: "playbook".to_owned(),
             text: Secret::new(text),
             check: self.check,
-            // For plays, `text` contains this option.
+            // Unused: for plays, the request in `text` contains the diff option.
             diff: false,
         };
         self.start(connection, Exchange::Apply(document))
@@ -221,18 +221,18 @@ impl HostSessions {
         loop {
             let reply = replies.replies.recv().ok();
             let is_last = !matches!(reply, Some(HostReply::Module(_)));
-            let ended = replies.thread.take_if(|_| is_last).map(JoinHandle::join);
-            if reply.is_none() || matches!(ended, Some(Err(_) | Ok(Err(_)))) {
+            let thread_result = replies.thread.take_if(|_| is_last).map(JoinHandle::join);
+            if reply.is_none() || matches!(thread_result, Some(Err(_) | Ok(Err(_)))) {
                 self.connections().insert(host.to_owned(), ConnectionState::Lost);
             }
             if let Some(reply) = reply {
                 return Ok(reply);
             }
-            let Some(Ok(Err(DocumentError { error, position }))) = ended else {
+            let Some(Ok(Err(DocumentError { error, position }))) = thread_result else {
                 return Err(Unreachable("the host sent no result".to_owned()));
             };
-            // The host continues without the connection, so the remaining replies can be read over a new one. In check
-            // mode, the host stops.
+            // The host keeps running the tasks after the connection is lost, so the remaining
+            // replies can be read over a new connection. In check mode, the host stops instead.
             let position = position.filter(|_| !self.check && replies.reconnects < MAX_RECONNECTS);
             let cause = replies.cause.take().unwrap_or_else(|| error.to_string());
             let connection = position.and_then(|at| Some((self.connect(host).ok()?, at)));
@@ -280,7 +280,8 @@ struct Connector {
     spec: ClusterSpec,
     options: RunOptions,
     binaries: mesoform_artifact::NamedBinaries,
-    /// All connections belong to one run, so that a new one can take over the lock of a lost one.
+    /// All connections use the same run id, so that a new connection can take over the host lock of
+    /// a lost connection.
     run_id: Option<String>,
 }
 
@@ -313,7 +314,7 @@ impl Connector {
 }
 
 /// Loads the inventory, with the login password from the options as the default for all hosts.
-fn with_password(
+fn load_inventory_with_password(
     args: &PlayArgs,
     mut load_options: LoadOptions,
     additional_lines: &str,

@@ -150,7 +150,7 @@ impl TextOutput {
         result: &Map<String, Value>,
         is_shown: bool,
     ) -> String {
-        let host = label_of(host, result);
+        let host = host_label(host, result);
         let item = label_text(label);
         let result_suffix = self.result_suffix(status, result, is_shown);
         let line = match status {
@@ -181,7 +181,7 @@ impl TextOutput {
         if result.contains_key("include") || (has_items && status != Status::Skipped) {
             return String::new();
         }
-        let host = label_of(host, result);
+        let host = host_label(host, result);
         let result_suffix = self.result_suffix(status, result, is_shown);
         let line = match status {
             Status::Ok => self.style.good(&format!("ok: [{host}]{result_suffix}")),
@@ -211,21 +211,21 @@ impl TextOutput {
 
     /// `is_shown`: the result is that of a task such as `debug`, which is always printed.
     fn result_json(&self, result: &Map<String, Value>, is_shown: bool) -> String {
-        let mut shown = result.clone();
+        let mut visible_fields = result.clone();
         let hidden = ["diff", "failed", "skipped"];
-        shown.retain(|name, _| !name.starts_with("_ansible") && !hidden.contains(&name.as_str()));
+        visible_fields.retain(|name, _| !name.starts_with("_ansible") && !hidden.contains(&name.as_str()));
         if is_shown {
             // Show only the message or the variable that `debug` prints.
-            let is_assertion = shown.contains_key("assertion");
-            let is_message = shown.contains_key("msg") && !is_assertion;
+            let is_assertion = visible_fields.contains_key("assertion");
+            let is_message = visible_fields.contains_key("msg") && !is_assertion;
             let hidden = ["changed", "ansible_loop_var"];
-            shown.retain(|name, _| match is_message {
+            visible_fields.retain(|name, _| match is_message {
                 true => name == "msg",
                 false => is_assertion || !hidden.contains(&name.as_str()),
             });
         }
         let indent = (is_shown || self.verbosity > 2).then_some(4);
-        JsonStyle { indent, is_sorted: true, keeps_unicode: true }.write(&Value::Object(shown))
+        JsonStyle { indent, is_sorted: true, keeps_unicode: true }.write(&Value::Object(visible_fields))
     }
 
     fn diffs(&self, result: &Map<String, Value>) -> String {
@@ -290,7 +290,7 @@ impl TextOutput {
 }
 
 /// `host`, or `host -> other` for a task that is delegated.
-fn label_of(host: &str, result: &Map<String, Value>) -> String {
+fn host_label(host: &str, result: &Map<String, Value>) -> String {
     let delegated =
         result.get("_ansible_delegated_vars").and_then(|vars| vars.get("ansible_delegated_host"));
     match delegated {

@@ -1,5 +1,5 @@
-//! Writes documents: to standard output, with a heading if there are several, or to one file per
-//! host.
+//! Writes boot documents (user data) to standard output, with a heading if there are several, or to
+//! one file per host.
 
 use super::format::{Format, Rendered};
 use crate::cli::RenderArgs;
@@ -15,7 +15,7 @@ pub struct DocumentOutput {
     folder: Option<PathBuf>,
     format: Format,
     has_several_hosts: bool,
-    written_documents: usize,
+    document_count: usize,
     /// Whether the documents contain tokens, so that only the owner may read the files.
     has_tokens: bool,
 }
@@ -26,7 +26,7 @@ impl DocumentOutput {
             folder: args.dir.clone(),
             format,
             has_several_hosts: host_count > 1,
-            written_documents: 0,
+            document_count: 0,
             has_tokens,
         }
     }
@@ -38,7 +38,7 @@ impl DocumentOutput {
             Some(folder) => self.write_file(folder, host, rendered)?,
             None => self.print(host, rendered)?,
         }
-        self.written_documents += 1;
+        self.document_count += 1;
         Ok(())
     }
 
@@ -63,7 +63,7 @@ impl DocumentOutput {
             Rendered::Text(text) if !self.has_several_hosts => print_result(&text),
             // One JSON object with a key for each host.
             Rendered::Text(text) if self.is_json() => {
-                let before = if self.written_documents == 0 { "{\n" } else { ",\n" };
+                let before = if self.document_count == 0 { "{\n" } else { ",\n" };
                 let text = text.trim_end().replace('\n', "\n  ");
                 print_result(&format!("{before}  {}: {text}", serde_json::Value::from(host)))
             }

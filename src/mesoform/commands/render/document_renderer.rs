@@ -1,4 +1,4 @@
-//! Renders the document of a host.
+//! Renders the boot document (user data) of a host.
 
 use super::format::{Format, Rendered};
 use super::join_tokens::JoinTokens;
@@ -43,9 +43,10 @@ impl DocumentRenderer<'_> {
     /// The document exceeds the size limit even without the optional parts, or its format does not
     /// support a part of the plan.
     pub fn render(&self, host: &HostSpec, compressor: &Compressor) -> anyhow::Result<Document> {
-        // Used only without a download URL: `mesoform up` then installs the binary.
-        let unknown = BinaryRef { sha256: String::new(), size: 0 };
-        let binary = self.binaries.get(&host.arch).unwrap_or(&unknown);
+        // This placeholder is used only without a download URL: `mesoform up` then installs the
+        // binary.
+        let placeholder = BinaryRef { sha256: String::new(), size: 0 };
+        let binary = self.binaries.get(&host.arch).unwrap_or(&placeholder);
         let mut plan = self.plans.host(host, binary)?;
         if binary.sha256.is_empty() {
             remove_links_to_binary(&mut plan);
@@ -106,7 +107,8 @@ impl DocumentRenderer<'_> {
     }
 }
 
-/// `mesoform up` creates these symlinks when it installs the binary.
+/// Removes the symlinks to the binary from the plan. `mesoform up` creates them when it installs
+/// the binary.
 fn remove_links_to_binary(plan: &mut Plan) {
     let binary = plan.steps.iter().find_map(|step| match step {
         Step::Binary { path, .. } => Some(path.clone()),

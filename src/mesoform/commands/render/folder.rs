@@ -58,7 +58,7 @@ fn read_manifest(manifest: &Path) -> anyhow::Result<Option<Vec<PathBuf>>> {
     }
 }
 
-/// The folders from `root` to `path`, the deepest first.
+/// The parent folders of `path` below `root`, the deepest first.
 fn folders<'p>(root: &'p Path, path: &'p Path) -> impl Iterator<Item = PathBuf> + 'p {
     let above = path.ancestors().skip(1).filter(|path| !path.as_os_str().is_empty());
     above.map(|path| root.join(path))
@@ -94,7 +94,7 @@ fn create(path: &Path, entry: &Entry) -> std::io::Result<()> {
     match entry {
         Entry::Link { target } => symlink(target, path),
         Entry::File { ownership, content } => {
-            // Set the mode at creation, since the file may contain a token.
+            // Create the file with mode 0600, since it may contain a token.
             let mut options = fs::OpenOptions::new();
             let mut file = options.write(true).create_new(true).mode(0o600).open(path)?;
             file.write_all(content.as_bytes())?;
@@ -131,7 +131,7 @@ mod tests {
 
     /// A real root file system has other files besides the rendered ones.
     #[test]
-    fn root_folder_is_refused() {
+    fn existing_folder_that_was_not_rendered_is_refused() {
         let folder = tempfile::tempdir().unwrap();
         let root = folder.path().join("h1");
         write_user_file(&root.join(relative(Path::new(TMPFILES))));
@@ -171,7 +171,7 @@ mod tests {
         let error_text = error_text(write_tree(folder.path(), "h1", &tree(&["/etc/c"])));
         assert!(error_text.contains("was not rendered"), "{error_text}");
         assert!(other.join("a").exists() && other.join("b").exists() && !other.join("c").exists());
-        // Nothing outside the folder is removed either if the manifest points there.
+        // Files outside the folder are not removed, even if the manifest lists them.
         fs::write(folder.path().join(".h2.rendered"), "../other/a\n/\n\n").unwrap();
         fs::create_dir(folder.path().join("h2")).unwrap();
         write_tree(folder.path(), "h2", &tree(&["/etc/a"])).unwrap();

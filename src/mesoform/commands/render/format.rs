@@ -5,7 +5,7 @@ use mesoform_render::{BootConfig, Dialect, FileTree, RenderContext, document, tr
 /// The output format of `mesoform render`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// A document for the first boot, with its maximum size in bytes.
+    /// A boot document (user data), with its maximum size in bytes.
     Document(Dialect, usize),
     /// A folder with systemd units and the files that they need.
     Units,

@@ -14,7 +14,8 @@ pub struct JoinTokens<'a> {
     /// `https://host:port`.
     endpoints: Vec<String>,
     expiry: Timestamp,
-    /// Number of hosts that may use the same token, for documents of unknown machines.
+    /// Number of hosts that may use the same token. Only set for a boot document (user data) of
+    /// machines that are not in the inventory.
     max_hosts: Option<u32>,
 }
 

@@ -1,4 +1,4 @@
-//! `mesoform render`: writes the plans of `up` as documents with which machines boot.
+//! `mesoform render`: writes the plans of `up` as boot documents (user data).
 
 mod binaries;
 mod document_output;

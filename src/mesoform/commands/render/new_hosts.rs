@@ -1,4 +1,5 @@
-//! Renders one document for several machines whose names and addresses are not known yet.
+//! Renders one boot document (user data) for several machines whose names and addresses are not
+//! known yet.
 
 use crate::cli::{NewHostRole, RenderArgs};
 use anyhow::bail;
@@ -41,7 +42,8 @@ impl NewHosts {
                 "the inventory already has masters; add more of them to it, and run `mesoform up`"
             );
         }
-        // Masters are voters by default, and a quorum has an odd number of voters, at most nine.
+        // By default, masters are voters of the quorum (the key-value store), which has an odd
+        // number of voters, at most nine.
         if self.masters.is_multiple_of(2) || self.masters > 9 {
             bail!("--count is {} for masters; use one, three or five", self.masters);
         }

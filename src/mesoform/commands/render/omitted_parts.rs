@@ -3,7 +3,7 @@ use super::document_renderer::Omitted;
 /// Maximum number of hosts that a warning names.
 const MAX_NAMED_HOSTS: usize = 5;
 
-/// Summary of the parts that were omitted in all documents.
+/// The parts that were omitted from boot documents (user data) because of the size limit.
 #[derive(Debug, Default)]
 pub struct OmittedParts {
     /// Hosts whose documents lack the settings.

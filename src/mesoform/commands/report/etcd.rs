@@ -15,7 +15,8 @@ use std::time::Duration;
 /// Shorter than [`SERVICE_TIMEOUT`], so that the other members are still reported if one does not respond.
 const MEMBER_TIMEOUT: Duration = SERVICE_TIMEOUT.saturating_sub(Duration::from_millis(250));
 
-/// The state of etcd, with the settings in `etc`. `None` if the cluster has its own quorum.
+/// The state of the external etcd, with the settings in the folder `etc`. `None` if the cluster
+/// uses the bundled quorum (the key-value store) instead.
 pub async fn query(etc: &Path) -> Option<EtcdView> {
     let quorum = settings(etc)?;
     let etcd = quorum.etcd.as_ref()?;

@@ -1,7 +1,8 @@
 //! `GET /mesoform/status` of the services with an HTTP API.
 //!
-//! Always uses TLS and the service's certificate. Ports with `mesoform_http=plain` accept this,
-//! too. Password authentication is not possible, since the host has only the password's hash.
+//! The requests always use TLS and the service's certificate. Ports with `mesoform_http=plain`
+//! accept TLS, too. Password authentication is not possible, since the host has only the password's
+//! hash.
 
 use anyhow::Context as _;
 use mesoform_cluster::report::{AgentView, MasterView, SchedulerView};

@@ -71,7 +71,7 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
             }
         };
         let UnitState { active, status, .. } = state;
-        let found = ServiceReport {
+        let service_report = ServiceReport {
             active,
             status,
             view,
@@ -82,7 +82,7 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
             full_disk,
             outdated,
         };
-        (*service, found)
+        (*service, service_report)
     });
     HostReport {
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -122,7 +122,8 @@ fn describe_error(error: &anyhow::Error, started_at: Option<Timestamp>) -> Strin
 /// settings for the query.
 fn is_connection_error(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| {
-        // An HTTP error status means that the service responded. So does a gRPC status without a source error.
+        // An HTTP error status means that the service responded. A gRPC status without a source
+        // error means the same.
         let http_error = cause.downcast_ref::<reqwest::Error>();
         let status = cause.downcast_ref::<tonic::Status>();
         http_error.is_some_and(|error| !error.is_status())
@@ -147,10 +148,10 @@ struct TimedOut;
 
 /// Whether the settings file was changed after the service started.
 fn is_outdated(config: &Path, state: &UnitState) -> bool {
-    let written = || Timestamp::try_from(std::fs::metadata(config).ok()?.modified().ok()?).ok();
+    let modified_at = || Timestamp::try_from(std::fs::metadata(config).ok()?.modified().ok()?).ok();
     // The start time has a resolution of one second.
     let is_newer = |started_at: Timestamp| {
-        written().is_some_and(|written| written.as_second() > started_at.as_second())
+        modified_at().is_some_and(|modified_at| modified_at.as_second() > started_at.as_second())
     };
     state.started_at.is_some_and(is_newer)
 }
@@ -175,7 +176,8 @@ fn full_disk(config: &Path) -> Option<PathBuf> {
     (disk.blocks() > 0 && free < MIN_FREE_BYTES).then_some(work_dir)
 }
 
-/// Prefix of old voter data that was moved aside when a new quorum started.
+/// Name prefix of the folders to which a voter moved its old data when a new quorum (key-value
+/// store) was started.
 const REPLACED_PREFIX: &str = ".replaced-";
 
 /// The folders with old voter data that was moved aside.
@@ -187,10 +189,10 @@ fn replaced_data(config: &Path) -> Vec<PathBuf> {
             .and_then(|name| name.to_str())
             .is_some_and(|name| name.starts_with(REPLACED_PREFIX))
     };
-    let mut kept: Vec<PathBuf> =
+    let mut folders: Vec<PathBuf> =
         entries.filter_map(|entry| Some(entry.ok()?.path())).filter(is_replaced).collect();
-    kept.sort();
-    kept
+    folders.sort();
+    folders
 }
 
 /// Whether the voter is stopped and has lost its data. The voter must have had data if `up` ever started its unit,
@@ -211,7 +213,7 @@ fn renewal(config: &Path) -> Option<RenewalView> {
 /// Queries a service for its state.
 async fn view(etc: &Path, service: Service) -> anyhow::Result<View> {
     let config = etc.join(format!("{service}.yml"));
-    let queried = async {
+    let query_view = async {
         Ok(match service {
             Service::Quorum => View::Quorum(quorum::query(&config).await?),
             Service::Master => View::Master(http::master(&config).await?),
@@ -219,7 +221,7 @@ async fn view(etc: &Path, service: Service) -> anyhow::Result<View> {
             Service::Agent => View::Agent(http::agent(&config).await?),
         })
     };
-    tokio::time::timeout(SERVICE_TIMEOUT, queried).await.unwrap_or_else(|_| Err(TimedOut.into()))
+    tokio::time::timeout(SERVICE_TIMEOUT, query_view).await.unwrap_or_else(|_| Err(TimedOut.into()))
 }
 
 #[cfg(test)]

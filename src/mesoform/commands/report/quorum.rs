@@ -8,7 +8,8 @@ use mesoform_identity::Identity;
 use mesoform_settings::{QuorumSettings, load};
 use std::path::Path;
 
-/// Queries the local voter, which answers with or without consensus.
+/// Queries this host's voter (a server of the key-value store), which answers even if the store has
+/// no leader.
 pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
     let settings: QuorumSettings = load(config)?;
     let identity = Identity::load(&settings.pki)?;
@@ -21,7 +22,7 @@ pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
     // Ignore errors of the next requests, since the status is useful without them.
     let alarms = maintenance.alarm(request).await.map(|reply| reply.into_inner().alarms);
     let header = status.header.unwrap_or_default();
-    // Fails without consensus.
+    // This request fails if the store has no leader.
     let members = ClusterClient::new(channel).member_list(MemberListRequest::default()).await;
     let members = members.map(|list| list.into_inner().members).unwrap_or_default();
     Ok(QuorumView {
@@ -37,10 +38,11 @@ pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
         learner: status.is_learner,
         applied: status.raft_applied_index,
         cluster_id: header.cluster_id,
-        // Format versions of the stored data and messages. This is an extension of etcd's API.
+        // A level is a version of the format of the stored data and messages. These fields are an
+        // extension of etcd's API.
         level: status.level,
         newest_level: status.newest_level,
-        // All alarms of the quorum are about full disks.
+        // The store raises alarms only for full disks.
         full: alarms.unwrap_or_default().iter().map(|alarm| alarm.member_id).collect(),
         data_dir: Some(settings.data_dir),
     })

@@ -69,7 +69,7 @@ fn parse(text: &str) -> BTreeMap<Service, UnitState> {
             active = "activating".to_owned();
             status = match missing.is_empty() {
                 true if waits_for_network => "waits for the network".to_owned(),
-                // Such as `docker.service`.
+                // The unit waits for a unit such as `docker.service`.
                 true => "waits for other units of this host (systemctl list-jobs)".to_owned(),
                 false => format!("waits for {} of this host", missing.join(" and ")),
             };
@@ -110,7 +110,7 @@ mod tests {
 
     /// The output of systemd 252 some seconds after a boot.
     #[test]
-    fn waiting_units_are_starting() {
+    fn units_with_a_queued_start_job_are_reported_as_activating() {
         let quorum = "Id=mesoform-quorum.service\nActiveState=inactive\nSubState=dead\nStatusText=\n\
                       Job=57\nAfter=basic.target network-online.target\n\n";
         let master = "Id=mesoform-master.service\nActiveState=inactive\nSubState=dead\nStatusText=\n\
@@ -125,7 +125,7 @@ mod tests {
         assert!(has_network[&Service::Quorum].status.contains("other units"));
         let stopped = parse(&master.replace("Job=58\n", ""));
         assert_eq!(stopped[&Service::Master].active, "inactive");
-        let fails = master.replace("=inactive", "=activating").replace("dead", "auto-restart");
-        assert!(parse(&fails)[&Service::Master].status.contains("it failed"));
+        let failing_unit = master.replace("=inactive", "=activating").replace("dead", "auto-restart");
+        assert!(parse(&failing_unit)[&Service::Master].status.contains("it failed"));
     }
 }

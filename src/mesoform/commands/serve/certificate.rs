@@ -21,15 +21,16 @@ pub struct Certificate {
     authority: Arc<Authority>,
     dns: Vec<String>,
     ips: Vec<IpAddr>,
-    /// Each process has its own folder, since two servers must not share a key. It is deleted when dropped.
+    /// Each process has its own folder, since two servers must not share a key. The folder is
+    /// deleted when this value is dropped.
     folder: TempDir,
     paths: PkiPaths,
     identity: Identity,
 }
 
 impl Certificate {
-    /// Creates a certificate for the names that documents may contain. If the server listens on all
-    /// addresses, these are all names and addresses of this machine.
+    /// Creates a certificate for the server names that boot documents (user data) may contain. If
+    /// the server listens on all addresses, these are all names and addresses of this machine.
     pub fn create(
         operator_dir: &OperatorDir,
         spec: &ClusterSpec,
@@ -61,7 +62,8 @@ impl Certificate {
         &self.identity
     }
 
-    /// Checks the certificate regularly. The server reloads it by itself.
+    /// Regularly renews the certificate if it is due. The HTTP server reloads the renewed files by
+    /// itself.
     pub async fn renew_regularly(&self) {
         loop {
             tokio::time::sleep(CHECK_INTERVAL).await;
@@ -102,7 +104,7 @@ mod tests {
         let certificate = Certificate::of(root, vec!["ops".into()], Vec::new()).unwrap();
         let text = || std::fs::read_to_string(&certificate.paths.cert).unwrap();
         let (first, now) = (text(), Timestamp::now());
-        // It is valid for 90 days, and due 30 days before it expires.
+        // The certificate is valid for 90 days, and due 30 days before it expires.
         assert!(!certificate.renew(now + DAY * 59).unwrap() && text() == first);
         assert!(certificate.renew(now + DAY * 61).unwrap() && text() != first);
         let info = inspect_file(&certificate.paths.cert, &certificate.paths.ca).unwrap();

@@ -26,7 +26,7 @@ pub struct EnrolmentApi {
     verifier: TokenVerifier,
     secrets: Secrets,
     inventory: InventoryFile,
-    attempts: Mutex<JoinRateLimiter>,
+    rate_limiter: Mutex<JoinRateLimiter>,
 }
 
 /// Result of a valid request.
@@ -49,7 +49,7 @@ impl EnrolmentApi {
     ) -> Result<Self, IdentityError> {
         let verifier =
             TokenVerifier::new(JoinServer::Operator, operator_dir.authority.certificate_pem())?;
-        Ok(Self { operator_dir, verifier, secrets, inventory, attempts: Mutex::default() })
+        Ok(Self { operator_dir, verifier, secrets, inventory, rate_limiter: Mutex::default() })
     }
 
     pub fn routes(self) -> Router {
@@ -63,7 +63,7 @@ impl EnrolmentApi {
     ) -> Result<EnrolmentResult, EnrolmentError> {
         let now = Timestamp::now();
         let mut join = self.verifier.verify(request, now)?;
-        // The document was for any new machine, not for a host of the inventory.
+        // The token is for machines that are not in the inventory (`render --role`).
         let is_unlisted = join.claims.unlisted_hosts.is_some();
         let mut tokens_file = UsedTokensFile::open(&self.operator_dir.dir)?;
         // A host that repeats its request is already known.
@@ -80,7 +80,7 @@ impl EnrolmentApi {
         if is_new {
             tokens_file.save()?;
         }
-        if let Some(group) = tokens_file.tokens.master_group(&join).filter(|all| !all.is_complete())
+        if let Some(group) = tokens_file.tokens.master_group(&join).filter(|group| !group.is_complete())
         {
             return Ok(EnrolmentResult::Waiting { reason: group.to_string(), is_new });
         }
@@ -98,7 +98,8 @@ impl EnrolmentApi {
             answer = self.answer_with_secrets(names.collect(), &join)?;
             answer.plan =
                 Some(plan.to_json().map_err(|e| EnrolmentError::Inventory(e.to_string()))?);
-            // A token for unlisted hosts has no names and addresses for their certificates. The plan has them.
+            // A token for unlisted hosts contains no names and addresses for their certificates, so
+            // take these from the plan.
             let mut grants = certificate_grants(&plan);
             for (role, approved) in &mut join.approved {
                 approved.grant = grants.remove(role).ok_or(JoinRefusal::Role(*role))?;
@@ -186,8 +187,8 @@ async fn join(
         error_response(status, message)
     };
     let allowed = {
-        let mut attempts = api.attempts.lock().unwrap_or_else(PoisonError::into_inner);
-        attempts.allow(from.ip(), Instant::now())
+        let mut rate_limiter = api.rate_limiter.lock().unwrap_or_else(PoisonError::into_inner);
+        rate_limiter.allow(from.ip(), Instant::now())
     };
     if !allowed {
         let message = "too many requests from this address; try again in a minute";

@@ -32,7 +32,8 @@ fn parse_ipv4(trie: &str) -> BTreeSet<IpAddr> {
     found
 }
 
-/// Parses `/proc/net/if_inet6`. Ignores link-local addresses, which are useless in documents.
+/// Parses `/proc/net/if_inet6`. Ignores link-local addresses, which are useless as server addresses
+/// in boot documents (user data).
 fn parse_ipv6(table: &str) -> BTreeSet<IpAddr> {
     let names = table.lines().filter_map(|line| line.split_whitespace().next());
     let addresses = names.filter_map(|hex| u128::from_str_radix(hex, 16).ok());

@@ -19,12 +19,12 @@ pub fn append(path: &Path, lines: &str) -> Result<()> {
         return Err(Error::other("it is encrypted or in UTF-16"));
     }
     // Write everything at once, so that readers see all lines or none.
-    file.write_all(addition(&text, lines).as_bytes())?;
+    file.write_all(text_to_append(&text, lines).as_bytes())?;
     file.sync_all()
 }
 
 /// Returns the text to append to `text`. Omits the first header of `lines` if `text` ends with the same section.
-fn addition(text: &str, lines: &str) -> String {
+fn text_to_append(text: &str, lines: &str) -> String {
     let header = |line: &&str| line.trim_start().starts_with('[');
     let last = text.lines().rfind(header).map(str::trim);
     let lines = lines.trim_start_matches('\n');

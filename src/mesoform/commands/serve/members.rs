@@ -1,5 +1,5 @@
-//! The current inventory, with the hosts that have joined by themselves. They get the same plans as
-//! from `up`.
+//! The current inventory, with the hosts that have joined by themselves. These hosts get the same
+//! plans that `up` would give them.
 
 use super::error::EnrolmentError;
 use super::inventory_lines;
@@ -26,7 +26,7 @@ pub struct ClusterMembers {
     inventory: Inventory,
     /// The names of the hosts that have joined and are not in the inventory.
     missing: Vec<String>,
-    /// The lines for these hosts.
+    /// The INI lines for the hosts in `missing`.
     lines: String,
 }
 
@@ -65,25 +65,25 @@ impl InventoryFile {
             return false;
         }
         if members.missing.is_empty() {
-            // The operator has added the hosts.
+            // The operator has already added the joined hosts to the inventory.
             tokens.mark_listed(&joined);
             return true;
         }
         let names = members.missing.join(", ");
-        let written = match members.inventory.source() {
+        let append_result = match members.inventory.source() {
             Source::File(path) if members.inventory.is_ini() => {
                 inventory_lines::append(path, &members.lines)
             }
             _ => Err(std::io::Error::other("it is not a single INI file")),
         };
         let source = self.options.sources.join(", ");
-        match written {
+        match append_result {
             Ok(()) => {
                 tracing::info!("added {names} to {source}, for `mesoform up` and `status`");
                 tokens.mark_listed(&joined);
                 true
             }
-            // This server still knows the hosts from its own list.
+            // This server still knows the hosts, from the file with the used tokens.
             Err(error) => {
                 tracing::warn!(
                     "cannot write to {source} ({error}); add these lines for {names} at its end, \

@@ -105,7 +105,8 @@ async fn binaries(
     Ok((router, list))
 }
 
-/// The operator's folder. `None` if the cluster has no CA yet: then no host has a token. `mesoform render` creates both.
+/// The operator's folder. `None` if the cluster has no CA yet, in which case no host has a token.
+/// `mesoform render` creates the CA and the tokens.
 fn operator_dir(
     spec: &ClusterSpec,
     observer: &dyn RunObserver,
@@ -123,7 +124,8 @@ fn operator_dir(
     Ok(None)
 }
 
-/// A placeholder for the masters, if none has joined yet: no cluster can be without masters.
+/// A placeholder master if the inventory has no masters yet, since a cluster without masters is
+/// invalid.
 fn missing_masters(inventory: &Inventory) -> Vec<NewHost> {
     let master = NewHost { is_master: true, ..NewHost::unknown(1) };
     if has_masters(inventory) { Vec::new() } else { vec![master] }
@@ -165,13 +167,13 @@ impl Binary {
         named: &NamedBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<Self> {
-        // The variable `mesoform_artifact_url` is the URL of this server.
+        // Do not download the binary: `mesoform_artifact_url` is the URL of this server itself.
         let url = None;
-        let found = find_artifact(arch, named, url, SearchScope::Build, observer).await?.binary;
-        let path = found.path();
+        let binary_file = find_artifact(arch, named, url, SearchScope::Build, observer).await?.binary;
+        let path = binary_file.path();
         let content = tokio::fs::read(path).await;
         let content = content.with_context(|| format!("cannot read {}", path.display()))?;
-        let sha256 = found.sha256().to_owned();
+        let sha256 = binary_file.sha256().to_owned();
         Ok(Self { name: mesoform_artifact::binary_name(arch), sha256, content: content.into() })
     }
 }
@@ -182,7 +184,8 @@ fn http_settings(listen: SocketAddr) -> HttpSettings {
     HttpSettings { listen, advertise, scheme: Scheme::Http, credentials: None }
 }
 
-/// The URL for documents. If the server listens on all addresses, the operator has to choose one.
+/// The URL to put in boot documents (user data). If the server listens on all addresses, the
+/// operator has to choose one.
 fn url(scheme: &str, address: SocketAddr) -> String {
     if address.ip().is_unspecified() {
         return format!("{scheme}://<an address of this machine>:{}/", address.port());

@@ -10,7 +10,8 @@ use std::path::{Path, PathBuf};
 
 const FILE_NAME: &str = "joined.json";
 
-/// The open and locked file. Other processes wait until it is dropped.
+/// The content of the file, with a lock on its folder. Other processes wait until this value is
+/// dropped.
 pub struct UsedTokensFile {
     pub tokens: UsedTokens,
     path: PathBuf,

@@ -30,7 +30,8 @@ fn leader_text(
     match (&leading(reports, service)[..], leader) {
         (several @ [_, _, ..], _) => format!("{} lead", several.join(", ")),
         (_, Some(host)) => format!("{host} leads"),
-        // No host runs an external etcd. Masters and schedulers query it.
+        // An external etcd runs on no host of the cluster. Its state comes from the hosts of
+        // masters and schedulers.
         _ if service == Service::Quorum && spec.etcd.is_some() => {
             let is_client =
                 |host: &&HostSpec| host.runs(Service::Master) || host.runs(Service::Scheduler);
@@ -45,20 +46,21 @@ fn leader_text(
     }
 }
 
-/// Whether the service can be reached at its configured address. A service that still listens on its old address
-/// cannot, and may be the leader.
+/// Whether the service can be reached at its configured address. A service that still listens on
+/// its old address cannot be reached, but may be the leader.
 fn can_be_queried(report: &HostReport, service: Service) -> bool {
-    report.services.get(&service).is_none_or(|found| !found.is_on_old_address())
+    report.services.get(&service).is_none_or(|service_report| !service_report.is_on_old_address())
 }
 
 fn views(reports: &Reports, service: Service) -> impl Iterator<Item = (&str, &View)> {
     reports.iter().filter_map(move |(host, report)| {
-        let found: &ServiceReport = report.as_ref().ok()?.services.get(&service)?;
-        Some((host.as_str(), found.view.as_ref()?))
+        let service_report: &ServiceReport = report.as_ref().ok()?.services.get(&service)?;
+        Some((host.as_str(), service_report.view.as_ref()?))
     })
 }
 
-/// Hosts whose `service` reports that it leads. There are several if there are two quorums.
+/// Hosts whose `service` reports that it leads. There can be several if the voters have formed two
+/// separate quorums (key-value stores).
 fn leading(reports: &Reports, service: Service) -> Vec<&str> {
     let leads = |view: &View| match view {
         View::Quorum(view) => view.leader_id != 0 && view.leader_id == view.member_id,
@@ -132,12 +134,12 @@ mod tests {
             View::Scheduler(_) => Service::Scheduler,
             View::Agent(_) => Service::Agent,
         };
-        let found = |view| ServiceReport {
+        let service_report = |view| ServiceReport {
             active: "active".into(),
             view: Some(view),
             ..ServiceReport::default()
         };
-        let services = views.into_iter().map(|view| (service(&view), found(view))).collect();
+        let services = views.into_iter().map(|view| (service(&view), service_report(view))).collect();
         HostReport { services, ..HostReport::default() }
     }
 
@@ -192,8 +194,8 @@ mod tests {
         reports.insert("m3".into(), Ok(report(vec![leads()])));
         assert!(leaders(&reports).contains("master: m1, m3 lead"));
         let mut old = unknown();
-        let found = old.services.get_mut(&Service::Master).unwrap();
-        (found.view, found.outdated) = (None, true);
+        let service_report = old.services.get_mut(&Service::Master).unwrap();
+        (service_report.view, service_report.outdated) = (None, true);
         let reports = [("m1", unknown()), ("m2", old), ("m3", unknown())];
         let reports = reports.map(|(name, report)| (name.to_owned(), Ok(report))).into();
         assert!(leaders(&reports).contains("master: leader unknown"));

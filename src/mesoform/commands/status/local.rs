@@ -28,8 +28,8 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
             data_dir.display()
         )));
     }
-    let mut found = report::without_systemd(&cluster.paths.etc).await;
-    if found.services.values().all(|service| service.view.is_none()) && !is_supervised(&data_dir) {
+    let mut host_report = report::without_systemd(&cluster.paths.etc).await;
+    if host_report.services.values().all(|service| service.view.is_none()) && !is_supervised(&data_dir) {
         bail!(
             "the cluster of this machine is not running; `mesoform up` starts it again with the \
              data in {}",
@@ -37,10 +37,11 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
         );
     }
     let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
-    // Before `add_systemd_fields`, so that only the answers of the services count.
-    let health = Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(found.clone()))]));
-    found.services.values_mut().for_each(add_systemd_fields);
-    let reports = Reports::from([(host, Ok(found))]);
+    // Compute the health before `add_systemd_fields`, so that only the answers of the services
+    // count.
+    let health = Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(host_report.clone()))]));
+    host_report.services.values_mut().for_each(add_systemd_fields);
+    let reports = Reports::from([(host, Ok(host_report))]);
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": cluster.spec.name, "health": health, "hosts": reports_json(&reports),
@@ -74,7 +75,7 @@ fn add_systemd_fields(service: &mut ServiceReport) {
 
 fn status_of(view: &View) -> String {
     match view {
-        // The table has its own text for the quorum.
+        // The status table computes the text for voters of the key-value store itself.
         View::Quorum(_) => String::new(),
         View::Master(view) if view.leading => {
             let agents = view.agents.iter().filter(|agent| agent.registered).count();

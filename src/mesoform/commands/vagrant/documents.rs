@@ -1,4 +1,4 @@
-//! Boot documents that set new virtual machines up.
+//! Boot documents (user data) that set up new virtual machines.
 
 use anyhow::{Context as _, bail};
 use mesoform_cloudinit::MAX_DOCUMENT_SIZE;
@@ -10,7 +10,8 @@ use tokio::process::Command;
 /// Usually, rendering takes less than a second.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Writes boot documents for new machines, and a symlink to the binary that applies them. The Vagrantfile uses both.
+/// Writes boot documents for new machines, and a symlink to the binary that applies them. The
+/// Vagrantfile uses the documents and the symlink.
 pub async fn write(folder: &Folder, binary: &Path) -> anyhow::Result<()> {
     let documents = folder.path().join("documents");
     render(folder, &documents, binary).await?;
@@ -24,7 +25,8 @@ async fn render(folder: &Folder, documents: &Path, binary: &Path) -> anyhow::Res
     command.arg(folder.inventory()).arg("--output-dir").arg(documents).arg("--binary").arg(binary);
     // The machines have the architecture of this computer.
     command.arg("--extra-vars").arg(format!("mesoform_arch={}", std::env::consts::ARCH));
-    // No provider limits the size of these documents, only `mesoform apply`.
+    // No cloud provider limits the size of these documents, so only the limit of `mesoform apply`
+    // is relevant.
     command.arg("--limit-bytes").arg(MAX_DOCUMENT_SIZE.to_string());
     command.kill_on_drop(true);
     let output = tokio::time::timeout(RENDER_TIMEOUT, command.output()).await;

@@ -78,7 +78,7 @@ async fn phase<T, E>(
 where
     anyhow::Error: From<E>,
 {
-    let begin = Instant::now();
+    let started_at = Instant::now();
     observer.on_event(RunEvent::Phase { phase, title });
     let (mut work, mut interrupt) = (pin!(work), pin!(ctrl_c()));
     let result = tokio::select! {
@@ -95,7 +95,7 @@ where
         bail!(interruption_error());
     }
     let result = result?;
-    let millis = u64::try_from(begin.elapsed().as_millis()).unwrap_or(u64::MAX);
+    let millis = u64::try_from(started_at.elapsed().as_millis()).unwrap_or(u64::MAX);
     observer.on_event(RunEvent::PhaseDone { phase, title, millis });
     Ok(result)
 }
@@ -106,8 +106,9 @@ fn interruption_error() -> CommandError {
     CommandError::Interrupted(message.to_owned())
 }
 
-/// Waits until the programs that `work` runs have cleaned up. The terminal has sent Ctrl-C to them, too. If they were
-/// killed at once, a machine could remain that Vagrant does not know. Another Ctrl-C ends the waiting.
+/// Waits until the programs that `work` runs have cleaned up. The terminal has sent Ctrl-C to them,
+/// too. If they were killed at once, they could leave a machine behind that Vagrant has no record
+/// of. Another Ctrl-C ends the wait.
 async fn wait_for_cleanup(observer: &dyn RunObserver, work: impl Future) {
     let message =
         "interrupted; waiting until the current step has cleaned up (Ctrl-C again ends it at once)";

@@ -71,8 +71,8 @@ async fn start(
         folder.remove_credentials()?;
     }
     folder.write_inventory(&machines)?;
-    let named = args.binary.load().await?;
-    let artifact = find_binary(&named, observer).await?;
+    let named_binaries = args.binary.load().await?;
+    let artifact = find_binary(&named_binaries, observer).await?;
     let some_missing = machines.iter().any(|machine| machine.state == State::Missing);
     if let Some(Artifact { binary, .. }) = &artifact
         && some_missing
@@ -88,19 +88,20 @@ async fn start(
     backend.start(&machines, binary.as_ref(), &report).await?;
     folder.write_ssh_config(&backend.ssh_config().await?)?;
     Ok(match artifact {
-        Some(artifact) => named.with_installed(artifact),
-        None => named,
+        Some(artifact) => named_binaries.with_installed(artifact),
+        None => named_binaries,
     })
 }
 
-/// The binary for machines on this computer. `None` if there is none, since `up` then reports how to get one.
+/// The binary for machines on this computer. A missing binary is not an error here, since `up`
+/// later reports how to get one.
 async fn find_binary(
-    named: &NamedBinaries,
+    named_binaries: &NamedBinaries,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<Option<Artifact>> {
     let arch = std::env::consts::ARCH;
     let download_url = None;
-    match find_artifact(arch, named, download_url, SearchScope::Build, observer).await {
+    match find_artifact(arch, named_binaries, download_url, SearchScope::Build, observer).await {
         Ok(artifact) => Ok(Some(artifact)),
         Err(ArtifactError::Missing { .. } | ArtifactError::NotInDist { .. }) => Ok(None),
         Err(error) => Err(error.into()),

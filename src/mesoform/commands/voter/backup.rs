@@ -27,8 +27,9 @@ pub async fn run(connection: &VoterConnection) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Makes a linearizable read first, after which the voter has all acknowledged writes. Without
-/// consensus this fails, and the backup has the voter's current data.
+/// Makes a linearizable read, after which the voter has all acknowledged writes. If the key-value
+/// store has no leader, the read fails, and the backup contains the data that the voter currently
+/// has.
 async fn wait_for_acknowledged_writes(connection: &VoterConnection) {
     let mut client = KvClient::new(connection.channel.clone());
     let request = RangeRequest { key: "backup".into(), count_only: true, ..Default::default() };

@@ -1,5 +1,5 @@
-//! `mesoform voter stage` and `mesoform voter begin`: prepare and install the data for a new quorum on the host of a
-//! voter.
+//! `mesoform voter stage` and `mesoform voter begin`: prepare and install the data for a new quorum
+//! (key-value store) on the host of a voter.
 
 use crate::exit::Exit;
 use crate::render;

@@ -32,11 +32,11 @@ pub async fn remove(connection: &VoterConnection, id: u64) -> anyhow::Result<Exi
 
 /// Asks each member whether it is alive, and prints the list.
 async fn print_members(connection: &VoterConnection, members: Vec<Member>) -> anyhow::Result<Exit> {
-    let queried = members.into_iter().map(|member| async move {
+    let queries = members.into_iter().map(|member| async move {
         let alive = is_alive(connection, &member).await;
         RosterMember { id: member.id, name: member.name, learner: member.is_learner, alive }
     });
-    let members = futures::future::join_all(queried).await;
+    let members = futures::future::join_all(queries).await;
     render::json_line(&Roster { members });
     Ok(Exit::Success)
 }
@@ -52,7 +52,7 @@ async fn is_alive(connection: &VoterConnection, member: &Member) -> bool {
     match tokio::time::timeout(ALIVE_TIMEOUT, client.status(StatusRequest {})).await {
         Ok(Ok(status)) => {
             let status = status.into_inner();
-            status.leader != 0 && status.header.is_some_and(|head| head.member_id == member.id)
+            status.leader != 0 && status.header.is_some_and(|header| header.member_id == member.id)
         }
         _ => false,
     }

@@ -1,4 +1,5 @@
-//! `mesoform voter`: manages the voter of this host for the operator, with the voter's certificate.
+//! `mesoform voter`: manages this host's voter (a server of the key-value store) for the operator.
+//! Requests are authenticated with the voter's certificate.
 
 mod backup;
 mod begin;

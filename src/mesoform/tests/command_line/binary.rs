@@ -12,8 +12,8 @@ fn folder_with_valid_binaries() -> Folder {
     let folder = Folder::with_binaries(HOSTS);
     for arch in ["x86_64", "aarch64"] {
         let name = format!("mesoform-{}-{arch}-unknown-linux-musl", env!("CARGO_PKG_VERSION"));
-        let head = std::fs::read(folder.path().join(name)).unwrap();
-        folder.write(arch, &[&head, VERSION_MARKER.as_bytes()].concat());
+        let elf_header = std::fs::read(folder.path().join(name)).unwrap();
+        folder.write(arch, &[&elf_header, VERSION_MARKER.as_bytes()].concat());
     }
     folder
 }
@@ -37,12 +37,12 @@ fn unusable_binary_is_refused_before_connecting() {
     let folder = Folder::with_binaries(HOSTS);
     folder.write("script", b"#!/bin/sh\n");
     folder.write("document", b"#cloud-config\nhostname: a\n");
-    let foreign = format!("mesoform-{}-x86_64-unknown-linux-musl", env!("CARGO_PKG_VERSION"));
+    let binary_without_marker = format!("mesoform-{}-x86_64-unknown-linux-musl", env!("CARGO_PKG_VERSION"));
     for command in ["up", "render --plan", "serve", "push document"] {
         for (file, cause) in [
             ("script", "not a Linux executable"),
             ("/bin/sh", "dynamically linked"),
-            (foreign.as_str(), "not mesoform"),
+            (binary_without_marker.as_str(), "not mesoform"),
             ("none", "No such file"),
         ] {
             let line = format!("{command} -i hosts.ini --binary {file}");
@@ -56,7 +56,7 @@ fn unusable_binary_is_refused_before_connecting() {
 }
 
 #[test]
-fn documents_without_binary_are_possible() {
+fn binary_is_required_only_for_plans_and_download_urls() {
     let folder = Folder::with_inventory(HOSTS);
     for format in ["cloud-config", "ignition", "units"] {
         let result = folder.call(&format!("render --{format} -i hosts.ini")).expect_code(0);
@@ -72,7 +72,7 @@ fn documents_without_binary_are_possible() {
     folder.call("render --plan -i hosts.ini").expect_code(REFUSED);
 }
 
-/// As after `cargo install`: a program without other files.
+/// The program is installed without other files, as after `cargo install`.
 #[test]
 fn installed_static_program_is_used_for_hosts() {
     let folder = Folder::with_inventory(HOSTS);
@@ -93,9 +93,10 @@ fn installed_static_program_is_used_for_hosts() {
     }
 }
 
-/// A statically linked program is itself the binary for hosts of its own architecture, so the test uses another one.
+/// A statically linked program is itself the binary for hosts of its own architecture, so the test
+/// uses another architecture.
 #[test]
-fn missing_binary_has_instructions() {
+fn error_for_missing_binary_says_how_to_get_one() {
     let folder = Folder::with_inventory(HOSTS);
     let mut command = Command::new(folder.install_program());
     let other = if std::env::consts::ARCH == "x86_64" { "aarch64" } else { "x86_64" };

@@ -14,15 +14,16 @@ const CLUSTER_ID: &str = "0123456789ab";
 /// The public SSH key of the operator, which is also used as host key.
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILIG2T/B0l0gaqj3puu510tu9N1OkQ4znY3LYuEm5zCF ann";
-/// Lets each SSH connection fail without using the network. After this message, the connection is not tried again.
+/// Makes each SSH connection fail without using the network. mesoform does not retry a connection
+/// after "Permission denied".
 const NO_SSH: &str =
     r#"ansible_ssh_common_args='-F none -o "ProxyCommand=echo Permission denied >&2"'"#;
 const TOKEN_VARIABLES: [&str; 3] = ["METAL_AUTH_TOKEN", "PACKET_AUTH_TOKEN", "HCLOUD_TOKEN"];
 
 /// An operator's folder with a cluster of three hosts.
-fn operator(metal: &Metal) -> Folder {
+fn metal_folder(metal: &Metal) -> Folder {
     let (url, project) = (metal.url(), Metal::PROJECT);
-    operator_with(&format!(
+    folder_with(&format!(
         "[masters]\nm[1:3]\n[all:vars]\nmesoform_provider=metal\nmesoform_metal_url={url}\n\
          mesoform_metal_project={project}\nmesoform_metal_plan=c3.small.x86\nmesoform_metal_os=debian_12\n\
          mesoform_metal_metadata_url={url}\n"
@@ -30,19 +31,19 @@ fn operator(metal: &Metal) -> Folder {
 }
 
 /// An operator's folder with the example inventory for Hetzner Cloud.
-fn hetzner_operator(hetzner: &Hetzner) -> Folder {
+fn hetzner_folder(hetzner: &Hetzner) -> Folder {
     let example = without_key(include_str!("../../../../inventories/hetzner.ini"));
-    operator_with(&format!("{example}mesoform_hetzner_url={}\n", hetzner.url()))
+    folder_with(&format!("{example}mesoform_hetzner_url={}\n", hetzner.url()))
 }
 
-/// The examples name a private key in the user's home folder.
+/// Removes the private key from an example inventory, since it is in the home folder of the user.
 fn without_key(example: &str) -> String {
     let lines = example.lines().filter(|line| !line.starts_with("ansible_ssh_private_key_file"));
     lines.flat_map(|line| [line, "\n"]).collect()
 }
 
 /// `inventory` must end in the section `[all:vars]`.
-fn operator_with(inventory: &str) -> Folder {
+fn folder_with(inventory: &str) -> Folder {
     let folder =
         Folder::with_binaries(&format!("{inventory}mesoform_authorized_keys=key.pub\n{NO_SSH}\n"));
     folder.write("key.pub", KEY.as_bytes());
@@ -71,9 +72,9 @@ fn call_with_tokens(folder: &Folder, line: &str, tokens: &[(&str, &str)]) -> Com
     result
 }
 
-/// Checks that a run has ended with this cause, and has named the machines of these hosts.
+/// Checks that the error of a run contains `cause`, and lists `hosts` as machines that cost money.
 #[track_caller]
-fn expect_costs(result: &CommandOutput, cause: &str, hosts: &str) {
+fn expect_error_lists_machines(result: &CommandOutput, cause: &str, hosts: &str) {
     let costs = format!("these machines exist and cost money: {hosts};");
     assert!(result.stderr.contains(cause) && result.stderr.contains(&costs), "{result:?}");
 }
@@ -88,7 +89,7 @@ fn list(folder: &Folder) -> Vec<String> {
 #[test]
 fn machines_are_listed_and_switched_on_and_off() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.add(CLUSTER, CLUSTER_ID, "m2");
     metal.add(CLUSTER, "another cluster", "m3");
@@ -111,7 +112,7 @@ fn machines_are_listed_and_switched_on_and_off() {
 #[test]
 fn data_are_deleted_only_after_confirmation() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     for host in ["m1", "m2", "m2"] {
         metal.add(CLUSTER, CLUSTER_ID, host);
     }
@@ -138,7 +139,7 @@ fn data_are_deleted_only_after_confirmation() {
 #[test]
 fn destroy_deletes_only_the_machines_of_the_cluster() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.add(CLUSTER, "another cluster", "m2");
     metal.add("another name", CLUSTER_ID, "m3");
@@ -154,9 +155,9 @@ fn destroy_deletes_only_the_machines_of_the_cluster() {
 
 /// Machines that appear after `down --destroy` cost money until they are deleted.
 #[test]
-fn destroy_names_orders_whose_machines_appear_later() {
+fn destroy_fails_while_orders_are_pending() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.hold_orders();
     let mut up = folder.command("up -i hosts.ini");
     up.env("METAL_AUTH_TOKEN", Metal::TOKEN).stdout(Stdio::null()).stderr(Stdio::null());
@@ -177,7 +178,7 @@ fn destroy_names_orders_whose_machines_appear_later() {
 #[test]
 fn destroy_asks_once_for_machines_and_other_hosts() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     let hosts = "m1\nh1 ansible_host=192.0.2.8\nh2 ansible_host=192.0.2.9";
     folder.write("hosts.ini", folder.read("hosts.ini").replace("m[1:3]", hosts).as_bytes());
     metal.add(CLUSTER, CLUSTER_ID, "m1");
@@ -198,7 +199,7 @@ fn destroy_asks_once_for_machines_and_other_hosts() {
 #[test]
 fn machines_without_plan_and_location_are_shown() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.return_nulls();
     let table = call(&folder, "hosts list").expect_code(0).stdout;
@@ -212,7 +213,7 @@ fn machines_without_plan_and_location_are_shown() {
 #[test]
 fn check_of_an_empty_project_creates_nothing() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     let events = call(&folder, "up --check --output json").expect_code(0).events();
     let changes = events.iter().filter(|event| event["event"] == "change");
     let hosts: Vec<&str> = changes.filter_map(|event| event["host"].as_str()).collect();
@@ -225,7 +226,7 @@ fn check_of_an_empty_project_creates_nothing() {
 #[test]
 fn check_reports_missing_and_failed_machines() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.fail_next();
     metal.add(CLUSTER, CLUSTER_ID, "m2");
@@ -247,7 +248,7 @@ fn check_reports_missing_and_failed_machines() {
 #[test]
 fn failed_machine_is_reported_and_replaced() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.report_host_keys(KEY);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.fail_next();
@@ -260,7 +261,7 @@ fn failed_machine_is_reported_and_replaced() {
     // Ends the run after the machine was replaced, and before a host is contacted.
     metal.inject("PUT", ApiFault::Error(422, r#"{"errors":["no more tags"]}"#));
     let stopped = call(&folder, "up --replace-failed").expect_code(HOST_FAILED);
-    expect_costs(&stopped, "no more tags", "m1, m2, m3");
+    expect_error_lists_machines(&stopped, "no more tags", "m1, m2, m3");
     assert_eq!(
         list(&folder),
         ["m1 active 192.0.2.1", "m2 active 192.0.2.3", "m3 active 192.0.2.2"]
@@ -271,18 +272,18 @@ fn failed_machine_is_reported_and_replaced() {
 fn refusal_of_the_first_order_changes_nothing() {
     let hetzner = Hetzner::on_loopback();
     hetzner.set_quota(0);
-    let refused = call(&hetzner_operator(&hetzner), "up").expect_code(REFUSED);
+    let refused = call(&hetzner_folder(&hetzner), "up").expect_code(REFUSED);
     assert!(refused.stderr.contains("server limit exceeded"), "{refused:?}");
     assert!(!refused.stderr.contains("cost money"), "{refused:?}");
     assert!(hetzner.names().is_empty());
 }
 
 #[test]
-fn refusal_of_a_later_server_names_the_earlier_ones() {
+fn hetzner_quota_error_lists_the_created_servers() {
     let hetzner = Hetzner::on_loopback();
     hetzner.set_quota(2);
-    let failed = call(&hetzner_operator(&hetzner), "up").expect_code(HOST_FAILED);
-    expect_costs(
+    let failed = call(&hetzner_folder(&hetzner), "up").expect_code(HOST_FAILED);
+    expect_error_lists_machines(
         &failed,
         "m3: Hetzner Cloud could not create all machines: server limit",
         "m1, m2",
@@ -292,13 +293,13 @@ fn refusal_of_a_later_server_names_the_earlier_ones() {
 }
 
 #[test]
-fn refusal_of_a_later_machine_names_the_earlier_ones() {
+fn metal_quota_error_lists_the_created_machines() {
     let metal = Metal::on_loopback();
-    // The service has no batches.
+    // The API does not support batch orders, so machines are ordered one by one.
     metal.inject("POST", ApiFault::Error(404, r#"{"errors":["Not found"]}"#));
     metal.set_quota(1);
-    let failed = call(&operator(&metal), "up").expect_code(HOST_FAILED);
-    expect_costs(
+    let failed = call(&metal_folder(&metal), "up").expect_code(HOST_FAILED);
+    expect_error_lists_machines(
         &failed,
         "m2, m3: Equinix Metal could not create all machines: Device quota",
         "m1",
@@ -306,52 +307,52 @@ fn refusal_of_a_later_machine_names_the_earlier_ones() {
 }
 
 #[test]
-fn refusal_of_another_account_names_the_machines_of_the_first() {
+fn quota_error_of_one_account_lists_the_machines_of_the_other() {
     let (metal, other) = (Metal::on_loopback(), Metal::on_loopback());
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     let hosts = format!("m[1:2]\nm3 mesoform_metal_url={}", other.url());
     folder.write("hosts.ini", folder.read("hosts.ini").replace("m[1:3]", &hosts).as_bytes());
     other.set_quota(0);
     let failed = call(&folder, "up").expect_code(HOST_FAILED);
-    expect_costs(&failed, "Device quota exceeded", "m1, m2");
+    expect_error_lists_machines(&failed, "Device quota exceeded", "m1, m2");
 }
 
 #[test]
 fn refused_replacement_fails_after_the_deletion() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.fail_next();
     for host in ["m1", "m2", "m3"] {
         metal.add(CLUSTER, CLUSTER_ID, host);
     }
     metal.set_quota(2);
     let failed = call(&folder, "up --replace-failed").expect_code(HOST_FAILED);
-    expect_costs(&failed, "Device quota exceeded", "m2, m3");
+    expect_error_lists_machines(&failed, "Device quota exceeded", "m2, m3");
 }
 
 #[test]
-fn errors_after_the_machines_run_name_them() {
+fn errors_after_creation_list_the_machines() {
     for (options, code, cause) in [
         (" -e mesoform_network=private", HOST_FAILED, "have no private address"),
         (" -e mesoform_templates=templates", HOST_FAILED, "wrong.j2"),
         ("", UNREACHABLE, "3 hosts could not be reached"),
     ] {
         let metal = Metal::on_loopback();
-        let folder = operator(&metal);
+        let folder = metal_folder(&metal);
         metal.report_host_keys(KEY);
         metal.install_at_once();
         std::fs::create_dir(folder.path().join("templates")).unwrap();
         folder.write("templates/wrong.j2", b"{% if");
         let failed = call(&folder, &format!("up{options}")).expect_code(code);
-        expect_costs(&failed, cause, "m1, m2, m3");
+        expect_error_lists_machines(&failed, cause, "m1, m2, m3");
     }
 }
 
 #[test]
-fn missing_private_key_is_found_before_the_order() {
+fn missing_private_key_is_reported_before_machines_are_ordered() {
     let metal = Metal::on_loopback();
     let line = "up -e ansible_ssh_private_key_file=missing-key";
-    let refused = call(&operator(&metal), line).expect_code(REFUSED);
+    let refused = call(&metal_folder(&metal), line).expect_code(REFUSED);
     assert!(refused.stderr.contains("missing-key"), "{refused:?}");
     assert!(metal.hostnames().is_empty());
 }
@@ -369,7 +370,7 @@ fn command_that_changes_only_some_machines_fails() {
         metal.add(CLUSTER, CLUSTER_ID, "m1");
         metal.add(CLUSTER, CLUSTER_ID, "m2");
         metal.inject(method, busy);
-        let result = call(&operator(&metal), line).expect_code(code);
+        let result = call(&metal_folder(&metal), line).expect_code(code);
         assert!(result.stderr.contains("The device is busy"), "{line}: {result:?}");
     }
 }
@@ -379,7 +380,7 @@ fn example_inventory_orders_the_hosts_of_mesoform_count() {
     let metal = Metal::on_loopback();
     let example = without_key(include_str!("../../../../inventories/metal.ini"));
     let (url, project) = (metal.url(), Metal::PROJECT);
-    let folder = operator_with(&example);
+    let folder = folder_with(&example);
     let up = format!(
         "up -e mesoform_metal_url={url} -e mesoform_metal_metadata_url={url} -e mesoform_metal_project={project}"
     );
@@ -404,18 +405,18 @@ fn example_inventory_orders_the_hosts_of_mesoform_count() {
 #[test]
 fn tokens_are_read_from_the_environment_or_a_file() {
     let (metal, hetzner) = (Metal::on_loopback(), Hetzner::on_loopback());
-    let (at_metal, at_hetzner) = (operator(&metal), hetzner_operator(&hetzner));
-    let [new, old, hcloud] = TOKEN_VARIABLES;
+    let (at_metal, at_hetzner) = (metal_folder(&metal), hetzner_folder(&hetzner));
+    let [metal_var, packet_var, hcloud_var] = TOKEN_VARIABLES;
     let (with_newline, wrong) = (format!("{}\n", Metal::TOKEN), "wrong-secret");
     for (folder, tokens, error) in [
-        (&at_metal, vec![(new, with_newline.as_str()), (old, wrong)], None),
-        (&at_metal, vec![(old, Metal::TOKEN)], None),
-        (&at_metal, vec![(new, ""), (old, Metal::TOKEN)], None),
-        (&at_metal, vec![(new, wrong)], Some("refuses the token (HTTP 401)")),
-        (&at_metal, vec![(hcloud, Metal::TOKEN)], Some("no token: set METAL_AUTH_TOKEN")),
-        (&at_hetzner, vec![(hcloud, Hetzner::TOKEN)], None),
-        (&at_hetzner, vec![(hcloud, wrong)], Some("refuses the token (HTTP 401)")),
-        (&at_hetzner, vec![(new, Hetzner::TOKEN)], Some("no token: set HCLOUD_TOKEN")),
+        (&at_metal, vec![(metal_var, with_newline.as_str()), (packet_var, wrong)], None),
+        (&at_metal, vec![(packet_var, Metal::TOKEN)], None),
+        (&at_metal, vec![(metal_var, ""), (packet_var, Metal::TOKEN)], None),
+        (&at_metal, vec![(metal_var, wrong)], Some("refuses the token (HTTP 401)")),
+        (&at_metal, vec![(hcloud_var, Metal::TOKEN)], Some("no token: set METAL_AUTH_TOKEN")),
+        (&at_hetzner, vec![(hcloud_var, Hetzner::TOKEN)], None),
+        (&at_hetzner, vec![(hcloud_var, wrong)], Some("refuses the token (HTTP 401)")),
+        (&at_hetzner, vec![(metal_var, Hetzner::TOKEN)], Some("no token: set HCLOUD_TOKEN")),
     ] {
         let result = call_with_tokens(folder, "hosts list -i hosts.ini", &tokens);
         assert_eq!(result.code, error.map_or(0, |_| REFUSED), "{tokens:?}: {result:?}");
@@ -428,15 +429,15 @@ fn tokens_are_read_from_the_environment_or_a_file() {
         let file = at_metal.path().join("token");
         std::fs::set_permissions(file, Permissions::from_mode(mode)).unwrap();
         let line = "hosts list -i hosts.ini -e mesoform_metal_token_file=token";
-        call_with_tokens(&at_metal, line, &[(new, wrong)]).expect_code(code);
+        call_with_tokens(&at_metal, line, &[(metal_var, wrong)]).expect_code(code);
     }
 }
 
-/// Each load runs the scripts and lookups of the inventory.
+/// The number of loads matters, since each load runs the scripts and lookups of the inventory.
 #[test]
 fn up_loads_the_inventory_again_only_for_the_addresses() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.report_host_keys(KEY);
     metal.install_at_once();
     let script = r#"#!/bin/sh
@@ -453,7 +454,7 @@ echo '{"_meta": {"hostvars": {}}}'
 #[test]
 fn failed_user_data_is_reported() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.report("m1", "failed", "cannot install packages");
     metal.report_host_keys(KEY);
@@ -475,7 +476,7 @@ fn failed_user_data_is_reported() {
 #[test]
 fn progress_of_each_machine_is_shown_without_a_terminal() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     // Ends the run before a host is contacted.
     metal.fail_next();
     let failed = call(&folder, "up").expect_code(HOST_FAILED);
@@ -489,27 +490,27 @@ fn progress_of_each_machine_is_shown_without_a_terminal() {
 #[test]
 fn user_data_sets_hosts_up() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     // Ends the run before a host is contacted.
     metal.fail_next();
     let vars = "-e mesoform_bootstrap=user-data -e mesoform_artifact_url=http://192.0.2.99/";
     call(&folder, &format!("up {vars}")).expect_code(HOST_FAILED);
     let order = metal.order("m2");
     let document = order["userdata"].as_str().unwrap();
-    // The smallest size limit of cloud providers.
+    // 16 KiB is the smallest size limit of cloud providers.
     assert!(document.starts_with("#cloud-config\n") && document.len() <= 16 << 10, "{document}");
     let file = |path: &str| document.contains(&format!("path: {path}"));
     for unit in ["artifact", "quorum", "master", "scheduler"] {
         assert!(file(&format!("/etc/systemd/system/mesoform-{unit}.service")), "{document}");
     }
     assert!(document.contains(KEY) && document.contains("hostname: m2"), "{document}");
-    assert!(!file("/etc/mesoform/"), "settings and certificates are unknown: {document}");
+    assert!(!file("/etc/mesoform/"), "settings and certificates are not known yet: {document}");
 }
 
 #[test]
 fn machines_are_found_after_their_termination_time() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     let variable = "-e mesoform_metal_termination_time=2020-01-01T00:00:00Z";
     call(&folder, &format!("hosts list {variable}")).expect_code(0);
@@ -525,7 +526,7 @@ fn machines_are_found_after_their_termination_time() {
 #[test]
 fn private_addresses_are_not_replaced_by_public_ones() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     for host in ["m1", "m2", "m3"] {
         metal.add(CLUSTER, CLUSTER_ID, host);
     }
@@ -534,9 +535,9 @@ fn private_addresses_are_not_replaced_by_public_ones() {
 }
 
 #[test]
-fn playbooks_know_the_addresses() {
+fn playbook_variables_contain_the_addresses_of_machines() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     for host in ["m1", "m2", "m3"] {
         metal.add(CLUSTER, CLUSTER_ID, host);
     }
@@ -551,7 +552,7 @@ fn playbooks_know_the_addresses() {
 #[test]
 fn documents_contain_the_addresses() {
     let metal = Metal::on_loopback();
-    let folder = operator(&metal);
+    let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");
     metal.add(CLUSTER, CLUSTER_ID, "m2");
     let result = call(&folder, "render --plan --host m1").expect_code(0);

@@ -63,6 +63,7 @@ fn json_output_has_one_object_per_line() {
     let status = result.events().pop().unwrap();
     assert_eq!(status["event"], "status");
     assert!(status["hosts"]["m1"]["error"].is_string(), "{status}");
+    // `ailments` is the JSON key of the health problems.
     assert_eq!(status["health"]["ailments"][0]["host"], "m1");
 }
 
@@ -100,7 +101,7 @@ fn ssh_configuration_is_read_without_openssh() {
     let proxy = "ProxyCommand echo Permission denied for %r at %h >&2; exit 1";
     let config = format!("Match originalhost m1\n  User ann\n  HostName 127.0.0.1\n  {proxy}\n");
     std::fs::write(folder.path().join("config"), config).unwrap();
-    // The only program is the shell for the proxy command.
+    // The only program in PATH is the shell for the proxy command.
     std::os::unix::fs::symlink("/bin/sh", folder.path().join("sh")).unwrap();
     let mut command = folder.command("status -i hosts.ini");
     let status = CommandOutput::of(command.env("PATH", folder.path())).expect_code(UNREACHABLE);

@@ -170,8 +170,8 @@ fn inventory_and_cluster_errors_are_reported_together() {
         let result = folder.call(&format!("{command} -i hosts.ini")).expect_code(REFUSED);
         let positions = result.stderr.lines().filter(|line| !line.starts_with(' '));
         let positions: Vec<&str> = positions.map(|line| line.split(": ").next().unwrap()).collect();
-        let wanted = ["mesoform", "hosts.ini:3:4", "hosts.ini:5:4", "hosts.ini:8"];
-        assert_eq!(positions, wanted, "{result:?}");
+        let expected_positions = ["mesoform", "hosts.ini:3:4", "hosts.ini:5:4", "hosts.ini:8"];
+        assert_eq!(positions, expected_positions, "{result:?}");
         for expected in ["2 voters", "zoo_id=1", "10.0.0.9", "did you mean 'mesos_slaves'?"] {
             assert!(result.stderr.contains(expected), "{expected}: {result:?}");
         }
@@ -180,7 +180,7 @@ fn inventory_and_cluster_errors_are_reported_together() {
 }
 
 #[test]
-fn ignored_lines_are_errors_with_position() {
+fn invalid_inventories_are_refused_with_position_or_cause() {
     for (inventory, expected) in [
         ("[masters]\na ansible_host=1.1.1.1\n[agents]\na ansible_host=1.1.1.2\n", "hosts.ini:4"),
         ("[masters]\na\n[agents:children]\nweb\n", "hosts.ini:4"),
@@ -197,7 +197,7 @@ fn ignored_lines_are_errors_with_position() {
 }
 
 #[test]
-fn empty_pattern_is_reported_with_other_errors() {
+fn limit_without_match_is_reported_with_other_errors() {
     let folder = Folder::with_inventory("[masters]\na\n[web]\nw\n");
     for (limit, expected) in [
         ("masteres", "did you mean 'masters'?"),
@@ -226,7 +226,7 @@ fn missing_inventory_is_an_error() {
 }
 
 #[test]
-fn unknown_cluster_is_not_changed() {
+fn cluster_without_credentials_is_not_changed() {
     let folder = Folder::with_inventory("[masters]\na\n");
     for command in ["restart quorum", "down --yes"] {
         let result = folder.call(&format!("{command} -i hosts.ini")).expect_code(REFUSED);

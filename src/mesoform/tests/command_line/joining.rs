@@ -89,6 +89,7 @@ async fn post(client: &reqwest::Client, url: &str, request: &JoinRequest) -> (u1
 async fn token_is_accepted_once_over_tls() {
     let folder = Folder::with_binaries(HOSTS);
     let join_file = join_file(&folder, "a1");
+    // `places` is the stored name of the server URLs.
     assert_eq!(join_file["places"][0], "https://127.0.0.1:8000");
     let server = Server::start(&folder);
     let client = client(&folder, &join_file);
@@ -112,7 +113,7 @@ async fn token_is_accepted_once_over_tls() {
     let https = format!("https://{}{JOIN_PATH}", server.address);
     let (status, message) = post(&client, &https, &request(&join_file, &[Role::Agent])).await;
     assert_eq!((status, message.contains("was used on")), (403, true), "{message}");
-    assert_eq!(post(&client, &https, &first).await.0, 200, "the same keys again");
+    assert_eq!(post(&client, &https, &first).await.0, 200, "a retry with the same keys succeeds");
     let (status, message) = post(&client, &https, &request(&join_file, &[Role::Master])).await;
     assert_eq!((status, message.contains("the role master")), (403, true), "{message}");
     let log = folder.read("log");
@@ -128,7 +129,7 @@ async fn token_is_accepted_once_over_tls() {
 async fn serve_prints_missing_variables() {
     let folder = Folder::with_binaries(HOSTS);
     let join_file = join_file(&folder, "a1");
-    // Without `mesoform_join_url`.
+    // Remove `mesoform_join_url` from the inventory.
     folder.write("hosts.ini", HOSTS.replace("mesoform_join_url", "unused").as_bytes());
     let start = || Server::start_at(&folder, "0.0.0.0:0", "https://<an address of this");
     let first = start();
@@ -145,13 +146,13 @@ async fn serve_prints_missing_variables() {
 fn stopped_server_leaves_no_key() {
     let folder = Folder::with_binaries(HOSTS);
     join_file(&folder, "a1");
-    let temporary = || std::fs::read_dir(folder.path().join("tmp")).unwrap().count();
+    let temp_entries = || std::fs::read_dir(folder.path().join("tmp")).unwrap().count();
     for signal in [Signal::SIGINT, Signal::SIGTERM] {
         let mut server = Server::start(&folder);
-        assert_eq!(temporary(), 1);
+        assert_eq!(temp_entries(), 1);
         kill(Pid::from_raw(server.child.id().try_into().unwrap()), signal).unwrap();
         assert!(server.child.wait().unwrap().success(), "{signal}");
-        assert_eq!(temporary(), 0, "{signal}");
+        assert_eq!(temp_entries(), 0, "{signal}");
     }
 }
 
@@ -165,9 +166,9 @@ fn tokens_are_created_for_joining_hosts() {
             ["yaml", "ign"].map(|extension| folder.path().join(format!("docs/{host}.{extension}")));
         let path = candidates.iter().find(|path| path.exists()).unwrap();
         let text = std::fs::read_to_string(path).unwrap();
-        let secret = std::fs::metadata(path).unwrap().permissions().mode() & 0o077 == 0;
+        let is_private = std::fs::metadata(path).unwrap().permissions().mode() & 0o077 == 0;
         let has_token = text.contains("mesoform-join.service");
-        assert!(secret || !has_token, "{line}: other users could read the token");
+        assert!(is_private || !has_token, "{line}: other users could read the token");
         has_token
     };
     let large = "--limit-bytes 99999";
@@ -192,7 +193,7 @@ fn tokens_are_created_for_joining_hosts() {
     }
 }
 
-/// One document for several machines, which send their own names and addresses.
+/// One boot document (user data) serves several machines, which send their own names and addresses.
 #[tokio::test]
 async fn unlisted_hosts_send_their_names() {
     let folder = Folder::with_binaries(HOSTS);
@@ -202,7 +203,7 @@ async fn unlisted_hosts_send_their_names() {
     let path = folder.path().join("out/agent/etc/mesoform/join.json");
     let join_file: serde_json::Value =
         serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
-    // The host sends its own name and address.
+    // `guest` is the stored name of the flag that makes the host send its own name and address.
     assert_eq!(join_file["guest"], true);
     assert!(!folder.path().join("out/agent/etc/mesoform/agent.yml").exists());
     assert!(!folder.path().join("out/agent/etc/hostname").exists());

@@ -68,7 +68,7 @@ impl Cluster {
         self.ports[name].address().to_string()
     }
 
-    /// The routes of a service by listening address.
+    /// The routes of all services, by listening address.
     fn routes(&self) -> BTreeMap<String, Vec<String>> {
         let mut routes: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for service in ["master", "scheduler", "agent"] {
@@ -83,7 +83,7 @@ impl Cluster {
         routes
     }
 
-    /// A browser with the operator's certificate.
+    /// An HTTP client that acts like a browser with the operator's certificate.
     fn browser(&self) -> Client {
         let operator = PkiPaths::in_dir(&self.folder.path().join("data/operator"), "operator");
         let identity = Identity::load(&operator).unwrap();
@@ -136,7 +136,8 @@ async fn cross_origin_writes_are_refused() {
         .or_default()
         .extend(QUORUM_METHODS.map(str::to_owned));
     for (address, paths) in &routes {
-        // The quorum answers requests for unknown paths before it checks the origin.
+        // The quorum (the key-value store) answers requests for unknown paths before it checks the
+        // origin.
         let unknown = (*address != cluster.address("quorum_client")).then_some("/no/such/path");
         for path in paths.iter().map(String::as_str).chain(unknown) {
             expect_refused(&browser, &format!("https://{address}{path}")).await;
@@ -145,7 +146,7 @@ async fn cross_origin_writes_are_refused() {
                 expect_refused(&browser, &format!("http://{address}{path}")).await;
             }
         }
-        // Other clients are accepted.
+        // Requests without cross-origin headers are accepted.
         let reply = browser.post(format!("https://{address}/no/such/path")).send().await.unwrap();
         assert!(!reply.text().await.unwrap().contains("another origin"), "{address}");
     }

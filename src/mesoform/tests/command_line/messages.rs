@@ -2,7 +2,7 @@
 
 use crate::kit::Folder;
 
-/// Nothing listens on this port.
+/// Nothing listens on the SSH port of this inventory.
 const INVENTORY: &str = "[masters]\nm1 ansible_host=127.0.0.1 ansible_port=1\n\n[agents]\nm1\n";
 
 const COMMANDS: [&str; 14] = [

@@ -68,10 +68,10 @@ fn includes_are_listed_once_and_secrets_are_censored() {
         \x20 - {debug: {msg: x}, no_log: true, loop: [{password: s3cret}]}\n";
     folder.write("site.yml", play.as_bytes());
     folder.write("more.yml", b"- debug: {msg: more}\n");
-    let played = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
-    assert!(played.stdout.contains("more.yml for a, b\n"), "{played:?}");
-    assert!(played.stdout.contains("(item=(censored due to no_log))"), "{played:?}");
-    assert!(!played.stdout.contains("s3cret"), "{played:?}");
+    let output = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
+    assert!(output.stdout.contains("more.yml for a, b\n"), "{output:?}");
+    assert!(output.stdout.contains("(item=(censored due to no_log))"), "{output:?}");
+    assert!(!output.stdout.contains("s3cret"), "{output:?}");
 }
 
 #[test]
@@ -88,25 +88,25 @@ fn included_tasks_of_handlers_and_loops_are_shown() {
 ";
     folder.write("site.yml", play.as_bytes());
     folder.write("more.yml", b"- {name: inner, debug: {msg: x}}\n");
-    let played = folder.call("play site.yml").expect_code(HOST_FAILED);
+    let output = folder.call("play site.yml").expect_code(HOST_FAILED);
     for text in [
         "RUNNING HANDLER [inner] *",
         "more.yml for localhost => (item=more)\n",
         "skipping: [localhost] => (item=left) \n",
         "failed: [localhost] (item=gone) => {",
     ] {
-        assert!(played.stdout.contains(text), "{text:?}: {played:?}");
+        assert!(output.stdout.contains(text), "{text:?}: {output:?}");
     }
 }
 
-/// Facts are gathered, too, but not shown, since they are long.
+/// The play also gathers facts, but their result is not printed, since it is long.
 #[test]
 fn results_have_the_colours_of_ansible() {
     let folder = Folder::with_inventory("");
     let play = "- hosts: localhost\n  tasks:\n  - command: 'true'\n  - {command: 'false', ignore_errors: true}\n\
         \x20 - {ping: , when: false}\n";
     folder.write("site.yml", play.as_bytes());
-    let played = folder.call("play site.yml -v --color always").expect_code(0);
+    let output = folder.call("play site.yml -v --color always").expect_code(0);
     for text in [
         "\x1b[32mok: [localhost]\x1b[0m\n",
         "\x1b[33mchanged: [localhost] => {",
@@ -115,7 +115,7 @@ fn results_have_the_colours_of_ansible() {
         "\x1b[36mskipping: [localhost] => {",
         "\x1b[1;35mignored=1   \x1b[0m\n",
     ] {
-        assert!(played.stdout.contains(text), "{text:?}: {played:?}");
+        assert!(output.stdout.contains(text), "{text:?}: {output:?}");
     }
 }
 
@@ -134,9 +134,9 @@ fn async_tasks_run_in_the_background_and_time_out() {
     - {command: sleep 60, async: 1, poll: 1, ignore_errors: true}
 ";
     folder.write("site.yml", play.as_bytes());
-    let played = folder.call("play site.yml").expect_code(0);
-    assert!(played.stdout.contains("\"msg\": \"it is done\""), "{played:?}");
-    assert!(played.stdout.contains("ignored=1"), "{played:?}");
+    let output = folder.call("play site.yml").expect_code(0);
+    assert!(output.stdout.contains("\"msg\": \"it is done\""), "{output:?}");
+    assert!(output.stdout.contains("ignored=1"), "{output:?}");
 }
 
 #[test]
@@ -147,8 +147,8 @@ fn errors_are_reported_with_positions() {
         b"- hosts: localhost\n  tasks:\n    - coppy: {}\n    - copy: {dst: /x}\n    - debug: {}\n      wen: x\n",
     );
     let refused = folder.call("play bad.yml --syntax-check").expect_code(REFUSED);
-    for place in ["bad.yml:3:", "bad.yml:4:", "bad.yml:6:"] {
-        assert!(refused.stderr.contains(place), "{refused:?}");
+    for position in ["bad.yml:3:", "bad.yml:4:", "bad.yml:6:"] {
+        assert!(refused.stderr.contains(position), "{refused:?}");
     }
 }
 
@@ -166,7 +166,7 @@ fn example_playbooks_are_valid() {
     }
 }
 
-/// What ansible-core 2.19 prints, apart from the order of the hosts.
+/// The expected text is the output of ansible-core 2.19, apart from the order of the hosts.
 #[test]
 fn lists_look_as_in_ansible() {
     let folder = Folder::with_inventory("a\nb\n");
@@ -178,12 +178,12 @@ fn lists_look_as_in_ansible() {
     let lists = folder
         .call("play site.yml -i hosts.ini --list-hosts --list-tasks --list-tags")
         .expect_code(0);
-    let wanted = "\nplaybook: site.yml\n\n  play #1 (all): all\tTAGS: [x]\n    pattern: ['all']\n    hosts (2):\n      a\n      b\n\
+    let expected_output = "\nplaybook: site.yml\n\n  play #1 (all): all\tTAGS: [x]\n    pattern: ['all']\n    hosts (2):\n      a\n      b\n\
         \x20   tasks:\n      ping\tTAGS: [x]\n      r : two\tTAGS: [x]\n      one\tTAGS: [x]\n      ping\tTAGS: [x, z]\n\
         \x20     rare\tTAGS: [never, x]\n      include_role\tTAGS: [x]\n      TASK TAGS: [never, x, z]\n";
-    assert_eq!(lists.stdout, wanted);
+    assert_eq!(lists.stdout, expected_output);
     let both = "play site.yml site.yml -i hosts.ini --list-hosts --list-tasks --list-tags";
-    assert_eq!(folder.call(both).expect_code(0).stdout, wanted.repeat(2));
+    assert_eq!(folder.call(both).expect_code(0).stdout, expected_output.repeat(2));
     let checked = folder.call(&format!("{both} --syntax-check")).expect_code(0);
     assert_eq!(checked.stdout, "\nplaybook: site.yml\n".repeat(2));
 }
@@ -222,8 +222,8 @@ fn lists_show_rendered_play_names_and_hosts() {
         "- name: for {{ who }}\n  hosts: '{{ who }}'\n  gather_facts: no\n  vars: {who: web}\n";
     folder.write("books/web.yml", play.as_bytes());
     let lists = folder.call("play books/site.yml -i hosts.ini --list-hosts").expect_code(0);
-    let wanted = "\n  play #1 (web): for web\tTAGS: []\n    pattern: ['web']\n    hosts (2):\n";
-    assert!(lists.stdout.contains(wanted), "{lists:?}");
+    let expected_output = "\n  play #1 (web): for web\tTAGS: []\n    pattern: ['web']\n    hosts (2):\n";
+    assert!(lists.stdout.contains(expected_output), "{lists:?}");
 }
 
 #[test]
@@ -243,8 +243,8 @@ fn warnings_of_the_inventory_are_printed() {
     let folder = Folder::with_inventory("a ansible_hots=10.0.0.1\n");
     folder.write("site.yml", b"- hosts: a\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n");
     let warning = "hosts.ini:1:3: mesoform ignores ansible_hots; did you mean ansible_host?";
-    let played = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
-    assert!(played.stderr.contains(&format!("[WARNING]: {warning}\n")), "{played:?}");
+    let output = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
+    assert!(output.stderr.contains(&format!("[WARNING]: {warning}\n")), "{output:?}");
     let events =
         folder.call("play site.yml -i hosts.ini -c local --output json").expect_code(0).events();
     assert_eq!(events[0]["event"], "notice");
@@ -257,8 +257,8 @@ fn configured_inventory_can_be_missing() {
     folder.write("ansible.cfg", b"[defaults]\ninventory = later.ini\n");
     let play = b"- hosts: localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n";
     folder.write("site.yml", play);
-    let played = folder.call("play site.yml").expect_code(0);
-    assert!(played.stderr.contains("later.ini: this inventory of Ansible's"), "{played:?}");
+    let output = folder.call("play site.yml").expect_code(0);
+    assert!(output.stderr.contains("later.ini: this inventory of Ansible's"), "{output:?}");
     folder.call("play site.yml -i later.ini").expect_code(REFUSED);
 }
 
@@ -268,16 +268,16 @@ fn legacy_syntax_is_reported() {
     let play =
         b"- hosts: all\n  gather_facts: false\n  tasks: [{debug: {msg: x}, with_items: words}]\n";
     folder.write("site.yml", play);
-    let played = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
-    assert!(played.stdout.contains("ok: [a] => (item=two)"), "{played:?}");
+    let output = folder.call("play site.yml -i hosts.ini -c local").expect_code(0);
+    assert!(output.stdout.contains("ok: [a] => (item=two)"), "{output:?}");
     let reason = ": a variable without braces in 'with_items' was removed from Ansible after 2.7";
-    assert!(played.stderr.contains("site.yml:3:"), "{played:?}");
-    assert!(played.stderr.contains(reason), "{played:?}");
+    assert!(output.stderr.contains("site.yml:3:"), "{output:?}");
+    assert!(output.stderr.contains(reason), "{output:?}");
 }
 
-/// Only old versions accept a number as a condition.
+/// Only old versions of Ansible accept a number as a condition.
 #[test]
-fn configuration_names_the_dialect() {
+fn dialect_is_read_from_ansible_cfg() {
     let folder = Folder::with_inventory("");
     let play =
         b"- hosts: localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}, when: 1}]\n";
@@ -293,14 +293,14 @@ fn configuration_names_the_dialect() {
 }
 
 #[test]
-fn limit_can_be_this_machine() {
+fn limit_can_select_localhost() {
     let folder = Folder::with_inventory("a\n");
     let play = b"- hosts: a, localhost\n  gather_facts: false\n  tasks: [{debug: {msg: x}}]\n";
     folder.write("site.yml", play);
-    let played =
+    let output =
         folder.call("play site.yml -i hosts.ini -c local --limit localhost").expect_code(0);
-    assert!(played.stdout.contains("ok: [localhost]"), "{played:?}");
-    assert!(!played.stdout.contains("ok: [a]"), "{played:?}");
+    assert!(output.stdout.contains("ok: [localhost]"), "{output:?}");
+    assert!(!output.stdout.contains("ok: [a]"), "{output:?}");
 }
 
 #[test]
@@ -316,7 +316,7 @@ fn missing_vault_password_matters_only_for_encrypted_values() {
     assert!(refused.stderr.contains("missing: No such file"), "{refused:?}");
 }
 
-/// `ssh` does the same when there is no terminal.
+/// `ssh` also uses this program when there is no terminal.
 #[test]
 fn passwords_come_from_the_program_in_ssh_askpass() {
     let folder = Folder::with_inventory("");
@@ -351,16 +351,16 @@ fn passwords_come_from_the_files_that_options_name() {
     folder.call("play site.yml -K --become-password-file root").expect_code(USAGE);
 }
 
-/// `ansible-playbook` has these options.
+/// These options are accepted because `ansible-playbook` has them.
 #[test]
 fn options_without_effect_are_accepted() {
     let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
     let options = "--flush-cache --scp-extra-args -l --sftp-extra-args -l";
-    let played = folder.call(&format!("play site.yml {options}")).expect_code(0);
+    let output = folder.call(&format!("play site.yml {options}")).expect_code(0);
     for option in ["--flush-cache", "--scp-extra-args", "--sftp-extra-args"] {
         let warning = format!("[WARNING]: {option} has no effect: ");
-        assert!(played.stderr.contains(&warning), "{played:?}");
+        assert!(output.stderr.contains(&warning), "{output:?}");
     }
 }
 
@@ -371,8 +371,8 @@ fn options_of_ssh_apply_to_connections() {
     let mut command = folder.command("play site.yml -i hosts.ini --timeout 20");
     let proxy = "ProxyCommand=echo Permission denied by jump >&2; exit 1";
     command.arg(format!("--ssh-common-args=-F none -o '{proxy}'"));
-    let played = CommandOutput::of(&mut command).expect_code(UNREACHABLE);
-    assert!(played.stdout.contains("Permission denied by jump"), "{played:?}");
+    let output = CommandOutput::of(&mut command).expect_code(UNREACHABLE);
+    assert!(output.stdout.contains("Permission denied by jump"), "{output:?}");
 }
 
 #[test]
@@ -394,10 +394,10 @@ fn options_select_hosts_and_tasks() {
         ("--skip-tags odd", "two a b"),
         ("--start-at-task two", "two a b three a b"),
     ] {
-        let played = folder.call(&format!("play site.yml -i hosts.ini -c local {options}"));
-        let played = played.expect_code(0);
+        let output = folder.call(&format!("play site.yml -i hosts.ini -c local {options}"));
+        let output = output.expect_code(0);
         let mut tasks: Vec<Vec<&str>> = Vec::new();
-        for line in lines(&played.stdout) {
+        for line in lines(&output.stdout) {
             match line.strip_suffix(']').and_then(|line| line.split_once(" [")) {
                 Some(("TASK", name)) => tasks.push(vec![name]),
                 Some(("ok:", host)) => tasks.last_mut().unwrap().push(host),
@@ -413,7 +413,7 @@ fn options_select_hosts_and_tasks() {
 #[test]
 fn vault_password_comes_from_a_file() {
     let folder = Folder::with_inventory("");
-    // `secret`, with the password `pw`.
+    // The text `secret`, encrypted with the password `pw`.
     let encrypted = "\
 $ANSIBLE_VAULT;1.1;AES256
 33303331333233333334333533363337333833393631363236333634363536363330333133323333
@@ -438,9 +438,9 @@ fn become_user_applies_with_become() {
     let folder = Folder::with_inventory("");
     folder.write("site.yml", b"- hosts: localhost\n  gather_facts: false\n  tasks: [ping: ]\n");
     folder.call("play site.yml --become-user no-such-user").expect_code(0);
-    let played = folder.call("play site.yml -b --become-user no-such-user");
-    let played = played.expect_code(HOST_FAILED);
-    assert!(played.stdout.contains("no-such-user"), "{played:?}");
+    let output = folder.call("play site.yml -b --become-user no-such-user");
+    let output = output.expect_code(HOST_FAILED);
+    assert!(output.stdout.contains("no-such-user"), "{output:?}");
 }
 
 #[test]
@@ -452,14 +452,14 @@ fn user_and_key_apply_to_connections() {
         let proxy = "ProxyCommand=echo Permission denied for %r >&2; exit 1";
         CommandOutput::of(command.arg(format!("--ssh-common-args=-F none -o '{proxy}'")))
     };
-    let played = play("-u ada").expect_code(UNREACHABLE);
-    assert!(played.stdout.contains("Permission denied for ada"), "{played:?}");
-    let played = play("--private-key missing.pem").expect_code(UNREACHABLE);
-    assert!(played.stdout.contains("the private key missing.pem cannot be used"), "{played:?}");
+    let output = play("-u ada").expect_code(UNREACHABLE);
+    assert!(output.stdout.contains("Permission denied for ada"), "{output:?}");
+    let output = play("--private-key missing.pem").expect_code(UNREACHABLE);
+    assert!(output.stdout.contains("the private key missing.pem cannot be used"), "{output:?}");
 }
 
 #[test]
-fn own_modules_run_as_programs() {
+fn custom_modules_run_as_programs() {
     let folder = Folder::with_inventory("");
     std::fs::create_dir(folder.path().join("library")).unwrap();
     let module =
@@ -473,7 +473,7 @@ fn own_modules_run_as_programs() {
     - debug: {msg: 'hello {{ result.given.who }}'}
 ";
     folder.write("site.yml", play.as_bytes());
-    let played = folder.call("play site.yml").expect_code(0);
-    assert!(played.stdout.contains("changed: [localhost]"), "{played:?}");
-    assert!(played.stdout.contains("\"msg\": \"hello ada\""), "{played:?}");
+    let output = folder.call("play site.yml").expect_code(0);
+    assert!(output.stdout.contains("changed: [localhost]"), "{output:?}");
+    assert!(output.stdout.contains("\"msg\": \"hello ada\""), "{output:?}");
 }

@@ -4,15 +4,15 @@ use crate::kit::{CommandOutput, Folder, REFUSED, UNREACHABLE};
 
 /// The cluster is named after the file, `hosts.ini`.
 const HOSTS: &str = "[masters]\na ansible_host=127.0.0.1 ansible_port=1\n";
-const HEAD: &str = "mesoform quorum backup
+const HEADER: &str = "mesoform quorum backup
 {\"format\":1,\"cluster\":\"prod\",\"cluster_id\":\"abc\",\"revision\":7,\"applied\":9,\"made\":1700000000,\"version\":\"0.1.0\"}
 ";
-/// Digest of the header and zeros up to 512 bytes.
+/// Digest of the header, padded with zeros to 512 bytes.
 const DIGEST: &str = "ccee47f65aeb312d1fe88eb430262040caa0449f423c5334784e489e42f7810f";
 
 /// An empty backup of the cluster `prod`.
 fn backup_of_prod() -> Vec<u8> {
-    let mut bytes = HEAD.as_bytes().to_vec();
+    let mut bytes = HEADER.as_bytes().to_vec();
     bytes.resize(512, 0);
     let byte = |start: usize| u8::from_str_radix(&DIGEST[start..start + 2], 16).unwrap();
     bytes.extend((0..DIGEST.len()).step_by(2).map(byte));
@@ -68,8 +68,8 @@ fn backup_of_other_cluster_needs_its_name() {
         `hosts`; to use it anyway, add --from-cluster prod";
     for options in ["", "--yes", "--yes --overwrite", "--yes --from-cluster hosts"] {
         let result = restore(&backup_of_prod(), options).expect_code(REFUSED);
-        let named = "is a backup of the cluster `prod`, but --from-cluster names `hosts`";
-        let message = if options.contains("from") { named } else { message };
+        let wrong_name_message = "is a backup of the cluster `prod`, but --from-cluster names `hosts`";
+        let message = if options.contains("from") { wrong_name_message } else { message };
         assert!(result.stderr.contains(message), "{options}: {result:?}");
     }
     // The backup is accepted, so the unreachable hosts cause the error.

@@ -8,7 +8,7 @@ use std::path::Path;
 const HOSTS: &str = "[masters]\nm1 ansible_host=10.0.0.1\n[agents]\nm1\na1 ansible_host=10.0.0.2 \
                      mesoform_arch=arm64\n[all:vars]\nmesoform_artifact_url=http://10.0.0.9/{arch}\n";
 
-/// Ignores the hidden list of rendered files.
+/// The sorted file names in `folder`, without the hidden manifests of rendered files.
 fn names(folder: &Path) -> Vec<String> {
     let entries = fs::read_dir(folder).unwrap();
     let mut names: Vec<String> =
@@ -170,19 +170,19 @@ fn custom_templates_override_embedded_ones() {
     let folder = Folder::with_binaries(HOSTS);
     let own = folder.path().join("own");
     fs::create_dir_all(own.join("boot")).unwrap();
-    let skeleton = own.join("boot/cloud-config.yml");
-    fs::write(&skeleton, "timezone: UTC\nhostname: {{ hostname }}-{{ cluster }}\n").unwrap();
-    for way in ["--templates own", "-e mesoform_templates=own"] {
-        let line = format!("render --cloud-config -i hosts.ini --host a1 {way}");
+    let template = own.join("boot/cloud-config.yml");
+    fs::write(&template, "timezone: UTC\nhostname: {{ hostname }}-{{ cluster }}\n").unwrap();
+    for option in ["--templates own", "-e mesoform_templates=own"] {
+        let line = format!("render --cloud-config -i hosts.ini --host a1 {option}");
         let text = folder.call_with_binaries(&line).expect_code(0).stdout;
         assert!(text.contains("\ntimezone: UTC\nhostname: a1-hosts\n"), "{text}");
     }
-    fs::write(&skeleton, "a: b\nhostname: {{ hostnam }}\n").unwrap();
+    fs::write(&template, "a: b\nhostname: {{ hostnam }}\n").unwrap();
     let line = "render --cloud-config -i hosts.ini --host a1 -e mesoform_templates=own";
     let result = folder.call_with_binaries(line).expect_code(REFUSED);
     let expected = "own/boot/cloud-config.yml, line 2: undefined value: `hostnam` is undefined";
     assert!(result.stderr.contains(expected), "{result:?}");
-    fs::write(&skeleton, "- a\n").unwrap();
+    fs::write(&template, "- a\n").unwrap();
     let result = folder.call_with_binaries(line).expect_code(REFUSED);
     assert!(
         result.stderr.contains("template boot/cloud-config.yml: it does not render a mapping"),

@@ -12,7 +12,8 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// A folder with the fake as `bin/vagrant`. Nothing listens on the SSH port of its machines.
+/// A folder with the fake Vagrant as `bin/vagrant`. Nothing listens on the SSH port of its
+/// machines.
 struct VagrantFolder {
     folder: Folder,
     port: Port,
@@ -91,15 +92,16 @@ fn machines_are_written_to_an_inventory() {
     assert!(!folder.project().join("vagrant").exists());
 }
 
-/// The documents are not subject to the size limits of cloud providers, and use the architecture of this computer.
+/// The boot documents (user data) are not subject to the size limits of cloud providers, and use
+/// the architecture of this computer.
 #[test]
 fn new_machines_have_boot_documents() {
     let folder = VagrantFolder::new();
     let arch = std::env::consts::ARCH;
     let name = format!("mesoform-{}-{arch}-unknown-linux-musl", env!("CARGO_PKG_VERSION"));
     let release = Folder::with_binaries("");
-    let head = std::fs::read(release.path().join(&name)).unwrap();
-    folder.folder.write(&name, &[&head, VERSION_MARKER.as_bytes()].concat());
+    let elf_header = std::fs::read(release.path().join(&name)).unwrap();
+    folder.folder.write(&name, &[&elf_header, VERSION_MARKER.as_bytes()].concat());
     let variables = folder.project().join("vagrant/group_vars");
     std::fs::create_dir_all(&variables).unwrap();
     // Random, so that the text would exceed the default limit even if it were compressed.
@@ -125,7 +127,7 @@ fn stopped_and_missing_machines_are_started() {
     folder.call("vagrant").expect_code(UNREACHABLE);
     assert_eq!(folder.starts(), 2);
 
-    // As `vagrant destroy node2` does.
+    // Simulate `vagrant destroy node2`.
     std::fs::remove_file(folder.project().join("vagrant/.state-node2")).unwrap();
     let status = folder.call("vagrant status").expect_code(UNREACHABLE).stdout;
     assert!(status.contains("node2    192.168.61.12  not created\n"), "{status}");
@@ -175,7 +177,8 @@ fn ssh_gets_the_arguments_and_returns_its_exit_code() {
     assert_eq!(result.stdout, "<node2><ls><-l><a  b>");
 }
 
-/// Without its cleanup, a machine could exist that Vagrant does not know.
+/// If Vagrant were killed before its cleanup, it could leave a machine behind that it has no record
+/// of.
 #[test]
 fn vagrant_cleans_up_after_ctrl_c() {
     let folder = VagrantFolder::new();

@@ -57,13 +57,13 @@ impl Drop for Bastion {
 
 async fn open_all(targets: Vec<Target>) {
     let auth = Auth::default();
-    let opened =
+    let results =
         futures::future::join_all(targets.iter().map(|target| Connection::open(target, &auth)))
             .await;
     let failures: Vec<String> =
-        opened.iter().filter_map(|opened| Some(opened.as_ref().err()?.to_string())).collect();
+        results.iter().filter_map(|result| Some(result.as_ref().err()?.to_string())).collect();
     assert!(failures.is_empty(), "{} failures, such as {}", failures.len(), failures[0]);
-    let last = opened.last().unwrap().as_ref().unwrap();
+    let last = results.last().unwrap().as_ref().unwrap();
     assert_eq!(last.exec("echo on", b"").await.unwrap().text(), "on");
 }
 
@@ -81,7 +81,8 @@ async fn hosts_share_the_connection_to_their_jump_host() {
     assert_eq!(bastion.count_logins(), 1);
 }
 
-/// Such commands log in to the jump host once per host, so they must not start at the same time.
+/// A ProxyCommand logs in to the jump host once per host, so not all of these commands may start at
+/// the same time.
 #[tokio::test]
 async fn proxy_commands_do_not_exceed_max_startups() {
     let bastion = Bastion::start(sshd_or_return!());

@@ -65,7 +65,7 @@ async fn open_connections_of_ssh_replace_refused_logins() {
         assert_eq!((output.text().as_str(), &output.exit), ("input on", &Exit::Code(3)), "{host}");
     }
     drop(master);
-    // Its socket still exists.
+    // The socket of the killed `ssh` still exists, and must not be used.
     let error = open(&config, "box").await.unwrap_err();
     assert!(matches!(error, TransportError::Authentication { .. }), "{error}");
 }

@@ -91,13 +91,13 @@ async fn binary_is_downloaded_from_other_host() {
     let dir = TempDir::new().unwrap();
     let (artifact, versions) = (fake_binary(dir.path()).await, dir.path().join("it's versions"));
     let other = serve(std::fs::read(artifact.path()).unwrap());
-    let here = connect_locally().await;
-    let host = waiting_host(&here, &versions, &artifact).await;
+    let local_connection = connect_locally().await;
+    let host = waiting_host(&local_connection, &versions, &artifact).await;
     match host.fetch(&other, FETCH_TIMEOUT).await.unwrap() {
         FetchResult::Done(channel) => expect_session(channel).await,
         FetchResult::Failed { why, .. } => panic!("{why}"),
     }
-    match here
+    match local_connection
         .try_session_in(versions.to_str().unwrap(), "apply --session", &artifact)
         .await
         .unwrap()
@@ -111,24 +111,24 @@ async fn binary_is_downloaded_from_other_host() {
 async fn failed_downloads_fall_back_to_upload() {
     let dir = TempDir::new().unwrap();
     let (artifact, versions) = (fake_binary(dir.path()).await, dir.path().join("versions"));
-    let right = std::fs::read(artifact.path()).unwrap();
-    let mut wrong = right.clone();
-    wrong[right.len() / 2] ^= 1;
-    let half = right[..right.len() / 2].to_vec();
-    let here = connect_locally().await;
-    let mut host = waiting_host(&here, &versions, &artifact).await;
+    let original = std::fs::read(artifact.path()).unwrap();
+    let mut damaged = original.clone();
+    damaged[original.len() / 2] ^= 1;
+    let half = original[..original.len() / 2].to_vec();
+    let local_connection = connect_locally().await;
+    let mut host = waiting_host(&local_connection, &versions, &artifact).await;
     for (other, message) in [
         // "Connection refused" or "Failed to connect".
         (closed_port(), "onnect"),
-        (serve(wrong), "the hash of the received file"),
+        (serve(damaged), "the hash of the received file"),
         (serve(half), "the hash of the received file"),
     ] {
         let (cause, still_waiting) =
             failed_download(host.fetch(&other, FETCH_TIMEOUT).await.unwrap());
         assert!(cause.contains(message), "{cause:?}");
         host = still_waiting;
-        let left = std::fs::read_dir(versions.join(artifact.version())).unwrap().count();
-        assert_eq!(left, 0, "a part of the download was left behind");
+        let leftover_files = std::fs::read_dir(versions.join(artifact.version())).unwrap().count();
+        assert_eq!(leftover_files, 0, "a part of the download was left behind");
     }
     expect_session(host.upload(&|_, _| ()).await.unwrap()).await;
 }

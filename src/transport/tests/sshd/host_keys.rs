@@ -163,7 +163,7 @@ async fn new_host_keys_are_never_added_to_the_global_file() {
 }
 
 #[tokio::test]
-async fn revoked_host_key_has_file_and_line() {
+async fn revoked_host_key_is_reported_with_file_and_line() {
     let sshd = sshd_or_return!();
     let (text, list) = (sshd.path("revoked.txt"), sshd.path("revoked.krl"));
     std::fs::write(&text, format!("# stolen\n{}\n", sshd.host_key("ed25519"))).unwrap();

@@ -11,9 +11,9 @@ async fn commands_run_behind_two_jump_hosts() {
     let mut target = third.target();
     target.jump_hosts = vec![first.target(), second.target()];
     let connection = third.open(&target).await.unwrap();
-    let connected =
+    let output =
         connection.exec("echo \"$SSH_CONNECTION\"; cat | wc -c", &vec![b'x'; 3_000_000]).await;
-    let text = connected.unwrap().text();
+    let text = output.unwrap().text();
     assert!(text.contains("127.0.0.1") && text.contains("3000000"), "{text}");
     connection.close().await;
 }
@@ -29,7 +29,8 @@ async fn unknown_jump_host_is_refused() {
     for _ in 0..2 {
         let error = second.open(&target).await.unwrap_err();
         assert!(matches!(error, TransportError::HostKeyUnknown { .. }), "{error}");
-        // Further hosts get the same error without another login.
+        // Even after the key is known again, the next host gets the cached error without another
+        // login.
         first.write_known_hosts(&known);
     }
 }
@@ -52,11 +53,11 @@ async fn proxy_command_replaces_the_tcp_connection() {
 async fn refused_proxy_command_is_not_repeated() {
     let dir = tempfile::tempdir().unwrap();
     let calls = dir.path().join("calls");
-    let says = "ann@jump: Permission denied (publickey).";
-    let command = format!("echo called >>{}; echo '{says}' >&2", calls.display());
+    let refusal = "ann@jump: Permission denied (publickey).";
+    let command = format!("echo called >>{}; echo '{refusal}' >&2", calls.display());
     let mut target = Target::ssh("h1", "127.0.0.1", 22, "ann");
     target.proxy_command = Some(command);
     let error = Connection::open(&target, &Auth::default()).await.unwrap_err().to_string();
-    assert!(error.contains(says), "{error}");
+    assert!(error.contains(refusal), "{error}");
     assert_eq!(std::fs::read_to_string(calls).unwrap(), "called\n");
 }

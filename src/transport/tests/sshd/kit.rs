@@ -102,7 +102,7 @@ impl Sshd {
         let mut target = Target::ssh("h1", "127.0.0.1", self.port, &current_user());
         target.keys = vec![self.path("user")];
         target.known_hosts = vec![self.path("known_hosts")];
-        // For busy machines.
+        // The timeout is long, since the test machine may be busy.
         target.timeout = Duration::from_secs(60);
         target
     }
@@ -145,7 +145,7 @@ impl Agent {
         let mut agent = Command::new("ssh-agent");
         let process = agent.args(["-D", "-a"]).arg(&socket).stdout(Stdio::null()).spawn().unwrap();
         let agent = Self { socket, process };
-        // Exit code 2: the agent does not listen yet.
+        // Exit code 2 means that the agent does not listen yet.
         while agent.command("ssh-add").arg("-l").output().unwrap().status.code() == Some(2) {
             std::thread::yield_now();
         }

@@ -22,7 +22,7 @@ enum AgentKeys {
     None,
     /// More wrong keys than `MaxAuthTries` allows.
     Wrong,
-    /// The right one is the last.
+    /// The wrong keys, followed by the right ones.
     WrongAndRight,
 }
 
@@ -131,7 +131,7 @@ fn cases(sshd: &Sshd, bastion: &Sshd) -> Vec<Case> {
         let config = format!("{host}{}\n{known}", lines.replace("DIR", &dir));
         Case { name, config, agent, succeeds }
     };
-    // With the key that the host accepts, and no agent.
+    // Like `with`, but with the key that the host accepts, and without an agent.
     let with_key = |name, lines: &str, succeeds| {
         let lines = lines.replace("DIR", &dir);
         Case { name, config: format!("{host}{key}{lines}\n{known}"), agent: No, succeeds }

@@ -50,8 +50,8 @@ async fn passphrase_is_asked_for_at_the_first_connection_only() {
     assert!(error.to_string().contains("ssh-add"), "{error}");
     let right_at_second_attempt = auth(&["wrong", "open sesame"]);
     for _ in 0..2 {
-        let opened = Connection::open(&target, &right_at_second_attempt).await;
-        assert!(opened.is_ok(), "{opened:?}");
+        let result = Connection::open(&target, &right_at_second_attempt).await;
+        assert!(result.is_ok(), "{result:?}");
     }
     let question = format!("Enter passphrase for key '{}': ", key.display());
     assert_eq!(*questions.lock().unwrap(), [question.clone(), question]);
@@ -71,14 +71,14 @@ async fn ssh_agent_authenticates() {
     let mut target = sshd.target();
     target.keys.clear();
     let auth = Auth { agent: Some(agent.socket.clone()), ..Auth::default() };
-    let opened = Connection::open(&target, &auth).await;
-    assert!(opened.is_ok(), "{opened:?}");
+    let result = Connection::open(&target, &auth).await;
+    assert!(result.is_ok(), "{result:?}");
     target.identities_only = true;
     let restricted = Connection::open(&target, &auth).await;
     assert!(matches!(restricted, Err(TransportError::Authentication { .. })), "{restricted:?}");
 }
 
-/// Like a hardware key, of which this machine has only the public half.
+/// The test simulates a hardware key, of which this machine has only the public half.
 #[tokio::test]
 async fn key_without_its_private_half_needs_the_agent() {
     let sshd = sshd_or_return!();
@@ -91,8 +91,8 @@ async fn key_without_its_private_half_needs_the_agent() {
     let error = sshd.open(&target).await.unwrap_err().to_string();
     assert!(error.contains("card (an ssh-agent must have its private half)"), "{error}");
     let auth = Auth { agent: Some(agent.socket.clone()), ..Auth::default() };
-    let opened = Connection::open(&target, &auth).await;
-    assert!(opened.is_ok(), "{opened:?}");
+    let result = Connection::open(&target, &auth).await;
+    assert!(result.is_ok(), "{result:?}");
 }
 
 /// The formats of OpenSSL, with and without a passphrase and a file with the public key.
@@ -113,8 +113,8 @@ async fn key_formats_of_openssl_are_read() {
                 let mut target = sshd.target();
                 target.keys = vec![key.clone()];
                 for _ in 0..2 {
-                    let opened = Connection::open(&target, &auth).await;
-                    assert!(opened.is_ok(), "{name}: {opened:?}");
+                    let result = Connection::open(&target, &auth).await;
+                    assert!(result.is_ok(), "{name}: {result:?}");
                     let _ = std::fs::remove_file(key.with_extension("pub"));
                 }
             }
@@ -122,7 +122,7 @@ async fn key_formats_of_openssl_are_read() {
     }
 }
 
-/// `Banner` of sshd_config, and the reason for which sshd ends the connection.
+/// The messages are the `Banner` of sshd_config, and the reason for which sshd ends the connection.
 #[tokio::test]
 async fn messages_of_the_host_are_shown() {
     let sshd = sshd_or_return!(&["ed25519"], "MaxAuthTries 2\nBanner /dev/null");
@@ -158,8 +158,8 @@ async fn user_certificate_authenticates() {
             .arg(&key));
         let mut target = sshd.target();
         target.keys = vec![key];
-        let opened = sshd.open(&target).await;
-        assert!(opened.is_ok(), "{kind}: {opened:?}");
+        let result = sshd.open(&target).await;
+        assert!(result.is_ok(), "{kind}: {result:?}");
     }
 }
 
@@ -204,8 +204,8 @@ async fn silent_host_is_unreachable() {
     assert!(silent.is_unreachable(), "{silent}");
 
     target.address = "no-such-host.invalid".to_owned();
-    let nameless = sshd.open(&target).await.unwrap_err().to_string();
-    assert!(nameless.contains("mesoform up") && nameless.contains("ansible_host"), "{nameless}");
+    let no_machine_error = sshd.open(&target).await.unwrap_err().to_string();
+    assert!(no_machine_error.contains("mesoform up") && no_machine_error.contains("ansible_host"), "{no_machine_error}");
 }
 
 /// The time-out is for the TCP connection. A slow host may take longer for the key exchange.

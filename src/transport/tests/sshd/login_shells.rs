@@ -9,13 +9,14 @@ use crate::kit::find_program;
 use crate::sshd_or_return;
 use crate::uploads::fake_binary;
 
-/// The message that cloud-init adds to the keys of root (`disable_root_opts`).
+/// The forced command is the one that cloud-init adds to the authorized keys of root
+/// (`disable_root_opts`).
 #[tokio::test]
 async fn images_of_cloud_providers_name_the_user() {
     let sshd = sshd_or_return!();
     let key = std::fs::read_to_string(sshd.path("user.pub")).unwrap();
-    let says = r#"command="echo 'Please login as the user \"debian\" rather than the user \"root\".';echo;sleep 10;exit 142""#;
-    std::fs::write(sshd.path("authorized_keys"), format!("{says} {key}")).unwrap();
+    let forced_command = r#"command="echo 'Please login as the user \"debian\" rather than the user \"root\".';echo;sleep 10;exit 142""#;
+    std::fs::write(sshd.path("authorized_keys"), format!("{forced_command} {key}")).unwrap();
     let error = sshd.connect().await.exec_as_root("sh -s", b"id -u").await.unwrap_err();
     assert!(matches!(error, TransportError::OtherUser { .. }), "{error}");
     let message = error.to_string();
@@ -57,7 +58,7 @@ async fn noisy_login_scripts_and_umask_have_no_effect() {
     }
 }
 
-/// The login shells that are installed here.
+/// Tests the login shells that are installed on this machine.
 #[tokio::test]
 async fn commands_run_in_any_login_shell() {
     for shell in ["bash", "zsh", "fish", "tcsh", "bsd-csh"] {

@@ -120,13 +120,13 @@ async fn password_is_sent_once() {
         (passwords, "", "wrong", false, "password: wrong"),
     ] {
         let (target, received) = serve(methods, prompt, password).await;
-        let opened = Connection::open(&target, &Auth::default()).await;
-        assert_eq!(opened.is_ok(), succeeds, "{methods:?} {prompt}: {opened:?}");
+        let result = Connection::open(&target, &Auth::default()).await;
+        assert_eq!(result.is_ok(), succeeds, "{methods:?} {prompt}: {result:?}");
         assert_eq!(received.lock().unwrap().join(", "), expected, "{methods:?} {prompt}");
     }
 }
 
-/// Like a jump host, for which the inventory has no password.
+/// The target is set up like a jump host, for which the inventory has no password.
 #[tokio::test]
 async fn password_of_a_jump_host_is_asked_for_at_the_first_connection_only() {
     for (method, prompt, expected) in [
@@ -148,8 +148,8 @@ async fn password_of_a_jump_host_is_asked_for_at_the_first_connection_only() {
         });
         let auth = Auth { prompt: Some(operator), ..Auth::default() };
         for _ in 0..3 {
-            let opened = Connection::open(&target, &auth).await;
-            assert!(opened.is_ok(), "{opened:?}");
+            let result = Connection::open(&target, &auth).await;
+            assert!(result.is_ok(), "{result:?}");
         }
         assert_eq!(*questions.lock().unwrap(), [expected, expected]);
         let received = received.lock().unwrap().clone();
@@ -163,7 +163,7 @@ async fn password_of_a_jump_host_is_asked_for_at_the_first_connection_only() {
 
 #[tokio::test]
 async fn questions_after_the_password_do_not_block() {
-    let began = std::time::Instant::now();
+    let started_at = std::time::Instant::now();
     let both = [MethodKind::KeyboardInteractive, MethodKind::Password];
     let expired = "You are required to change your password immediately.\nCurrent password: ";
     let (target, received) = serve(&both, expired, "right").await;
@@ -175,10 +175,10 @@ async fn questions_after_the_password_do_not_block() {
 
     let (target, _) = serve(&both, ENDLESS, "right").await;
     assert!(Connection::open(&target, &Auth::default()).await.is_err());
-    assert!(began.elapsed() < Duration::from_secs(30), "{:?}", began.elapsed());
+    assert!(started_at.elapsed() < Duration::from_secs(30), "{:?}", started_at.elapsed());
 }
 
-/// `PasswordAuthentication no`
+/// The settings correspond to `PasswordAuthentication no` and `KbdInteractiveAuthentication no`.
 #[tokio::test]
 async fn openssh_configuration_may_forbid_passwords() {
     let (mut target, received) = serve(&[MethodKind::Password], "", "right").await;
@@ -204,7 +204,7 @@ async fn smart_cards_need_an_agent() {
     assert!(error.contains("`ssh-add -s /usr/lib/opensc-pkcs11.so`"), "{error}");
 }
 
-/// As in OpenSSH, also if host key checking is off.
+/// As in OpenSSH, this also applies if host key checking is off.
 #[tokio::test]
 async fn host_with_another_key_gets_no_password() {
     let (mut target, received) = serve(&[MethodKind::Password], "", "right").await;

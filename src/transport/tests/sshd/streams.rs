@@ -53,11 +53,11 @@ async fn large_input_and_output_are_concurrent() {
         if read == 0 {
             break;
         }
-        let right = buffer[..read]
+        let is_correct = buffer[..read]
             .iter()
             .enumerate()
             .all(|(i, byte)| *byte == (((received + i) % (1 << 20)) % 251) as u8);
-        assert!(right, "wrong bytes after {received}");
+        assert!(is_correct, "wrong bytes after {received}");
         received += read;
     }
     assert_eq!(received, total);
@@ -74,10 +74,10 @@ async fn slow_reader_causes_backpressure() {
     let busy = format!("while [ -d {} ]; do sleep 0.1; done", sshd.path("").display());
     let mut channel = connection.stream(&busy).await.unwrap();
     let piece = vec![b'x'; 1 << 20];
-    let mut taken: usize = 0;
+    let mut bytes_written: usize = 0;
     while timeout(Duration::from_millis(500), channel.stdin.write_all(&piece)).await.is_ok() {
-        taken += piece.len();
-        assert!(taken < 64 << 20, "more than 64 MiB are buffered");
+        bytes_written += piece.len();
+        assert!(bytes_written < 64 << 20, "more than 64 MiB are buffered");
     }
     drop(channel);
     // The connection still works.
@@ -118,12 +118,12 @@ async fn dropped_channel_ends_command() {
         .unwrap();
     channel.read_u8().await.unwrap();
     drop(channel);
-    let gone = async {
+    let marker_exists = async {
         while !mark.exists() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(TIMEOUT, gone).await.unwrap();
+    timeout(TIMEOUT, marker_exists).await.unwrap();
 }
 
 #[tokio::test]

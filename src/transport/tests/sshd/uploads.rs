@@ -10,7 +10,7 @@ use crate::kit::{current_user, run};
 use crate::sshd_or_return;
 
 /// A script that replaces the binary: it prints its arguments and copies its input. Random padding
-/// makes it large enough for several pieces.
+/// makes it large enough to be sent in several chunks.
 pub async fn fake_binary(dir: &Path) -> Artifact {
     let noise: String =
         (0..60_000_u32).map(|i| format!("#{:x}\n", i.wrapping_mul(2_654_435_761))).collect();
@@ -43,7 +43,7 @@ async fn run_session(
     Ok((text, sent))
 }
 
-const ANSWER: &str = "called apply --session\nthe session's\0input";
+const EXPECTED_OUTPUT: &str = "called apply --session\nthe session's\0input";
 
 #[tokio::test]
 async fn missing_or_damaged_binary_is_uploaded() {
@@ -60,20 +60,20 @@ async fn missing_or_damaged_binary_is_uploaded() {
         assert!(matches!(missing, TransportError::BinaryMissing { .. }), "{missing}");
         let (text, sent) =
             run_session(&connection, &versions, &artifact, UploadMode::IfMissing).await.unwrap();
-        assert_eq!(text, ANSWER);
+        assert_eq!(text, EXPECTED_OUTPUT);
         assert!(sent > 100_000, "{sent}");
         // The host has the binary, so nothing is uploaded.
         for mode in [UploadMode::IfMissing, UploadMode::Never] {
             assert_eq!(
                 run_session(&connection, &versions, &artifact, mode).await.unwrap(),
-                (ANSWER.to_owned(), 0)
+                (EXPECTED_OUTPUT.to_owned(), 0)
             );
         }
         // The host has the binary and gets it again. It must skip these bytes, which are followed by
         // the session's input.
         assert_eq!(
             run_session(&connection, &versions, &artifact, UploadMode::Now).await.unwrap(),
-            (ANSWER.to_owned(), sent)
+            (EXPECTED_OUTPUT.to_owned(), sent)
         );
         let path = versions.join(artifact.version()).join("mesoform");
         assert_eq!(std::fs::read(&path).unwrap(), std::fs::read(artifact.path()).unwrap());
@@ -81,7 +81,7 @@ async fn missing_or_damaged_binary_is_uploaded() {
         std::fs::write(&path, "#!/bin/sh\necho wrong\n").unwrap();
         assert_eq!(
             run_session(&connection, &versions, &artifact, UploadMode::Now).await.unwrap().0,
-            ANSWER
+            EXPECTED_OUTPUT
         );
         assert_eq!(std::fs::read_dir(path.parent().unwrap()).unwrap().count(), 1);
     }
@@ -99,28 +99,28 @@ async fn compressed_binary_is_cached() {
         names.sort();
         names
     };
-    let here = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
-    run_session(&here, &dir.path().join("v"), &artifact, UploadMode::Now).await.unwrap();
+    run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now).await.unwrap();
     assert_eq!(names(), [format!("fake.{}.gz", artifact.version())]);
     // A run was killed while it wrote the file.
     std::fs::write(dir.path().join(format!("fake.{}.gz.4242", artifact.version())), "x").unwrap();
     std::fs::write(dir.path().join("fake"), "#!/bin/sh\necho \"called $*\"\nexec cat\n").unwrap();
     let newer = Artifact::load(&dir.path().join("fake")).await.unwrap();
-    run_session(&here, &dir.path().join("v"), &newer, UploadMode::Now).await.unwrap();
+    run_session(&local_connection, &dir.path().join("v"), &newer, UploadMode::Now).await.unwrap();
     assert_eq!(names(), [format!("fake.{}.gz", newer.version())]);
 }
 
 #[tokio::test]
 async fn damaged_cache_is_used_only_once() {
     let dir = TempDir::new().unwrap();
-    let here = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
     std::fs::write(dir.path().join(format!("fake.{}.gz", artifact.version())), "damaged").unwrap();
     let versions = dir.path().join("v");
-    assert!(run_session(&here, &versions, &artifact, UploadMode::Now).await.is_err());
+    assert!(run_session(&local_connection, &versions, &artifact, UploadMode::Now).await.is_err());
     let next_run = Artifact::load(&dir.path().join("fake")).await.unwrap();
-    assert!(run_session(&here, &versions, &next_run, UploadMode::Now).await.is_ok());
+    assert!(run_session(&local_connection, &versions, &next_run, UploadMode::Now).await.is_ok());
 }
 
 #[tokio::test]
@@ -135,16 +135,16 @@ async fn full_disk_is_reported_with_path() {
     run(std::process::Command::new("mount")
         .args(["-t", "tmpfs", "-o", "size=64k", "small"])
         .arg(&small));
-    let here = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
-    let full = run_session(&here, &small.join("versions"), &artifact, UploadMode::Now).await;
-    let left =
+    let full = run_session(&local_connection, &small.join("versions"), &artifact, UploadMode::Now).await;
+    let leftover_files =
         std::fs::read_dir(small.join("versions").join(artifact.version())).map(Iterator::count);
     run(std::process::Command::new("umount").arg(&small));
     let full = full.unwrap_err();
     assert!(matches!(full, TransportError::DiskFull { .. }), "{full}");
     assert!(full.to_string().contains("small/versions"), "{full}");
-    assert_eq!(left.unwrap(), 0, "a part of the binary was left behind");
+    assert_eq!(leftover_files.unwrap(), 0, "a part of the binary was left behind");
 }
 
 #[tokio::test]
@@ -152,8 +152,8 @@ async fn changed_binary_is_not_uploaded() {
     let dir = TempDir::new().unwrap();
     let artifact = fake_binary(dir.path()).await;
     std::fs::write(artifact.path(), "another").unwrap();
-    let here = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let changed =
-        run_session(&here, &dir.path().join("v"), &artifact, UploadMode::Now).await.unwrap_err();
+        run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now).await.unwrap_err();
     assert!(changed.to_string().contains("changed during this run"), "{changed}");
 }

@@ -135,13 +135,13 @@ fn three_unlisted_masters_join() {
     for (answer, (name, at)) in answers.iter().zip(machines) {
         // The plan of `up` for the new inventory.
         let host = spec.host(name).unwrap();
-        let wanted = plan(&spec, &fixture.api.operator_dir, host).unwrap().join_part();
-        assert_eq!(answer.plan.as_deref(), Some(wanted.to_json().unwrap().as_str()));
+        let expected = plan(&spec, &fixture.api.operator_dir, host).unwrap().join_part();
+        assert_eq!(answer.plan.as_deref(), Some(expected.to_json().unwrap().as_str()));
         let quorum = file_in_plan(answer, "quorum.yml");
         assert!(machines.iter().all(|(_, at)| quorum.contains(&format!("{at}:2380"))), "{quorum}");
         let ca = fixture.api.operator_dir.certificate_pem();
-        let shown = inspect(&answer.chains[&Role::Master], ca).unwrap();
-        assert!(shown.host == name && shown.ips.contains(&at.parse().unwrap()), "{shown:?}");
+        let certificate = inspect(&answer.chains[&Role::Master], ca).unwrap();
+        assert!(certificate.host == name && certificate.ips.contains(&at.parse().unwrap()), "{certificate:?}");
         assert!(answer.secrets.contains_key("credentials"));
     }
     let answer = fixture.join(&agent).unwrap();
@@ -187,7 +187,8 @@ fn agent_is_added_to_inventory_once() {
     assert!(message.contains("the inventory has errors"), "{message}");
 }
 
-/// The server uses its own list, and tells the operator which lines to add.
+/// The server keeps its own list of the joined hosts, and tells the operator which lines to add to
+/// the inventory.
 #[test]
 fn hosts_join_if_the_inventory_cannot_be_written() {
     let fixture = Fixture::new("");
