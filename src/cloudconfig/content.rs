@@ -22,14 +22,14 @@ impl CompressedContent {
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 2, 255];
 
 thread_local! {
-    /// Shared, since initialising the compressor takes as long as compressing a file.
+    /// Reused between calls, since initialising it takes as long as compressing a file.
     static COMPRESS: RefCell<Compress> = RefCell::new(Compress::new(Compression::best(), false));
 }
 
 /// Compresses a string.
 ///
 /// # Errors
-/// None in practice, since it writes to memory.
+/// None in practice, since the compressor writes to memory.
 pub fn compress(content: &str) -> io::Result<CompressedContent> {
     let content = content.as_bytes();
     let mut gzip = GZIP_HEADER.to_vec();

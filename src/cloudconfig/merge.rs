@@ -1,9 +1,9 @@
 use serde_json::Value;
 use serde_json::map::Entry;
 
-/// Merges `more` into `document`: lists are appended, mappings are merged, and other values of `more` replace existing
-/// ones, which cloud-init's own merging would keep. A single value is appended to a list, too, since cloud-init reads it
-/// like a list with one item.
+/// Merges `more` into `document`: lists are appended, mappings are merged, and other values of
+/// `more` replace the existing values. (cloud-init's own merging would keep the existing values.)
+/// A single value is also appended to a list, since cloud-init reads it like a list with one item.
 pub fn merge(document: &mut Value, more: Value) {
     match (document, more) {
         (Value::Object(map), Value::Object(more)) => {
@@ -15,7 +15,7 @@ pub fn merge(document: &mut Value, more: Value) {
             }
         }
         (Value::Array(list), Value::Array(more)) => list.extend(more),
-        // A key whose items are all commented out.
+        // A list whose items are all commented out is parsed as null.
         (Value::Array(_), Value::Null) => {}
         (Value::Array(list), item) => list.push(item),
         (target, value) => *target = value,

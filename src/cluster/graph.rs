@@ -50,8 +50,8 @@ pub enum GraphError {
     Unknown { unit: String, need: String },
 }
 
-/// Groups units into waves. Each wave depends only on earlier waves, and keeps the order of
-/// `units`.
+/// Sorts units topologically into waves: groups of units that can start at the same time. Each wave
+/// depends only on earlier waves, and keeps the order of `units`.
 ///
 /// # Errors
 /// A dependency that does not exist, or a cycle.

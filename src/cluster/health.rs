@@ -1,4 +1,6 @@
 //! Determines the state of a cluster from the reports of its hosts. Does no IO.
+//!
+//! The quorum is the bundled key-value store, and a voter is one of its Raft servers.
 
 mod baseline;
 mod certificates;
@@ -24,7 +26,7 @@ use serde::Serialize;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// A problem and its suggested fix.
+/// A problem and its suggested fix. The `serde` names are the keys in the JSON output.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HealthProblem {
     /// Set if the problem affects one host.
@@ -67,7 +69,7 @@ impl HealthProblem {
 /// Error of a host on which mesoform is not installed.
 pub(crate) const NOT_INSTALLED: &str = "mesoform is not installed there";
 
-/// The suggested fix if the quorum has no leader, although enough voters (its Raft members) can run.
+/// The suggested fix if the quorum has no leader, although enough voters can run.
 /// `zookeeper-equivalent` is an alias of the quorum service, for operators who know ZooKeeper.
 const RESTART_QUORUM: &str = "restart it with `mesoform restart zookeeper-equivalent`";
 
@@ -99,7 +101,7 @@ impl fmt::Display for HealthProblem {
 /// State of the whole cluster.
 #[derive(Debug, Clone, PartialEq, Serialize, Default)]
 pub struct Health {
-    /// The leader's host, or its URL in an external etcd.
+    /// The host of the quorum's leader. With an external etcd, the URL of its leader.
     pub quorum_leader: Option<String>,
     /// Number of voters that know an active leader.
     pub voters_ready: usize,
@@ -110,6 +112,7 @@ pub struct Health {
     pub agents_registered: usize,
     /// Number of agents in the inventory.
     pub agents_wanted: usize,
+    /// `ailments` in the JSON output.
     #[serde(rename = "ailments")]
     pub problems: Vec<HealthProblem>,
     /// Problems that will occur if nothing is done.

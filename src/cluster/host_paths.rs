@@ -22,7 +22,7 @@ pub struct HostPaths {
 }
 
 impl HostPaths {
-    /// The paths of a real host.
+    /// The standard paths on a host of the inventory.
     pub fn system() -> Self {
         Self::new("/opt/mesoform", "/etc/mesoform", "/var/lib/mesoform", "/run/mesoform")
     }

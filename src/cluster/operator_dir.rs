@@ -56,8 +56,8 @@ impl OperatorDir {
     /// The folder belongs to another cluster, or its files are not valid.
     pub fn open_or_create(dir: &Path, cluster: &str) -> Result<Self, OperatorDirError> {
         let authority = Arc::new(Authority::load_or_create(dir, cluster)?);
-        // Two simultaneous first runs must not create two passwords. The CA was created under the
-        // same lock.
+        // Two simultaneous first runs must not create two passwords. `Authority::load_or_create`
+        // takes the same lock to create the CA.
         let _lock = lock_folder(dir)?;
         let credential = AdminCredential::load_or_create(&credential_file(dir))?;
         authority.issue_operator(dir)?;

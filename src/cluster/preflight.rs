@@ -20,7 +20,7 @@ const SKEW_MAX_MS: u64 = 60_000;
 pub(crate) const CLOCK_REMEDY: &str = "start an NTP client there (`timedatectl set-ntp true`; if \
     the host has none, install chrony first), or correct this machine's clock if all hosts differ";
 
-/// Required free space for the initial data of the quorum, logs and sandboxes.
+/// Required free space for the initial data of the key-value store, logs and sandboxes.
 const VAR_FREE_MIN_MIB: u64 = 512;
 
 /// An unmet requirement and its suggested fix.
@@ -104,7 +104,7 @@ pub enum PreflightProblem {
     OtherCa { cluster: String, fingerprint: String, ours: String, dir: String },
 }
 
-/// The expected state of a host.
+/// The values that a host is checked against.
 pub(crate) struct ExpectedHost<'a> {
     pub cluster: &'a str,
     pub ca_fingerprint: &'a str,
@@ -166,7 +166,7 @@ fn check_engine(host: &HostSpec, observed: &HostState) -> Option<PreflightProble
         return Some(PreflightProblem::NoPackageManager);
     }
     let error = engine_settings(registries, observed).err()?;
-    // The operator's file replaces the one on the host.
+    // An invalid settings file does not matter if one of the operator's extra files replaces it.
     let is_replaced = host
         .extras
         .files
@@ -183,7 +183,7 @@ fn check_systemd(facts: &Facts) -> Option<PreflightProblem> {
     }
 }
 
-/// `up` creates only the default user for tasks. Another one must exist.
+/// `up` creates only the default user for tasks. Any other user must already exist.
 fn check_task_user(host: &HostSpec, observed: &HostState, user: &str) -> Option<PreflightProblem> {
     let exists = user == TASK_USER || observed.users.contains(user);
     (host.runs(Service::Agent) && !exists).then(|| PreflightProblem::NoTaskUser(user.to_owned()))

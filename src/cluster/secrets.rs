@@ -33,8 +33,8 @@ impl Secrets {
         Self(all)
     }
 
-    /// The secret of this name for a host that joins by itself, if these roles may have it. Only
-    /// `up` sends the secrets of apps.
+    /// Returns the secret `name` for a host that joins with a token, if a host with `roles` may
+    /// have it. Never returns the secrets of apps, which only `up` sends.
     pub fn of(&self, name: &str, roles: &[Role]) -> Option<&Secret> {
         self.0.get(name).filter(|_| is_secret_allowed(name, roles))
     }

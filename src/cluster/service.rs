@@ -8,7 +8,7 @@ use thiserror::Error;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Service {
-    /// The consensus store with the etcd v3 API.
+    /// The replicated key-value store, with the etcd v3 API.
     Quorum,
     /// Manages agents, offers and frameworks.
     Master,

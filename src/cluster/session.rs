@@ -109,10 +109,10 @@ pub(crate) struct Session {
 
 struct Replies {
     lines: BufReader<ChannelReader>,
-    /// Dropping it ends the command on the host.
+    /// Dropping this field ends the command on the host.
     end: ChannelEnd,
-    /// Whether a request has no answer yet. If the session stopped waiting for the answer, the next
-    /// request would receive it as its own.
+    /// Whether a request has no answer yet. If the session stopped waiting for that answer, further
+    /// requests fail, since they would mistake the late answer for their own.
     is_answer_missing: bool,
     /// The offset of the last event that the current request has received.
     last_event: u64,
@@ -297,7 +297,7 @@ impl Session {
                 "copy large files to the host in another way, for example with scp",
             )));
         }
-        let sent = async {
+        let send = async {
             let mut requests = self.requests.lock().await;
             requests.write_all(&line).await?;
             requests.flush().await
@@ -308,7 +308,7 @@ impl Session {
         }
         replies.is_answer_missing = true;
         replies.last_event = 0;
-        let answer = match timeout(limit, sent).await {
+        let answer = match timeout(limit, send).await {
             Ok(Ok(())) => replies.answer(limit, on_event).await,
             Ok(Err(error)) => Err(SessionError::Lost(error.to_string())),
             Err(error) => Err(error),

@@ -13,10 +13,10 @@ pub enum ChangeKind {
     Renew,
     Enable,
     Disable,
-    /// The operator requests it with [`crate::Request::Start`]; the job that applies a plan starts only
-    /// the container engine.
+    /// Start a unit. The operator's side requests this with [`crate::Request::Start`]; the job that
+    /// applies a plan starts only the container engine.
     Start,
-    /// See `Start`.
+    /// Restart a unit. Requested in the same way as `Start`.
     Restart,
     Install,
     Run,
@@ -100,8 +100,10 @@ impl ResourceKind {
 pub struct Change {
     /// Index of the step in the plan, from 0.
     pub step: usize,
+    /// `what` in JSON.
     #[serde(rename = "what")]
     pub kind: ChangeKind,
+    /// `thing` in JSON.
     #[serde(rename = "thing")]
     pub resource: ResourceKind,
     /// A path, a unit name or a user name.

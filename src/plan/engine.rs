@@ -50,8 +50,8 @@ impl Registries {
     /// # Errors
     /// The content is not a JSON object, or its registries are not lists.
     pub fn add_to(&self, daemon_json: &str) -> Result<String, String> {
-        let is_new = false;
-        let merged = merge_settings(Some(daemon_json), is_new, self)?;
+        let is_new_engine = false;
+        let merged = merge_settings(Some(daemon_json), is_new_engine, self)?;
         Ok(merged.unwrap_or_else(|| daemon_json.to_owned()))
     }
 }
@@ -143,8 +143,8 @@ impl ContainerEngine {
     }
 }
 
-/// Returns the content that the settings file of the host's engine needs for `registries`, or that
-/// the file must not exist. `None`: the file stays as it is.
+/// Returns the desired state of the settings file of the host's engine for `registries`: its
+/// content, or that it must not exist. Returns `None` if the file stays as it is.
 ///
 /// # Errors
 /// The existing settings cannot be parsed.
@@ -160,22 +160,23 @@ pub fn engine_settings(
         let content = (!registries.is_empty()).then(|| registries_conf(registries));
         return Ok((content.is_some() || current.is_some()).then(|| file(content)));
     }
-    let is_new = ContainerEngine::found(observed).is_none();
-    if !is_new && registries.is_empty() {
+    let is_new_engine = ContainerEngine::found(observed).is_none();
+    if !is_new_engine && registries.is_empty() {
         return Ok(None);
     }
     let error = |cause| EngineSettingsError { path: path.to_owned(), cause };
     let text =
         |state: &PathState| state.text.clone().ok_or("it is not a text file of at most 64 KiB");
     let current = current.map(text).transpose().map_err(|cause| error(cause.to_owned()))?;
-    let merged = merge_settings(current.as_deref(), is_new, registries).map_err(error)?;
+    let merged = merge_settings(current.as_deref(), is_new_engine, registries).map_err(error)?;
     Ok(merged.map(|content| file(Some(content))))
 }
 
-/// Adds missing settings to `daemon.json`. Returns `None` if nothing is missing.
+/// Adds missing settings to `daemon.json`. Returns `None` if nothing is missing. `is_new_engine`
+/// means that the plan installs Docker.
 fn merge_settings(
     current: Option<&str>,
-    is_new: bool,
+    is_new_engine: bool,
     registries: &Registries,
 ) -> Result<Option<String>, String> {
     let old = current.unwrap_or_default();
@@ -199,7 +200,7 @@ fn merge_settings(
             }
         }
     }
-    if is_new && current.is_none() {
+    if is_new_engine && current.is_none() {
         // `live-restore` keeps containers running while the daemon restarts. It is not added to an
         // existing Docker, since swarm mode does not support it. Nor is it added to an existing
         // file: the operator may manage that file, and the next run would remove the setting again.

@@ -8,7 +8,7 @@ pub struct Failure {
     /// The path, unit or command that failed.
     pub place: String,
     pub cause: String,
-    /// What the operator can do about it; may be empty.
+    /// What the operator can do about the failure; may be empty. `cure` in JSON.
     #[serde(rename = "cure")]
     pub remedy: String,
     /// Details, for example the last journal lines of a unit.
@@ -58,7 +58,8 @@ pub enum Outcome {
     },
 }
 
-/// Progress that a host reports during a run.
+/// Progress that a host reports during a run. The `serde` names are part of the session protocol
+/// and of stored journals.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum Event {

@@ -23,7 +23,7 @@ pub struct Facts {
     pub epoch_ms: i64,
     /// TCP ports in state LISTEN, on any address.
     pub listening: BTreeSet<u16>,
-    /// The processes that listen on these ports, as far as known.
+    /// The processes that listen on these ports, as far as known. `holders` in JSON.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(rename = "holders")]
     pub port_listeners: BTreeMap<u16, Vec<PortListener>>,
@@ -95,7 +95,7 @@ pub struct Lock {
     /// When the lock expires, by the host's clock.
     pub expires_ms: i64,
     /// When the session last received a message from its operator, by the host's clock. Updated at
-    /// each renewal.
+    /// each renewal. Stored as `heard_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "heard_ms")]
     pub last_message_ms: Option<i64>,
@@ -118,8 +118,8 @@ impl Lock {
         now_ms < self.expires_ms && self.expires_ms <= now_ms + 2 * Self::TTL_MS
     }
 
-    /// The longest time in milliseconds until the lock is free if the operator or the session is
-    /// gone and no job runs.
+    /// The longest time in milliseconds until the lock is free, assuming that the operator has
+    /// disconnected or the session has died, and that no job runs.
     pub fn free_within_ms(&self, now_ms: i64) -> i64 {
         let session_end = self.last_message_ms.map(|received| {
             // Heartbeats after the last renewal are not recorded.

@@ -49,7 +49,7 @@ pub struct UnitState {
     /// Whether the unit file changed after systemd loaded it.
     #[serde(default)]
     pub needs_reload: bool,
-    /// Fingerprint of the input files at the last start.
+    /// Fingerprint of the unit's input files at its last start. `None` if no start is recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_inputs: Option<String>,
 }
@@ -70,7 +70,7 @@ pub struct HostState {
     pub units: BTreeMap<String, UnitState>,
     /// Public certificates in PEM format, by path.
     pub certificates: BTreeMap<PathBuf, String>,
-    /// Name of the cluster in `/etc/mesoform/cluster`.
+    /// Name of the cluster in `/etc/mesoform/cluster`. `identity` in JSON.
     #[serde(rename = "identity")]
     pub cluster_name: Option<String>,
     #[serde(default)]
@@ -83,6 +83,7 @@ pub struct HostState {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BinaryVersions {
     /// The installation time (Unix timestamp in seconds) of each version, by folder name.
+    /// `there` in JSON.
     #[serde(rename = "there")]
     pub installed: BTreeMap<String, i64>,
     /// Targets of the symlinks that services start from.

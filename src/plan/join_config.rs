@@ -1,4 +1,6 @@
 //! The parts of a plan that a new host gets when it joins the cluster.
+//!
+//! Such a host is set up by a boot document: its user data, such as a `#cloud-config`.
 
 use crate::{Plan, PlanError, Secret, Step, paths};
 use mesoform_identity::APP_SECRET;
@@ -17,10 +19,12 @@ pub struct JoinConfig {
     pub format: u32,
     /// Join token. It is valid for the new host, once, for a limited time.
     pub token: Secret,
-    /// Servers that may accept the token (`https://host:port`), tried in this order.
+    /// Servers that may accept the token (`https://host:port`), tried in this order. Stored as
+    /// `places`.
     #[serde(rename = "places")]
     pub endpoints: Vec<String>,
-    /// Whether the host sends its own name and address, since they were unknown when its document was rendered.
+    /// Whether the host sends its own name and address, since they were unknown when its document
+    /// was rendered. Stored as `guest`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "guest")]
     pub sends_own_name: bool,
@@ -94,7 +98,8 @@ impl Plan {
         Self::new(&self.cluster, &self.host, steps)
     }
 
-    /// Parses the steps that a server sends to a joining host, and drops all others.
+    /// Parses a plan that a server has sent to a joining host, and keeps only the steps that
+    /// [`Plan::join_part`] allows.
     ///
     /// # Errors
     /// The JSON is not valid, or its format is newer than this version supports.
@@ -140,33 +145,33 @@ mod tests {
     const SERVERS_SEND_SETTINGS: bool = true;
     const DOCUMENT_HAS_SETTINGS: bool = false;
 
-    fn joining(host: &str, servers_send_settings: bool) -> JoinConfig {
+    fn join_config(host: &str, servers_send_settings: bool) -> JoinConfig {
         let plan = Plan::new("c", host, steps().into());
         JoinConfig::new(&plan, servers_send_settings, Secret::new("t"), vec!["https://h".into()])
     }
 
     #[test]
     fn join_config_contains_only_missing_parts() {
-        let written = joining("h", DOCUMENT_HAS_SETTINGS);
+        let config = join_config("h", DOCUMENT_HAS_SETTINGS);
         let [_, credential, settings, unit, _] = steps();
-        assert_eq!(written.plan.steps, [credential.clone(), unit.clone()]);
-        assert!(!written.sends_own_name && written.missing_settings.is_empty());
-        let json = written.to_json().unwrap();
-        assert_eq!(JoinConfig::parse(&json).unwrap(), written);
-        assert!(!format!("{written:?}").contains("\"t\""));
+        assert_eq!(config.plan.steps, [credential.clone(), unit.clone()]);
+        assert!(!config.sends_own_name && config.missing_settings.is_empty());
+        let json = config.to_json().unwrap();
+        assert_eq!(JoinConfig::parse(&json).unwrap(), config);
+        assert!(!format!("{config:?}").contains("\"t\""));
         let newer = json.replacen("\"format\":1", "\"format\":99", 1);
         assert!(matches!(JoinConfig::parse(&newer), Err(PlanError::Format { found: 99, .. })));
 
-        // The server sends the settings, always to a host whose name was unknown.
-        for (one, sends_own_name) in [
-            (joining("h", SERVERS_SEND_SETTINGS), false),
-            (joining("mesoform-unknown-1", DOCUMENT_HAS_SETTINGS), true),
+        // The server sends the settings if requested, and always to a host whose name was unknown.
+        for (other, sends_own_name) in [
+            (join_config("h", SERVERS_SEND_SETTINGS), false),
+            (join_config("mesoform-unknown-1", DOCUMENT_HAS_SETTINGS), true),
         ] {
             assert_eq!(
-                (one.sends_own_name, &one.plan.steps),
-                (sends_own_name, &written.plan.steps)
+                (other.sends_own_name, &other.plan.steps),
+                (sends_own_name, &config.plan.steps)
             );
-            assert_eq!(one.missing_settings, [PathBuf::from("/etc/mesoform/master.yml")]);
+            assert_eq!(other.missing_settings, [PathBuf::from("/etc/mesoform/master.yml")]);
         }
         let sent = Plan::new("c", "h", steps().into()).to_json().unwrap();
         let sent = Plan::parse_join_part(&sent).unwrap();

@@ -1,4 +1,4 @@
-//! Paths and units of mesoform on hosts with systemd.
+//! Paths and units of mesoform on hosts with systemd. A boot document is a machine's user data.
 
 use std::path::{Path, PathBuf};
 

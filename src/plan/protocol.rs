@@ -60,6 +60,7 @@ pub enum Request {
     Hello { protocol: u32 },
     /// Reply: `Observed`.
     Observe {
+        /// `interest` on the wire.
         #[serde(rename = "interest")]
         query: StateQuery,
     },
@@ -89,15 +90,15 @@ pub enum Request {
     /// Reply: `Released`.
     ReleaseLock,
     /// Tells the host that the operator is connected. Sent at any time, also during other requests.
-    /// Has no reply.
+    /// Has no reply. `beat` on the wire.
     #[serde(rename = "beat")]
     Heartbeat,
     /// Returns the output of `mesoform report`. Reply: `Reported`.
     Report,
 }
 
-/// A certificate signing request of the host. The operator signs the names of the plan's step, and
-/// takes only the public key from the CSR.
+/// A certificate signing request of the host. The operator takes the names for the certificate from
+/// the plan's step, and only the public key from the CSR.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SigningRequest {
     pub step: usize,
@@ -178,6 +179,7 @@ pub enum Reply {
     Busy {
         lock: Lock,
         now_ms: i64,
+        /// `works` on the wire.
         #[serde(default, rename = "works")]
         has_active_job: bool,
     },

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// How much of a path is examined. Each variant includes the previous ones.
+/// How much of a path is examined. Each variant includes the previous ones. The tag on the wire is
+/// `look`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "look", rename_all = "kebab-case")]
 pub enum PathDetail {

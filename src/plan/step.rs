@@ -76,7 +76,7 @@ pub enum Step {
     Versions { dir: PathBuf, links: PathBuf, spare: usize },
     /// Packages of the distribution. If one of the files in `unless` exists, the host has an
     /// alternative, and no package is installed. Packages may start services during their
-    /// installation, so the settings for these come in earlier steps.
+    /// installation, so the settings of those services come in earlier steps.
     Packages { names: PackageNames, unless: Vec<PathBuf> },
     /// Settings of the container engine that the host has or that a later step installs. Other
     /// settings in the file stay.

@@ -51,7 +51,7 @@ fn session_messages_have_stable_json() {
 }
 
 #[test]
-fn lock_shows_remaining_time() {
+fn lock_reports_the_longest_time_until_it_is_free() {
     let lock = |last_message_ms, expires_ms| Lock {
         owner: "ann".into(),
         run_id: "r".into(),

@@ -61,16 +61,17 @@ pub struct NewDevice {
     pub terminate_at: Option<Timestamp>,
 }
 
-/// The order of a machine that the provider has accepted and still works on. It may not list the machine yet.
+/// An order for a machine that the provider has accepted and is still processing. The provider may
+/// not list the machine yet.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QueuedOrder {
-    /// As in the response to the order. `None` if the provider does not tell it.
+    /// The id in the response to the order. `None` if the provider does not report it.
     pub id: Option<String>,
-    /// When the provider accepted it.
+    /// When the provider accepted the order.
     pub created: Option<Timestamp>,
-    /// `None` if the provider does not tell them.
+    /// The labels of the ordered machine. `None` if the provider does not report them.
     pub labels: Option<Labels>,
-    /// As in [`NewDevice::hostname`]. `None` if the provider does not tell it.
+    /// As in [`NewDevice::hostname`]. `None` if the provider does not report it.
     pub hostname: Option<String>,
 }
 

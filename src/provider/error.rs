@@ -3,8 +3,8 @@ use mesoform_identity::IdentityError;
 use std::path::PathBuf;
 use thiserror::Error;
 
-/// An error of a provider's API. `remedy` tells the operator what to do; it is `None` if only the API's own words explain
-/// the error.
+/// An error of a provider's API. `remedy` tells the operator what to do. It is `None` if mesoform
+/// has no advice beyond the API's own message.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum ProviderError {
     #[error(

@@ -13,7 +13,7 @@ pub struct Labels {
     pub keys: HostKeys,
     /// Number of host keys that the machine reported before its last reinstallation.
     pub old_reports: usize,
-    /// Number of times that its user-data had failed before.
+    /// Number of user-data failures that the machine reported before its last reinstallation.
     pub old_failures: usize,
 }
 

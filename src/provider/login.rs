@@ -108,7 +108,7 @@ impl Login<'_> {
                 self.report("cloud-init has reported the host key");
                 return Ok(key);
             }
-            // Each user state that the machine reports is an event.
+            // The provider lists each status report of the machine ("user state") as an event.
             let latest = events.last().map(|event| format!(": {}", event.text));
             self.report(&format!("waiting for cloud-init{}", latest.unwrap_or_default()));
             self.pause(&cause).await?;
@@ -172,7 +172,8 @@ impl Login<'_> {
             self.report("logging in");
             match Connection::open(&target, &Auth::from_environment()).await {
                 Ok(connection) => return Ok(connection),
-                // 4: the host does not answer, has another host key, or refuses the login.
+                // Only exit code 4 is retried: the host does not answer, has another host key, or
+                // refuses the login.
                 Err(error) if error.exit_code() != 4 => return Err(self.failed(&error)),
                 Err(error) => {
                     if self.provider.capabilities().has_user_states && next_check <= Instant::now()

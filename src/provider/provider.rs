@@ -21,10 +21,11 @@ pub type OnAccepted<'a> = &'a mut (dyn FnMut(Vec<String>) + Send);
 pub trait Provider: Send + Sync {
     fn capabilities(&self) -> Capabilities;
 
-    /// All machines with the label of this cluster. The result may contain others, and deleted ones.
+    /// All machines with the label of this cluster. The result may also contain machines of other
+    /// clusters, and deleted machines.
     fn find<'a>(&'a self, cluster: &'a str) -> ProviderFuture<'a, Vec<Device>>;
 
-    /// The machine with this id of the provider.
+    /// Looks up a machine by the provider's id.
     fn get<'a>(&'a self, id: &'a str) -> ProviderFuture<'a, Device>;
 
     /// Orders machines, if possible in one request, and does not wait until they are running. Calls `on_accepted` as soon
@@ -39,7 +40,8 @@ pub trait Provider: Send + Sync {
         on_accepted: OnAccepted<'a>,
     ) -> ProviderFuture<'a, ()>;
 
-    /// The orders of the account that the provider still works on. The result may contain orders of others.
+    /// The orders of the account that the provider still works on. The result may contain orders
+    /// of other clusters.
     fn queued_orders(&self) -> ProviderFuture<'_, Vec<QueuedOrder>>;
 
     /// Replaces the labels that belong to mesoform.
@@ -69,6 +71,6 @@ pub struct Capabilities {
     pub user_data_limit: usize,
     /// Time limit until a new machine is running.
     pub ready_within: Duration,
-    /// Machines can report whether their user-data has failed.
+    /// Whether machines can report the status of their user-data ("user states" in Equinix Metal).
     pub has_user_states: bool,
 }

@@ -3,7 +3,7 @@
 use crate::user_data::HOST_KEY_EVENT;
 use crate::{Event, HostKey, Labels};
 
-/// The number of reports from before the last installation is in the labels.
+/// The labels store how many reports came before the last installation, so these can be skipped.
 impl Labels {
     /// Remembers that the machine sent these reports before it is installed again.
     pub(crate) fn ignore_reports(&mut self, events: &[Event]) {

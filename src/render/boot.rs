@@ -35,12 +35,12 @@ pub struct BootConfig {
 
 pub(crate) const HOSTNAME_FILE: &str = "/etc/hostname";
 
-/// Prefix of mesoform's units. Other units do not wait for the first boot.
+/// Prefix of mesoform's units. Only these wait for the units that download the binary and join.
 const UNIT_PREFIX: &str = "mesoform-";
 
 impl BootConfig {
-    /// Groups the steps of `plan` by kind, and adds units that fetch what a document cannot contain. Removals are
-    /// ignored, since the machine is new.
+    /// Groups the steps of `plan` by kind, and adds units that fetch what a document (the user
+    /// data) cannot contain. Removals are ignored, since the machine is new.
     ///
     /// # Errors
     /// A template cannot be rendered.
@@ -129,7 +129,7 @@ impl BootConfig {
         else {
             return;
         };
-        // The operator provides this file, and it contains the registries.
+        // If the operator provides this file, it already contains the registries.
         if self.files.iter().any(|file| file.path == path) {
             return;
         }

@@ -13,16 +13,16 @@ const MAX_ENTRIES: usize = 256;
 
 impl Compressor {
     pub(crate) fn compress(&self, content: &str) -> Result<Rc<str>, RenderError> {
-        if let Some(packed) = self.0.borrow().get(content) {
-            return Ok(Rc::clone(packed));
+        if let Some(gzipped) = self.0.borrow().get(content) {
+            return Ok(Rc::clone(gzipped));
         }
-        let packed: Rc<str> = compress(content)?.into_string().into();
+        let gzipped: Rc<str> = compress(content)?.into_string().into();
         let mut cache = self.0.borrow_mut();
         if cache.len() >= MAX_ENTRIES {
             cache.clear();
         }
-        cache.insert(content.into(), Rc::clone(&packed));
-        Ok(packed)
+        cache.insert(content.into(), Rc::clone(&gzipped));
+        Ok(gzipped)
     }
 }
 
@@ -36,8 +36,8 @@ mod tests {
         for round in 0..2 {
             for number in 0..MAX_ENTRIES + 10 {
                 let content = format!("content {number}");
-                let packed = compressor.compress(&content).unwrap();
-                assert_eq!(&*packed, compress(&content).unwrap().as_str(), "{round}");
+                let gzipped = compressor.compress(&content).unwrap();
+                assert_eq!(&*gzipped, compress(&content).unwrap().as_str(), "{round}");
             }
         }
         assert!(compressor.0.borrow().len() <= MAX_ENTRIES);

@@ -14,7 +14,7 @@ pub struct JoinTicket {
     pub servers_send_settings: bool,
 }
 
-/// Everything that a document needs in addition to the plan.
+/// Everything besides the plan that is needed to render a document (a machine's user data).
 #[derive(Clone, Copy)]
 pub struct RenderContext<'a> {
     pub templates: &'a Templates,
@@ -24,7 +24,7 @@ pub struct RenderContext<'a> {
     pub artifact_url: Option<&'a str>,
     /// `None` if `up` installs the certificates and credentials.
     pub join: Option<&'a JoinTicket>,
-    /// Address of the host, if it is known. CoreOS has a variable for it.
+    /// Address of the host, if it is known. CoreOS documents replace it with a variable.
     pub address: Option<IpAddr>,
     /// Package manager of the host, which determines the package names.
     pub package_manager: PackageManager,

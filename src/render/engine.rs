@@ -1,4 +1,4 @@
-//! The container engine of a host that a boot document sets up.
+//! The container engine of a host that is set up by its user data.
 
 use crate::{File, RenderContext, RenderError};
 use mesoform_plan::{

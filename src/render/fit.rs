@@ -37,7 +37,7 @@ pub(crate) fn fit(
         let mut size = text.len();
         for saving in all_savings.by_ref() {
             size = size.saturating_sub(saving.bytes);
-            compressed.insert(saving.file, saving.packed);
+            compressed.insert(saving.file, saving.gzipped);
             if size <= limit {
                 break;
             }
@@ -56,7 +56,7 @@ pub(crate) fn fit(
 struct Saving {
     /// Index in [`BootConfig::files`].
     file: usize,
-    packed: Rc<str>,
+    gzipped: Rc<str>,
     /// Number of bytes by which the document becomes smaller.
     bytes: usize,
 }
@@ -70,10 +70,10 @@ fn savings(
 ) -> Result<Vec<Saving>, RenderError> {
     let mut all_savings = Vec::new();
     for (file, content) in boot.files.iter().map(|file| &file.content).enumerate() {
-        let packed = compressor.compress(content)?;
-        let bytes = embedded_size(content).saturating_sub(packed.len());
+        let gzipped = compressor.compress(content)?;
+        let bytes = embedded_size(content).saturating_sub(gzipped.len());
         if bytes > 0 {
-            all_savings.push(Saving { file, packed, bytes });
+            all_savings.push(Saving { file, gzipped, bytes });
         }
     }
     all_savings.sort_by_key(|saving| (Reverse(saving.bytes), saving.file));
@@ -85,7 +85,7 @@ fn savings(
 pub(crate) fn compress_all(boot: &BootConfig) -> Result<CompressedFiles, RenderError> {
     Ok(savings(boot, &Compressor::default(), str::len)?
         .into_iter()
-        .map(|saving| (saving.file, saving.packed))
+        .map(|saving| (saving.file, saving.gzipped))
         .collect())
 }
 
@@ -97,7 +97,7 @@ fn largest(
 ) -> LargestParts {
     let path_and_size = |(number, file): (usize, &File)| {
         let size = match compressed.get(&number) {
-            Some(packed) => packed.len(),
+            Some(gzipped) => gzipped.len(),
             None => embedded_size(&file.content),
         };
         (file.path.display().to_string(), size)

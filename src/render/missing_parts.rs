@@ -1,12 +1,12 @@
 use std::fmt;
 use std::ops::AddAssign;
 
-/// Parts of the plan that the document does not contain.
+/// Numbers of the parts of the plan that the document (the user data) does not contain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MissingParts {
     /// 1 if there is no download URL for the binary. A sum for several hosts may be higher.
     pub binaries: usize,
-    /// The host must create their keys, and the CA must sign them.
+    /// Certificates cannot be included: the host must create their keys, and the CA must sign them.
     pub certificates: usize,
     pub credentials: usize,
 }

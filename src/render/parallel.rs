@@ -42,18 +42,18 @@ mod tests {
     #[test]
     fn results_keep_order_until_first_error() {
         for count in [0, 1, 7, 5000] {
-            let (items, mut taken): (Vec<usize>, _) = ((0..count).collect(), Vec::new());
+            let (items, mut results): (Vec<usize>, _) = ((0..count).collect(), Vec::new());
             render_in_parallel(
                 &items,
                 |item, _| item * 2,
                 |twice| {
-                    taken.push(twice);
+                    results.push(twice);
                     Ok::<_, ()>(())
                 },
             )
             .unwrap();
             assert!(
-                taken.len() == count && taken.iter().enumerate().all(|(n, twice)| n * 2 == *twice)
+                results.len() == count && results.iter().enumerate().all(|(n, twice)| n * 2 == *twice)
             );
         }
         let mut left = 3;

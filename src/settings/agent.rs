@@ -93,7 +93,7 @@ pub struct AgentSettings {
     pub containers: ContainerSettings,
 }
 
-/// Like Mesos' logrotate module.
+/// The same default as in Mesos' logrotate module.
 fn default_task_log_mib() -> u64 {
     10
 }

@@ -28,7 +28,7 @@ impl PkiPaths {
     }
 }
 
-/// The connection to the quorum.
+/// The connection to the quorum (the bundled key-value store), or to an external etcd.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuorumClientSettings {

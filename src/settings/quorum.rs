@@ -3,7 +3,8 @@ use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// A voter of the quorum. Its Raft id is not part of the settings, but of its data directory.
+/// A server of the quorum (the bundled key-value store). Its Raft id is stored in its data
+/// directory, not in the settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Voter {

@@ -1,4 +1,4 @@
-//! Renders templates for units, settings and documents, with minijinja.
+//! Renders templates for units, settings and user data, with minijinja.
 //!
 //! The syntax is Jinja2 with Ansible's settings: `trim_blocks`, trailing newlines are kept, and
 //! undefined variables are errors. The files in `templates/` are embedded in the binary; operators

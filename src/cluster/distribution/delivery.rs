@@ -62,7 +62,7 @@ impl<'a> BinaryDelivery<'a> {
     async fn deliver_when_possible(
         &self,
         connection: &Connection,
-        first: NextSource,
+        first_source: NextSource,
     ) -> Result<Channel, RunError> {
         let mut waiting = match connection.try_session(&self.artifact.binary).await? {
             BinaryStatus::Present(channel) => {
@@ -71,7 +71,7 @@ impl<'a> BinaryDelivery<'a> {
             }
             BinaryStatus::Missing(waiting) => waiting,
         };
-        let mut source = first;
+        let mut source = first_source;
         loop {
             waiting = match source {
                 NextSource::Upload => {

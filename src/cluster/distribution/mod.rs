@@ -1,7 +1,7 @@
 //! Delivers the binary to hosts that lack it. If there are few hosts or the uplink is fast, the
 //! operator uploads it to each host. Otherwise the operator seeds a few hosts, which serve it to
-//! their peers. [`Swarm`] decides, separately for each binary; the rest of this module does the
-//! transfers.
+//! their peers. One [`Swarm`] per binary chooses the source for each host; the rest of this module
+//! does the transfers.
 
 mod delivery;
 mod relay;
@@ -37,7 +37,8 @@ impl Distribution {
         Self { observer, relays: BTreeMap::new() }
     }
 
-    /// Plans the transfers after hosts were compared with their plans.
+    /// Creates a relay for each binary that many hosts lack. Call this after the hosts were
+    /// compared with their plans.
     pub fn for_hosts(hosts: &[HostRun], observer: Arc<dyn RunObserver>) -> Self {
         let mut missing = BTreeMap::<&str, usize>::new();
         let lacking = hosts.iter().filter(|host| host.failure.is_none() && lacks_binary(host));

@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 pub(super) struct BinaryRelay {
     started_at: Instant,
     swarm: Mutex<Swarm>,
-    /// Notifies waiting hosts.
+    /// Wakes the deliveries that wait for a source.
     pub state_changed: Notify,
     /// The servers on hosts, by host. Dropping a server stops it.
     servers: Mutex<BTreeMap<String, (BinaryUrl, BinaryServer)>>,
@@ -68,7 +68,7 @@ impl BinaryRelay {
         self.state_changed.notify_waiters();
     }
 
-    /// URL of the binary on this host.
+    /// The URL at which `host` serves the binary.
     pub fn source(&self, host: &str) -> Option<BinaryUrl> {
         self.lock_servers().get(host).map(|(source, _)| source.clone())
     }

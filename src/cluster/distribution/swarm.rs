@@ -12,9 +12,9 @@ const FETCH_ATTEMPTS: usize = 2;
 const MAX_SERVER_FAILURES: usize = 2;
 /// If uploads to all hosts take no longer than this, no host waits for another one.
 const FAST_UPLOAD_THRESHOLD: Duration = Duration::from_secs(3);
-/// While no host has the binary, an additional upload starts when the last one has taken 1.5 times as
-/// long as expected, since only the connection of that host may be slow. These are the limits of
-/// that delay.
+/// While no host has the binary, an additional upload starts when the latest upload has taken 1.5
+/// times as long as expected, since the cause may be that host's connection and not the uplink.
+/// These two constants are the lower and upper bound of that delay.
 const MIN_EXTRA_UPLOAD_DELAY: Duration = Duration::from_secs(10);
 const MAX_EXTRA_UPLOAD_DELAY: Duration = Duration::from_secs(60);
 /// Simultaneous uploads while no host has the binary.
@@ -35,18 +35,18 @@ pub(super) enum NextSource {
 /// time since its start.
 #[derive(Debug)]
 pub(super) struct Swarm {
-    /// Hosts without the binary and without a source.
+    /// Number of hosts that have neither the binary nor a source.
     unserved: usize,
     uplink: Uplink,
     /// Hosts that serve the binary.
     peers: BTreeMap<String, Peer>,
-    /// Hosts whose server is starting.
+    /// Number of hosts whose server is starting.
     starting_servers: usize,
-    /// Current downloads: host and source.
+    /// Maps each downloading host to its source.
     fetching: BTreeMap<String, String>,
-    /// Failed downloads: host and sources.
+    /// Maps a host to the sources from which its downloads have failed.
     failed_sources: BTreeMap<String, BTreeSet<String>>,
-    /// Hosts whose server could not start.
+    /// Number of hosts whose server could not start.
     failed_servers: usize,
     /// At least one host has downloaded the binary from another host.
     fetch_succeeded: bool,

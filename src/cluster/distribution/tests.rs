@@ -25,7 +25,7 @@ enum HostState {
     Done,
 }
 
-/// Hosts without mesoform behind one uplink.
+/// Hosts that lack the binary. All uploads to them share the operator's uplink.
 struct Simulation {
     now: Duration,
     /// Bytes per second, shared by all uploads.
@@ -226,7 +226,7 @@ const SERVES: bool = true;
 const CANNOT_SERVE: bool = false;
 
 #[test]
-fn aborted_hosts_are_not_awaited() {
+fn hosts_do_not_wait_for_a_failed_host() {
     let mut swarm = Swarm::new(5);
     let now = Duration::from_secs(1);
     assert_eq!(swarm.reserve_source("a", now), NextSource::Upload);

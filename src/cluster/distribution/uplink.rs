@@ -70,7 +70,8 @@ impl Uplink {
         self.uploads.len()
     }
 
-    /// When the latest of the current uploads sent its first bytes, or should have.
+    /// When the latest of the current uploads sent its first bytes. An upload that has sent nothing
+    /// yet counts with its start time plus [`START_TIMEOUT`].
     pub fn latest_start(&self) -> Option<Duration> {
         self.uploads
             .values()

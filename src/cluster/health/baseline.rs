@@ -24,10 +24,10 @@ impl HealthBaseline {
         (problem.host.clone(), problem.service)
     }
 
-    /// Returns the problems that the restart still waits for: new problems on its hosts and in
-    /// dependent services, and old problems of the restarted service. Old problems that are
-    /// permanent or that another service causes are left out, since the restart does not solve
-    /// them.
+    /// Returns the problems that must disappear before the restart succeeds: new problems on the
+    /// restarted hosts and in dependent services, and old problems of the restarted service. Old
+    /// problems that are permanent or that another service causes are left out, since the restart
+    /// does not solve them.
     pub fn awaited_problems(&self, health: &Health) -> Vec<HealthProblem> {
         let has_problem =
             |service| health.problems.iter().any(|problem| problem.service == Some(service));
@@ -75,9 +75,9 @@ mod tests {
         before: &[HealthProblem],
         after: &[HealthProblem],
     ) -> Vec<(String, Option<Service>)> {
-        let before =
+        let baseline =
             HealthBaseline::new(service, BTreeSet::from(["h1".to_owned()]), &health(before));
-        let awaited = before.awaited_problems(&health(after));
+        let awaited = baseline.awaited_problems(&health(after));
         awaited
             .into_iter()
             .map(|problem| (problem.host.unwrap_or_default(), problem.service))

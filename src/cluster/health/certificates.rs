@@ -38,7 +38,7 @@ enum Expiry {
 
 impl Health {
     /// Checks the certificates of the hosts, and those in the operator's folder.
-    /// Their problems come first, since services without valid certificates do not start.
+    /// Certificate problems come first, since services without valid certificates do not start.
     #[must_use]
     pub fn with_certificates(
         mut self,
@@ -53,7 +53,7 @@ impl Health {
             self.check_certificates(Some(host), &report.certificates, now);
             self.check_renewal(host, report.renewal.as_ref());
             root = root.or_else(|| report.certificates.iter().find(|view| view.role == CA));
-            if has_expired_voter(&report.certificates, now) {
+            if has_expired_voter_certificate(&report.certificates, now) {
                 suggest_renewal_instead_of_restart(&mut other_problems);
             }
         }
@@ -141,7 +141,7 @@ impl Health {
     }
 }
 
-fn has_expired_voter(all: &[CertificateView], now: Timestamp) -> bool {
+fn has_expired_voter_certificate(all: &[CertificateView], now: Timestamp) -> bool {
     let is_expired =
         |view: &CertificateView| view.not_after.is_some_and(|expires_at| expires_at <= now);
     all.iter().any(|view| view.role == Role::Quorum.as_str() && is_expired(view))

@@ -1,4 +1,5 @@
-//! Detects a split brain: one cluster with several quorums that each have a leader.
+//! Detects a split brain: the voters of one mesoform cluster form several quorums (Raft clusters of
+//! the key-value store) that each have a leader.
 
 use super::{Health, HealthProblem, Views};
 use crate::Service;

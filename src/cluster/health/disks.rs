@@ -1,5 +1,6 @@
-//! Reports voters whose disks are nearly full. The other voters continue without them if they
-//! are a majority; otherwise all voters refuse writes. Also reports agents with full disks.
+//! Reports voters (servers of the key-value store) whose disks are nearly full. If the remaining
+//! voters are a majority, they keep accepting writes; otherwise all voters refuse writes. Also
+//! reports agents with full disks.
 
 use super::{Health, HealthProblem, Views};
 use crate::report::QuorumView;
@@ -30,7 +31,7 @@ impl Health {
         }
     }
 
-    /// Reports the full disk of the voter `id`, which other voters may have noticed.
+    /// Reports the full disk of the voter `id`, which may be known only from other voters.
     fn report_full_voter_disk(&mut self, id: u64, views: &Views) {
         let view_of_voter = views.quorum.iter().find(|(_, view)| view.member_id == id);
         let mut rosters = views.quorum.iter().flat_map(|(_, view)| &view.roster);
@@ -42,7 +43,8 @@ impl Health {
             Some(_) => "the disk with its voter's data".to_owned(),
             None => format!("the disk with the data of the voter {id:x}"),
         };
-        // A paused voter reports its own full disk; the voters that continue do not.
+        // A voter is paused if only it refuses writes. It then reports its own full disk, but the
+        // voters that still accept writes do not list it as full.
         let continues =
             |(_, view): &(&str, &QuorumView)| view.leader_id != 0 && !view.full.contains(&id);
         let is_paused = view_of_voter.is_some() && views.quorum.iter().any(continues);

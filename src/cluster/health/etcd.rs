@@ -1,5 +1,5 @@
 //! Checks an external etcd. Mesoform cannot repair it, so an unreachable member is only a warning
-//! as long as the other members have consensus.
+//! as long as the other members have a leader.
 
 use super::{Health, HealthProblem, Reports};
 use crate::report::{EtcdMember, EtcdView};
@@ -32,13 +32,13 @@ impl Health {
         for member in members {
             self.check_member(member);
         }
-        let quorums: BTreeSet<u64> = views
+        let cluster_ids: BTreeSet<u64> = views
             .iter()
             .flat_map(|(_, view)| &view.members)
             .map(|member| member.cluster_id)
             .filter(|id| *id != 0)
             .collect();
-        if quorums.len() > 1 {
+        if cluster_ids.len() > 1 {
             let message = "the endpoints in mesoform_quorum_endpoints belong to different etcd \
                 clusters";
             let problem = HealthProblem::new(message, "list the members of one cluster only");
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_etcd_member_is_a_warning() {
+    fn unreachable_etcd_member_is_a_warning() {
         let view = EtcdView {
             members: vec![member(1, 2), member(2, 2), unreachable(3)],
             ..Default::default()

@@ -19,8 +19,8 @@ impl Health {
         };
         self.leading_scheduler = Some((*host).to_owned());
         self.scheduler_connected = view.connected_master.is_some();
-        // A leading master outside of the inventory is already reported, as the only permanent
-        // problem of masters, and is the cause.
+        // If a master outside of the inventory leads, that explains the missing connection and is
+        // already reported. It is the only permanent problem that masters can have.
         let is_unlisted_master =
             |problem: &HealthProblem| problem.permanent && problem.service == Some(Service::Master);
         if !self.scheduler_connected && !self.problems.iter().any(is_unlisted_master) {
@@ -97,8 +97,8 @@ impl Health {
         }
     }
 
-    /// The leader is not in the inventory. The services in the inventory cannot lead as long as it
-    /// runs.
+    /// Reports a leader that is not in the inventory. As long as that leader runs, no instance in
+    /// the inventory can become the leader.
     fn report_unlisted_leader(
         &mut self,
         spec: &ClusterSpec,

@@ -1,4 +1,5 @@
-//! Detects that a majority of the voters, or all of them, have lost their data or their hosts.
+//! Detects that a majority of the voters of the quorum (the key-value store), or all of them, have
+//! lost their data or are unreachable.
 
 use super::{HealthProblem, Views};
 use crate::ClusterSpec;
@@ -6,7 +7,7 @@ use crate::report::QuorumView;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// The hosts of all voters of a quorum, after every voter has lost its data.
+/// Every voter has lost its data. Contains the names of the voters' hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LostQuorum(pub Vec<String>);
 

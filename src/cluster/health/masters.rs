@@ -6,8 +6,8 @@ use crate::report::{FencedEntry, FrameworkEntry, MasterView};
 use crate::{ClusterSpec, HostSpec, Service};
 
 const NOT_REGISTERED: &str = "its agent is not registered with the leading master";
-/// A restore and `--force-new-cluster` raise the revision by this much (`REVISION_BUMP` in the
-/// crate `quorum`).
+/// A restore and `--force-new-cluster` raise the revision of the quorum (the key-value store) by
+/// this much. Same as `REVISION_BUMP` in the crate `quorum`.
 const REVISION_BUMP: i64 = 1_000_000_000;
 const AGENT_LOGS: &str = "see `journalctl -u mesoform-agent` there";
 
@@ -57,7 +57,7 @@ impl Health {
         })
     }
 
-    /// Agents outside of the inventory still receive tasks.
+    /// Warns about registered agents that are not in the inventory, since they still receive tasks.
     fn check_unlisted_agents(&mut self, spec: &ClusterSpec, view: &MasterView) {
         for agent in view.agents.iter().filter(|agent| agent.registered) {
             let name = &agent.hostname;

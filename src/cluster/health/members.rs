@@ -1,4 +1,4 @@
-//! Compares the members of the quorum with the voters in the inventory.
+//! Compares the Raft members of the quorum (the key-value store) with the voters in the inventory.
 
 use super::{Health, HealthProblem, Views, competing_quorums};
 use crate::report::QuorumView;

@@ -2,8 +2,9 @@ use crate::{ClusterSpec, HostPaths, HostPlanError, HostSpec, Service};
 use mesoform_plan::{Ownership, Plan, Step};
 use mesoform_settings::{AcceptedQuorum, to_yaml};
 
-/// A plan that lets the agent of `host` accept the masters of `quorum` at its next start. The file
-/// is not part of the host's desired state: the agent deletes it.
+/// A plan that writes a file which lets the agent of `host` accept the masters of another quorum
+/// (key-value store) at its next start. `quorum` is the Raft cluster id of that store. The file is
+/// not part of the host's desired state: the agent deletes it.
 ///
 /// # Errors
 /// The acceptance cannot be serialised.
@@ -30,7 +31,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn acceptance_file_matches_agent() {
+    fn acceptance_file_has_the_path_and_format_that_the_agent_reads() {
         let inventory = Inventory::load("h1,", &ExtraVars::default()).unwrap();
         let spec = crate::resolve(&inventory).unwrap();
         for quorum in ["cdf818194e3a8c32", "12e4", "7"] {

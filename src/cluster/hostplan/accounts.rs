@@ -46,7 +46,8 @@ fn account(service: Service) -> &'static str {
     }
 }
 
-/// The users that a host needs. If the operator chose a user for tasks, that user must exist.
+/// Creates the users that a host needs. If the operator chose another user for tasks, that user is
+/// not created and must already exist.
 pub(super) fn users(host: &HostSpec, paths: &HostPaths, task_user: &str) -> Vec<Step> {
     let mut users: Vec<Step> = host
         .services

@@ -10,11 +10,12 @@ use mesoform_plan::{Ownership, Step};
 use mesoform_settings::{EtcdClient, EtcdSettings, EtcdTls, QuorumClientSettings};
 use std::path::PathBuf;
 
-/// The services that use the quorum.
+/// The services that use the key-value store.
 const CLIENT_SERVICES: [Service; 2] = [Service::Master, Service::Scheduler];
 
 /// File that marks the host of a cluster with an external etcd, and contains the prefix of its
-/// keys. `up` refuses to change the kind of quorum or the prefix, since the data is not migrated.
+/// keys. `up` refuses to change the prefix, or to switch between the bundled store and an external
+/// etcd, since it does not migrate the data.
 pub(crate) fn marker_file(paths: &HostPaths) -> PathBuf {
     paths.etc.join("etcd")
 }
@@ -62,8 +63,8 @@ impl HostContext<'_> {
     }
 }
 
-/// Steps for an external etcd. Removes files that it does not need, for example the keys if there is
-/// no client certificate.
+/// Steps for an external etcd. They also remove the files that the configuration does not need, for
+/// example the keys if there is no client certificate.
 pub(super) fn steps(
     builder: &PlanBuilder,
     host_context: &HostContext,

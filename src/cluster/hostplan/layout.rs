@@ -56,7 +56,7 @@ pub(super) fn binary(host: &HostSpec, paths: &HostPaths, binary: &BinaryRef) -> 
     steps
 }
 
-/// Removes the units that a document of `mesoform render` installs for the first boot: they
+/// Removes the units that the user data from `mesoform render` installs for the first boot: they
 /// download the binary and join the cluster. `up` does both itself, and the services would wait for
 /// these units.
 pub(super) fn remove_first_boot_units() -> Vec<Step> {

@@ -27,7 +27,7 @@ use mesoform_plan::{Plan, Step};
 use mesoform_settings::Launcher;
 use mesoform_template::Templates;
 
-/// Unused versions that stay on a host, for a downgrade.
+/// Number of unused versions of the binary that stay on a host, for a downgrade.
 const SPARE_VERSIONS: usize = 2;
 
 /// The binary for a host.
@@ -87,7 +87,7 @@ impl PlanBuilder<'_> {
         }
         steps.extend(host.extras.files.iter().cloned());
         steps.extend(engine::steps(host));
-        // `mesoform render` omits the next steps, since its boot documents install the first-boot units.
+        // `mesoform render` omits this removal, since its user data installs the first-boot units.
         steps.extend(layout::remove_first_boot_units());
         steps.extend(extras::units(self, &host_context, accounts)?);
         steps.extend(renewal::steps(self, &host_context, accounts)?);

@@ -5,7 +5,8 @@ use mesoform_plan::{Plan, Step};
 pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Plan {
     let paths = HostPaths::system();
     let absent = |path: std::path::PathBuf| Step::Absent { path, recursive: true };
-    // These units come first: the services wait for them, and the fetch unit would download the binary again.
+    // The first-boot units are removed first: the services wait for them, and the fetch unit would
+    // download the binary again.
     let mut steps = super::layout::remove_first_boot_units();
     let services = Service::ALL.iter().rev();
     steps.extend(services.map(|service| Step::UnitAbsent { name: service.unit() }));

@@ -5,7 +5,8 @@ use crate::{HostPaths, Service};
 use mesoform_plan::{Plan, Step};
 use std::path::PathBuf;
 
-/// Prefix of old data that was moved aside when a new quorum started. It may be the last copy.
+/// Name prefix of a voter's old data that was moved aside when a new quorum (key-value store)
+/// started. It may be the last copy of that data.
 const LAST_COPY_PREFIX: &str = ".replaced-";
 
 /// Files that show that a service is or was installed: its unit file, which is removed when the

@@ -25,7 +25,7 @@ impl HostContext<'_> {
     pub fn quorum(&self) -> QuorumSettings {
         let ports = self.spec.options.ports;
         let timing = self.spec.options.timing;
-        // Each voter has a slot, so the default is never used.
+        // Each voter has a slot (its number among the voters), so the default is never used.
         let voter = |h: &&HostSpec| Voter {
             slot: h.slot.unwrap_or_default(),
             name: h.name.clone(),

@@ -2,7 +2,8 @@ use super::QuorumState;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// A change of the quorum's members, reported before and after it is made.
+/// A change of the Raft members of the quorum (the key-value store). It is reported to the operator
+/// before and after it is made.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MembershipChange {
     AddVoter(String),

@@ -1,5 +1,6 @@
-//! Decides about changes of the quorum's members. Does no IO: [`next_step`] returns one step at a
-//! time for the current state, so that the next run completes an interrupted one.
+//! Decides how to change the Raft members of the quorum (the key-value store). Does no IO:
+//! [`next_step`] returns one step at a time for the current state, so that the next run completes
+//! the work of an interrupted run.
 
 mod change;
 mod next;

@@ -3,7 +3,8 @@ use crate::membership::RosterMember;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// One change of the quorum's members.
+/// One change of the Raft members of the quorum (the key-value store). A voter is a server of the
+/// store, even while it is a learner or not a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberStep {
     /// Promotes a learner that has caught up. It replaces any voter of the same name.
@@ -125,7 +126,7 @@ fn is_joining(quorum: &QuorumState, name: &str) -> bool {
         || quorum.running.get(name).is_some_and(|running| is_learner(running.id))
 }
 
-/// A learner whose host has a new voter with another id.
+/// Finds a dead learner whose host runs a new voter with another id.
 fn stale_learner<'s>(
     wanted: &BTreeSet<String>,
     quorum: &'s QuorumState,

@@ -3,7 +3,7 @@ use crate::Reports;
 use crate::report::{QuorumView, quorum_views};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The members of the quorum, and the voters that run.
+/// The Raft members of the quorum (the key-value store), and its running servers (voters).
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct QuorumState {
     /// Empty if no quorum exists, or if no voter answered.

@@ -1,7 +1,7 @@
 use serde::{Deserialize, Serialize};
 
-/// The members that one voter knows, and which of them it reaches: the output of `mesoform voter
-/// members`.
+/// The Raft members that one voter (a server of the key-value store) knows, and which of them it
+/// can reach. This is the output of `mesoform voter members`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Roster {
@@ -17,6 +17,6 @@ pub struct RosterMember {
     pub name: String,
     /// Replicates the data without voting.
     pub learner: bool,
-    /// Whether it answers under this id and knows a leader.
+    /// Whether the member answers under this id and knows a leader.
     pub alive: bool,
 }

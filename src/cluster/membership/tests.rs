@@ -17,7 +17,8 @@ fn names(names: &str) -> BTreeSet<String> {
     names.split_whitespace().map(str::to_owned).collect()
 }
 
-/// `h1 h2! (h3)`: h1 is alive, h2 is dead, h3 is a learner. The ids are the numbers in the names.
+/// Parses a list of members such as `h1 h2! (h3)`: h1 is alive, h2 is dead, h3 is a learner.
+/// The ids are the numbers in the names.
 fn quorum(members: &str) -> QuorumState {
     let mut found = QuorumState::default();
     for word in members.split_whitespace() {
@@ -70,7 +71,7 @@ fn prune_removes_dead_voters_first() {
 }
 
 #[test]
-fn changes_that_end_consensus_are_refused() {
+fn changes_that_lose_the_majority_are_refused() {
     let next = |wanted: &str, members: &str| next_step(&names(wanted), PRUNE, &quorum(members));
     assert!(matches!(next("h1", "h1 h2 h3!"), NextStep::Do(MemberStep::Remove { id: 3, .. })));
     assert!(matches!(next("h1 h2 h3", "h1 h2! h3! h4 h5"), NextStep::Refuse(_)));
@@ -112,7 +113,7 @@ fn data_of_other_quorum_is_moved_aside() {
     );
 }
 
-/// A quorum and its running voters. Steps and joining voters change it as on real hosts.
+/// Simulates how the members and the running voters change when a step is applied or a voter joins.
 #[derive(Debug, Clone)]
 struct Simulation {
     quorum: QuorumState,

@@ -27,7 +27,8 @@ pub(crate) struct MasterFiles {
 }
 
 impl MasterFiles {
-    /// Signs with the CA of the master, which the root CA `ca_pem` must have signed.
+    /// Returns an authority that signs with the master's CA. The root CA `ca_pem` must have signed
+    /// the master's CA.
     fn authority(&self, ca_pem: &str) -> Result<Authority, OperatorDirError> {
         let authority =
             Authority::with_master_ca(ca_pem, &self.master_ca_pem, &self.master_ca_key)?;
@@ -62,14 +63,14 @@ impl OperatorDir {
             Self::exists(dir) && !inspect_ca_file(&dir.join("ca.crt")).is_ok_and(is_same);
         let replaced = is_foreign.then(|| move_aside(dir)).transpose()?;
         let file = credential_file(dir);
-        let kept = AdminCredential::load(&file).ok().flatten();
+        let existing = AdminCredential::load(&file).ok().flatten();
         let credential = match &files.credentials {
             _ if new_password => AdminCredential::generate(),
-            Some(line) => match kept.filter(|kept| kept.line().trim() == line.trim()) {
-                Some(kept) => kept,
+            Some(line) => match existing.filter(|existing| existing.line().trim() == line.trim()) {
+                Some(existing) => existing,
                 None => AdminCredential::of_line(line).map_err(|e| malformed(&file, &e))?,
             },
-            None => kept.unwrap_or_else(AdminCredential::generate),
+            None => existing.unwrap_or_else(AdminCredential::generate),
         };
         credential.write(&file)?;
         // This writes `ca.crt` and comes last: from then on, the folder belongs to this cluster.

@@ -1,4 +1,5 @@
-//! Lets agents accept a new quorum, after confirmation by the operator.
+//! Lets agents accept the masters of a new quorum (a key-value store with a new Raft cluster id),
+//! after confirmation by the operator.
 
 use super::{apply, connect, host_reports, preflight, units, wait_healthy};
 use crate::hostplan::trusted_quorum_plan;
@@ -115,8 +116,8 @@ async fn accept(run: &mut Run, acceptance: &QuorumAcceptance) -> Result<(), RunE
     write_trusted_quorum(run, &acceptance.quorum, acceptance.agents.keys().cloned().collect()).await
 }
 
-/// Lets the agents on these hosts accept `quorum`: writes a file that they read at their start, and
-/// restarts them. Tasks continue to run.
+/// Lets the agents on `hosts` accept `quorum`: writes a file that the agents read when they start,
+/// and restarts the running agents. Tasks continue to run.
 pub(super) async fn write_trusted_quorum(
     run: &mut Run,
     quorum: &str,

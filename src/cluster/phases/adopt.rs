@@ -1,6 +1,6 @@
 //! Gets credentials for a running cluster from the host of a master. This gives no new permissions:
 //! root on that host can already sign certificates with the master's CA. No host stores the root
-//! CA's key, so it cannot be recovered.
+//! CA's key, so that key cannot be recovered.
 
 use super::{connect, master_ca};
 use crate::operator_dir::OperatorDir;
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 pub struct AdoptResult {
     /// The host of the master whose CA signed the certificate.
     pub host: String,
-    /// The operator's folder already had the key of the root CA.
+    /// Whether the operator's folder already had the key of the root CA.
     pub has_key: bool,
     pub has_password: bool,
     /// Where files of another cluster of the same name were moved.

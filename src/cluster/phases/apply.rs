@@ -124,8 +124,8 @@ pub(super) async fn open_sessions_for_removal(run: &mut Run) -> Result<(), RunEr
     run.check_reachable_hosts()
 }
 
-/// Reports the changes that `is_done` selects. They were made before the start of the job that
-/// applies the plan, so the job does not report them.
+/// Reports the changes that `is_done` selects. These changes were made before the job that applies
+/// the plan started, so the job does not report them.
 fn report_changes(host: &HostRun, observer: &dyn RunObserver, is_done: fn(&Change) -> bool) {
     for change in host.changes.iter().filter(|change| is_done(change)) {
         let (host, change) = (host.spec.name.clone(), change.to_string());
@@ -295,7 +295,7 @@ mod tests {
         let mut run = run_with_answers([None, Some(LOCKED), Some(BUSY)]).await;
         assert_eq!(lock_usable(&mut run).await, Ok(()));
         assert!(run.hosts[1].failure.is_none());
-        assert!(is_busy(&run.hosts[2]), "the run did not try to lock it");
+        assert!(is_busy(&run.hosts[2]), "the run did not try to lock h3");
     }
 
     #[tokio::test]
@@ -303,6 +303,6 @@ mod tests {
         let mut run = run_with_answers([Some(BUSY), Some(BUSY), Some(BUSY)]).await;
         let error = lock_usable(&mut run).await.unwrap_err().to_string();
         assert!(error.starts_with("h1: ann is changing this host"), "{error}");
-        assert!(!run.hosts.iter().skip(1).any(is_busy), "another host was asked");
+        assert!(!run.hosts.iter().skip(1).any(is_busy), "the run tried to lock another host");
     }
 }

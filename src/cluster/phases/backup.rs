@@ -1,4 +1,5 @@
-//! Copies a backup of the quorum's data to the operator.
+//! Copies a backup of the quorum (the key-value store) from one of its servers (voters) to the
+//! operator's machine.
 
 use super::copy::{IncompleteCopy, copy_stream};
 use super::host_reports::query_voters;
@@ -18,7 +19,7 @@ pub async fn backup(
     run: &mut Run,
     sink: &mut (impl AsyncWrite + Unpin),
 ) -> Result<String, RunError> {
-    run.spec.require_own_quorum(
+    run.spec.require_bundled_quorum(
         "use `etcdctl snapshot save` there, which includes the data of all its users",
     )?;
     run.phase("connect", "Connect and inspect", async |run: &mut Run| {
@@ -33,7 +34,7 @@ pub async fn backup(
 }
 
 /// Returns the host of the most up-to-date voter: one that knows a leader, if possible, and has
-/// applied the most entries. Without consensus, other voters may have more data.
+/// applied the most entries. If no voter knows a leader, other voters may have more data.
 async fn choose_voter(run: &mut Run) -> Result<String, RunError> {
     let reports = query_voters(run).await;
     let rank =

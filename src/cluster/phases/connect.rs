@@ -20,26 +20,28 @@ use std::time::Duration;
 /// Connects to all hosts and collects their state. Fails if too few hosts answer.
 pub(super) async fn inspect_all(run: &mut Run) -> Result<(), RunError> {
     inspect_with_plans(run).await?;
-    continue_with_consensus(run)
+    continue_if_majority_remains(run)
 }
 
-/// Same as [`inspect_all`] for a restart, which needs existing units only and works without consensus.
+/// Same as [`inspect_all`] for a restart, which only needs the state of the units. Does not require
+/// a majority of the voters.
 pub(super) async fn inspect_all_for_restart(run: &mut Run) -> Result<(), RunError> {
     host_plans::create_unit_plans(run)?;
     inspect(run).await;
-    continue_with_any(run)
+    continue_if_any_host_answers(run)
 }
 
 /// Same as [`inspect_all`] for a restore, which works without any voter.
 pub(super) async fn inspect_all_for_restore(run: &mut Run) -> Result<(), RunError> {
     inspect_with_plans(run).await?;
-    continue_with_any(run)
+    continue_if_any_host_answers(run)
 }
 
-/// Same as [`inspect_all`] for hosts that already have plans. Works without consensus.
+/// Same as [`inspect_all`] for hosts that already have plans. Does not require a majority of the
+/// voters.
 pub(super) async fn inspect_all_planned(run: &mut Run) -> Result<(), RunError> {
     inspect(run).await;
-    continue_with_any(run)
+    continue_if_any_host_answers(run)
 }
 
 /// Connects to all hosts and collects the state that their plans need, if they have plans.
@@ -49,8 +51,8 @@ pub(super) async fn inspect(run: &mut Run) {
 }
 
 /// Creates the plans of all hosts, connects to them, and collects the state that the plans need.
-/// Until the architecture of a host is known, its plan assumes that of this machine. If that is
-/// right, one query is sufficient.
+/// Until the architecture of a host is known, its plan assumes the architecture of this machine.
+/// If the assumption is right, one query is sufficient.
 async fn inspect_with_plans(run: &mut Run) -> Result<(), RunError> {
     let templates = run.spec.templates().map_err(|e| RunError::Refused(e.to_string()))?;
     if let Some(artifact) = run.local_artifact().await {
@@ -70,7 +72,7 @@ async fn inspect_with_plans(run: &mut Run) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Host names of the quorum, masters and schedulers, which all hosts must be able to resolve.
+/// Host names of the voters, masters and schedulers, which all hosts must be able to resolve.
 fn central_host_names(run: &Run) -> BTreeSet<String> {
     let central = [Service::Quorum, Service::Master, Service::Scheduler];
     let hosts = run.spec.hosts.iter().filter(|host| central.iter().any(|s| host.runs(*s)));
@@ -288,9 +290,9 @@ pub(super) async fn choose_binaries(run: &mut Run) -> Result<(), RunError> {
     Ok(())
 }
 
-/// Continues without unreachable hosts if the cluster exists and keeps its majority. The run
-/// reports them, and ends with the exit code for unreachable hosts.
-fn continue_with_consensus(run: &mut Run) -> Result<(), RunError> {
+/// Continues without the unreachable hosts if the cluster exists and a majority of its voters can
+/// run. The run reports the unreachable hosts, and ends with the exit code for them.
+fn continue_if_majority_remains(run: &mut Run) -> Result<(), RunError> {
     let unreachable = find_unreachable(run)?;
     let is_voter = |host: &&HostRun| host.spec.runs(Service::Quorum);
     let can_vote = |host: &&HostRun| {
@@ -322,7 +324,7 @@ fn continue_with_consensus(run: &mut Run) -> Result<(), RunError> {
 }
 
 /// Continues without unreachable hosts if at least one host answers.
-fn continue_with_any(run: &mut Run) -> Result<(), RunError> {
+fn continue_if_any_host_answers(run: &mut Run) -> Result<(), RunError> {
     let unreachable = find_unreachable(run)?;
     continue_without(run, unreachable);
     Ok(())
@@ -362,11 +364,11 @@ mod tests {
             host.observed.units.insert(Service::Quorum.unit(), unit);
         }
         run.hosts[2].failure = Some(RunError::Unreachable("timed out".into()));
-        continue_with_consensus(&mut run).is_ok()
+        continue_if_majority_remains(&mut run).is_ok()
     }
 
     #[test]
-    fn stopped_voters_count_for_consensus() {
+    fn stopped_voters_that_ran_before_count_towards_the_majority() {
         let stopped = UnitState {
             active: "inactive".into(),
             loaded: true,

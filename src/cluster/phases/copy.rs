@@ -1,4 +1,4 @@
-//! Copies the quorum's data between the operator and a host.
+//! Copies a backup of the key-value store between the operator's machine and a host.
 
 use std::io;
 use std::time::Duration;
@@ -33,7 +33,7 @@ pub(super) async fn copy_stream(
     }
 }
 
-/// Fails with `problem` after [`CHUNK_TIMEOUT`].
+/// Awaits `step`, and fails with the message `problem` if it exceeds [`CHUNK_TIMEOUT`].
 async fn with_chunk_timeout<T>(
     problem: &str,
     step: impl Future<Output = io::Result<T>>,
@@ -107,7 +107,7 @@ mod tests {
         let mut received = Vec::new();
         let (copied, _host) = tokio::join!(copy_stream(&mut source, &mut received), send);
         assert_eq!(received, b"xxxxx");
-        let Err(IncompleteCopy::Source(error)) = copied else { panic!("it did not stall") };
+        let Err(IncompleteCopy::Source(error)) = copied else { panic!("the copy did not time out") };
         assert_eq!(error.to_string(), "no data arrived for 1800 s");
     }
 }

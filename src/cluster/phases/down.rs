@@ -6,11 +6,11 @@ use crate::hostplan::removal_plan;
 use crate::run::{Run, RunError, RunSummary};
 use mesoform_plan::{Change, changes};
 
-/// Removed resources, by host.
+/// The resources to remove, by host.
 pub type Removals = Vec<(String, Vec<Change>)>;
 
-/// Removes the cluster from its hosts. `confirm` receives the list of removals, and may cancel. Then
-/// `move_instances` is called, which may move instances to hosts that stay. It returns the names of
+/// Removes the cluster from its hosts. `confirm` receives the list of removals, and may cancel.
+/// Then `move_instances` may move app instances to the hosts that stay, and returns the names of
 /// the hosts that it has drained.
 ///
 /// # Errors

@@ -21,7 +21,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 /// The scheduler's response about a drained host.
 #[derive(Debug, Deserialize)]
 struct DrainStatus {
-    /// Ids of the instances that are still there.
+    /// Ids of the instances that still run on the host.
     #[serde(default)]
     instances: Vec<String>,
     /// Apps whose instances cannot be replaced yet.
@@ -46,8 +46,8 @@ pub(super) type AgentHost = (String, String);
 /// on these hosts, which keep running.
 ///
 /// # Errors
-/// No scheduler can be reached, or some instances are still there at the deadline. These keep
-/// running until they can be replaced.
+/// No scheduler can be reached, or some instances are still on the hosts at the deadline. These
+/// instances keep running until they can be replaced.
 pub async fn drain(
     run: &mut Run,
     hosts: &[String],
@@ -98,8 +98,8 @@ async fn undrain_connected(run: &Run, hosts: &[String]) -> Result<(), RunError> 
         let host = find_host(run, name);
         let hostname = host.map_or(name, |host| &host.hostname).clone();
         if host.is_none_or(|host| !host.runs(Service::Agent)) {
-            // The name may be wrong, but `undrain` accepts any. `show` fails if the host is not
-            // drained.
+            // The name may be a typo, and the action `undrain` accepts any name. So check it with
+            // `show`, which fails if the host is not drained.
             run_drained_command(run, "show", &hostname).await?;
         }
         agents.push((name.clone(), hostname));
@@ -149,7 +149,7 @@ async fn wait_until_empty(
     mut query: impl AsyncFnMut() -> Result<DrainStatus, RunError>,
 ) -> Result<(), RunError> {
     let report = |text| observer.on_event(RunEvent::Host { host: name.to_owned(), text });
-    // Numbers of instances and of waiting apps.
+    // The numbers of instances and of waiting apps in the last progress message.
     let mut reported = (0, 0);
     let mut next_report = Instant::now();
     loop {

@@ -1,4 +1,5 @@
-//! Checks whether hosts match the inventory's kind of quorum: mesoform's own, or an external etcd.
+//! Checks that the hosts use the key-value store that the inventory selects: the bundled one (the
+//! quorum), or an external etcd.
 
 use crate::hostplan::etcd::{marker_file, marker_text};
 use crate::preflight::PreflightProblem;
@@ -54,8 +55,8 @@ fn voter_data_dir(paths: &HostPaths) -> std::path::PathBuf {
     paths.var.join(Service::Quorum.name())
 }
 
-/// Refuses to change the quorum of a running cluster, since its data would stay in the old
-/// quorum.
+/// Refuses to change the store or the key prefix of a running cluster, since the existing data
+/// would not be migrated.
 pub(super) fn check_quorum_kind(spec: &ClusterSpec, host: &HostRun) -> Option<PreflightProblem> {
     let paths = HostPaths::system();
     let marker = host.observed.paths.get(&marker_file(&paths));

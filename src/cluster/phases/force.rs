@@ -1,4 +1,5 @@
-//! Starts a new quorum from one voter of a quorum that has permanently lost its majority.
+//! Recovers the quorum (the key-value store) after it has permanently lost a majority of its voters
+//! (Raft servers): starts a new quorum with the data of one remaining voter.
 
 use super::rebuild::{Source, start_new_quorum};
 use super::{apply, connect, host_reports, membership, preflight, restart, voter_data};
@@ -11,6 +12,7 @@ use voter_data::VoterData;
 /// Information for the operator's confirmation.
 #[derive(Debug, Clone, Default)]
 pub struct NewClusterPreview {
+    /// The host whose voter starts the new quorum.
     pub host: String,
     /// Data of the host's voter.
     pub data: VoterData,
@@ -31,9 +33,9 @@ impl NewClusterPreview {
         self.others.iter().filter(|(_, other)| other.has_more_than(&self.data).is_none())
     }
 
-    /// Refuses to continue if a stopped voter may have more data than a running one, since the log
-    /// position of a stopped voter is unknown. So either `host` and all others run, or none does,
-    /// as after an interrupted run.
+    /// Refuses to continue if some voters run and others are stopped: the log position of a stopped
+    /// voter is unknown, so their data cannot be compared. Accepts that all are stopped, as after
+    /// an interrupted run. Ignores voters of another quorum, and the voters in `without`.
     fn check_stopped_voters(&self, without: &BTreeSet<String>) -> Result<(), RunError> {
         let others = self
             .others
@@ -105,7 +107,7 @@ fn describe(host: &str, data: &VoterData) -> String {
 /// lost. `confirm` receives the details, and may refuse.
 ///
 /// # Errors
-/// The quorum has consensus; `host` is not a voter, has no data or less than another one, or cannot
+/// The quorum has a leader; `host` is not a voter, has no data or less than another one, or cannot
 /// be reached; `confirm` refused; or a host failed.
 pub async fn force_new_cluster(
     run: &mut Run,
@@ -113,7 +115,7 @@ pub async fn force_new_cluster(
     without: &BTreeSet<String>,
     confirm: impl AsyncFnOnce(&NewClusterPreview) -> bool,
 ) -> Result<RunSummary, RunError> {
-    run.spec.require_own_quorum(
+    run.spec.require_bundled_quorum(
         "use etcd's `--force-new-cluster` or `etcdctl snapshot restore` there",
     )?;
     check_options(run, host, without)?;
@@ -128,7 +130,7 @@ pub async fn force_new_cluster(
     run.phase("lock", "Lock the hosts", restart::open_and_lock).await?;
     run.phase("force", "Start a new quorum from one voter", async |run: &mut Run| {
         let overwrite = true;
-        start_new_quorum(run, host, Source::Own, overwrite).await
+        start_new_quorum(run, host, Source::VoterData, overwrite).await
     })
     .await?;
     apply::unlock(run).await;
@@ -152,7 +154,7 @@ fn check_options(run: &Run, host: &str, without: &BTreeSet<String>) -> Result<()
     Ok(())
 }
 
-/// Collects what the operator has to confirm. Refuses to continue if the quorum has consensus.
+/// Collects what the operator has to confirm. Refuses to continue if the quorum has a leader.
 async fn preview(run: &mut Run, host: &str) -> Result<NewClusterPreview, RunError> {
     let reports = host_reports::query_voters(run).await;
     let voters: Vec<String> = run.spec.voters().iter().map(|v| v.name.clone()).collect();

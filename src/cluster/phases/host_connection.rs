@@ -19,7 +19,7 @@ pub struct HostConnection {
     pub user: String,
     session: Mutex<Session>,
     run_id: String,
-    /// Dropping it ends the session.
+    /// Dropping the connection ends the session.
     _connection: Connection,
 }
 
@@ -63,7 +63,7 @@ pub struct DocumentError {
     pub position: Option<DocumentPosition>,
 }
 
-/// A document on a host, and the number of its events that have arrived.
+/// Where to resume following a document: its run id, and the number of events received so far.
 #[derive(Debug)]
 pub struct DocumentPosition {
     run_id: String,

@@ -8,7 +8,7 @@ use mesoform_identity::Role;
 use mesoform_plan::{Plan, Step};
 use mesoform_template::Templates;
 
-/// Creates plans for hosts with a binary and without a plan.
+/// Creates a plan for each host that has none yet and whose binary has been selected.
 pub(super) fn create_missing(run: &mut Run, templates: &Templates) -> Result<(), RunError> {
     for index in 0..run.hosts.len() {
         let host = &run.hosts[index];
@@ -48,7 +48,7 @@ fn host_plan(
         BinaryRef { sha256: artifact.binary.sha256().to_owned(), size: artifact.binary.size() };
     let mut plan = with_plan_builder(run, templates, |builder| builder.host(&host.spec, &binary))?;
     if !run.operator_dir.authority.has_key() {
-        // Only the root CA can sign the CAs of masters, so these stay as they are.
+        // Only the root CA can sign the CAs of masters. Without its key, leave them unchanged.
         plan.steps.retain(|step| !is_master_ca(step));
     }
     Ok(plan)

@@ -25,8 +25,9 @@ pub(super) async fn query_where(run: &Run, wanted: impl Fn(&HostRun) -> bool) ->
     futures::stream::iter(queried).buffer_unordered(run.options.forks).collect().await
 }
 
-/// Returns the reports of the hosts whose voters are not stopped. If the run has no such host,
-/// queries all its hosts with mesoform, since voters may run on hosts where the inventory has none.
+/// Returns the reports of the hosts whose voters (servers of the key-value store) are not stopped.
+/// If the run has no such host, queries all hosts on which mesoform is installed, since a voter may
+/// run on a host that the inventory does not list as a voter.
 pub(super) async fn query_voters(run: &mut Run) -> Reports {
     let unit = Service::Quorum.unit();
     let voter_may_run =
@@ -48,8 +49,8 @@ async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
         }
     }
     match (&host.connection, &host.failure) {
-        // The first command on the host failed, and another would fail in the same way. It could
-        // also send a wrong password again.
+        // The first command on the host failed. Another command would fail in the same way, and
+        // could send a wrong password again.
         (Some(_), Some(failure)) if !host.is_observed() => Err(failure.clone()),
         (Some(connection), _) => query_by_command(connection).await,
         (None, Some(failure)) => Err(failure.clone()),

@@ -1,4 +1,5 @@
-//! Changes the members of the running quorum to match the inventory, one step at a time.
+//! Changes the Raft members of the running quorum (the key-value store) to match the inventory, one
+//! step at a time.
 
 use super::voter::replace_data;
 use super::{host_reports, remove_services, role_moves, units, unselected_hosts, voter};
@@ -22,7 +23,7 @@ const REFUSAL_TIMEOUT: Duration = Duration::from_secs(20);
 /// voters may learn of a new member a moment later.
 const CONFIRM_DURATION: Duration = Duration::from_secs(3);
 
-/// Determines the changes of the quorum's members, and reports them with `check`.
+/// Determines the changes of the quorum's members. With `--check`, also reports them.
 pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     if run.spec.etcd.is_some() {
         let no_quorum = QuorumState::default();
@@ -36,7 +37,7 @@ pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     let quorum = QuorumState::of(&reports);
     let wanted = wanted_voters(run);
     let unselected = unselected_hosts::inspect(run, &quorum).await;
-    // The selected hosts may be new, and know no quorum.
+    // The selected hosts may be new and know no members. Then use the view of the other hosts.
     let known_quorum = if quorum.members.is_empty() { &unselected.quorum } else { &quorum };
     if let Some(message) = no_common_voter(&wanted, known_quorum) {
         return Err(RunError::Refused(message + role_moves::remedy_for_voters(run, &wanted)));
@@ -282,25 +283,25 @@ enum StepError {
 #[derive(Default)]
 struct StepAttempts {
     /// The last step, and the time of its first attempt.
-    tried: Option<(MemberStep, Instant)>,
+    last_step: Option<(MemberStep, Instant)>,
 }
 
 impl StepAttempts {
     /// The time since the first attempt.
     fn duration(&self, step: &MemberStep) -> Duration {
-        let same = self.tried.as_ref().filter(|(tried, _)| tried == step);
+        let same = self.last_step.as_ref().filter(|(last, _)| last == step);
         same.map_or(Duration::ZERO, |(_, since)| since.elapsed())
     }
 
-    /// Whether the same step has been due for [`CONFIRM_DURATION`].
+    /// Whether the first attempt of `step` was at least [`CONFIRM_DURATION`] ago.
     fn is_confirmed(&self, step: &MemberStep) -> bool {
         self.duration(step) >= CONFIRM_DURATION
     }
 
     /// Records an attempt. Returns an error if the step must not be tried again.
     fn record(&mut self, step: &MemberStep, result: Result<(), StepError>) -> Result<(), RunError> {
-        if self.tried.as_ref().is_none_or(|(tried, _)| tried != step) {
-            self.tried = Some((step.clone(), Instant::now()));
+        if self.last_step.as_ref().is_none_or(|(last, _)| last != step) {
+            self.last_step = Some((step.clone(), Instant::now()));
         }
         match result {
             Ok(()) => Ok(()),

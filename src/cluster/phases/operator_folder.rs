@@ -28,7 +28,7 @@ pub(super) async fn create_folder_or_renew_certificate(run: &mut Run) -> Result<
     apply::compare(run).await
 }
 
-/// Also creates the plans again, since they contain the CA.
+/// Replaces the run's folder, and creates the plans again, since they contain the CA.
 fn replace(run: &mut Run, operator_dir: OperatorDir) -> Result<(), RunError> {
     run.operator_dir = operator_dir;
     host_plans::recreate(run)

@@ -1,4 +1,4 @@
-//! Applies one document on all hosts.
+//! Applies one document (a `#cloud-config` or a part of a playbook) on all hosts.
 
 use super::{apply, connect};
 use crate::hostplan::{BinaryRef, binary_plan};
@@ -8,8 +8,8 @@ use mesoform_plan::{ChangeKind, DocumentRequest, changes};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Applies a document on all hosts, or reports its changes with `check`. Uploads the binary in both
-/// cases, since the hosts need it to read documents.
+/// Applies a document on all hosts. With `document.check`, only reports its changes. Uploads the
+/// binary in both cases, since the hosts need it to read documents.
 ///
 /// # Errors
 /// A host failed. The next run continues where this one stopped.
@@ -24,7 +24,8 @@ pub async fn push(run: &mut Run, document: &DocumentRequest) -> Result<RunSummar
 }
 
 async fn apply_and_unlock(run: &mut Run, document: &DocumentRequest) -> Result<(), RunError> {
-    // Selects the message for an interruption. A check changes nothing but the binary.
+    // Selects the message for an interruption. A check only uploads the binary, so it uses the
+    // message of the upload phase, "carry".
     let interruption = if document.check { "carry" } else { "document" };
     let work = async |run: &mut Run| {
         let applied = apply_document(run, document).await;
@@ -155,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn interrupted_document_may_start_services() {
+    async fn interruption_message_warns_that_a_document_may_start_services() {
         let mut run = limited_run("[masters]\nh1\n", &["h1"]);
         // The host reports an event, and never finishes.
         let session = session_with_answers(&[HELLO, EVENT, EVENT]).await.unwrap();

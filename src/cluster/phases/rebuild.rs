@@ -1,4 +1,5 @@
-//! Starts a new quorum from the data of one voter, for restores and `--force-new-cluster`.
+//! Starts a new quorum (a Raft cluster of the key-value store) from the data of one voter, for
+//! restores and `--force-new-cluster`.
 //!
 //! A run may be interrupted at any point: first the new data is prepared beside the current data,
 //! then the other voters move their data aside, then the first voter switches to the new data. So
@@ -31,7 +32,7 @@ struct NewQuorum {
 pub(super) enum Source<'f> {
     Backup(&'f Path),
     /// The data of the voter itself.
-    Own,
+    VoterData,
 }
 
 /// Stops all voters, creates a new quorum with `host` as its only member, and lets the other voters
@@ -64,7 +65,7 @@ async fn prepare(run: &mut Run, host: &str, source: Source<'_>) -> Result<NewQuo
             let new_quorum = stage(run, host, "stage", Some(file)).await?;
             stop_voters(run).await.map(|()| new_quorum)
         }
-        Source::Own => match stop_voters(run).await {
+        Source::VoterData => match stop_voters(run).await {
             Ok(()) => stage(run, host, "stage --own", None).await,
             Err(error) => Err(error),
         },
@@ -161,8 +162,8 @@ async fn restart_old_voters(run: &mut Run) {
     }
 }
 
-/// Lists the voters that were restarted with their old data, and why the rest were not. A timeout does
-/// not fail this run, since the quorum may have had no consensus before it either.
+/// Lists the voters that were restarted with their old data, and why the rest were not. A timeout
+/// is only reported, since the quorum may already have had no leader before this run.
 fn restart_messages(started: &[(String, Result<(), RunError>)]) -> Vec<String> {
     let restarted = started.iter().filter(|(_, result)| result.is_ok());
     let restarted: Vec<&str> = restarted.map(|(host, _)| host.as_str()).collect();
@@ -171,7 +172,7 @@ fn restart_messages(started: &[(String, Result<(), RunError>)]) -> Vec<String> {
     });
     let others = started.iter().filter_map(|(host, result)| {
         let error = result.as_ref().err()?.to_string();
-        // Lines of the journal may follow.
+        // Keep only the first line of the error. The others quote the unit's journal.
         let cause = error.lines().next().unwrap_or_default();
         Some(format!("{host}: its voter did not become ready with its old data: {cause}"))
     });

@@ -10,7 +10,7 @@ use mesoform_plan::{PathDetail, StateQuery};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Adds the files that show which services are installed.
+/// Adds the files that show which services are installed to `query`.
 pub(super) fn extend_query(host: &HostRun, query: &mut StateQuery) {
     for service in Service::ALL.into_iter().filter(|service| !host.spec.runs(*service)) {
         hostplan::installation_files(service)
@@ -19,11 +19,12 @@ pub(super) fn extend_query(host: &HostRun, query: &mut StateQuery) {
     }
 }
 
-/// Determines the services to remove, and reports them with `check`. Without `prune`, only reports
-/// that they exist. Voters that are members leave the quorum first, in another phase.
+/// Determines the services to remove. With `--check`, also reports them. Without `--prune`, only
+/// reports that they exist. Omits voters that are Raft members of the quorum (the key-value store):
+/// the module `membership` removes their services after they have left the quorum.
 pub(super) fn compare(run: &mut Run, quorum: &QuorumState) {
     for host in run.hosts.iter_mut().filter(|host| host.failure.is_none()) {
-        // Without a report from the quorum, the host may have a member of it.
+        // If no voter has reported the members, assume that the host's voter is a member.
         let is_member = quorum.members.is_empty()
             || quorum.members.iter().any(|member| member.name == host.spec.name);
         let leftover = Service::ALL.into_iter().filter(|service| {
@@ -40,7 +41,7 @@ pub(super) fn compare(run: &mut Run, quorum: &QuorumState) {
                 (false, _) => RunEvent::Notice { message: not_removed_message(name, *service) },
             });
         }
-        host.removed_services = if run.prune { leftover } else { BTreeSet::new() };
+        host.services_to_remove = if run.prune { leftover } else { BTreeSet::new() };
     }
 }
 
@@ -66,7 +67,7 @@ pub(super) async fn remove_all(run: &mut Run) -> Result<(), RunError> {
     run.drained = agents.iter().map(|(name, _)| name.clone()).collect();
     move_instances_away(run, &agents).await;
     let all = run.hosts.iter().filter(|host| host.failure.is_none()).flat_map(|host| {
-        host.removed_services.iter().map(|service| (host.spec.name.clone(), *service))
+        host.services_to_remove.iter().map(|service| (host.spec.name.clone(), *service))
     });
     for (host, service) in all.collect::<Vec<_>>() {
         match remove_service(run, &host, service).await {
@@ -91,7 +92,7 @@ fn removed_agents(run: &Run) -> Vec<AgentHost> {
         return Vec::new();
     }
     let hosts = run.hosts.iter().filter(|host| host.failure.is_none());
-    let removed = hosts.filter(|host| host.removed_services.contains(&Service::Agent));
+    let removed = hosts.filter(|host| host.services_to_remove.contains(&Service::Agent));
     removed.map(|host| (host.spec.name.clone(), host.spec.hostname.clone())).collect()
 }
 

@@ -7,23 +7,23 @@ use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{Reports, Service};
 use std::sync::Arc;
 
-/// Restarts `service` on the run's hosts. Stopped instances start first, all at once, which
-/// restores a lost consensus. The others restart one after the other, the leader last; running
-/// voters do not restart if consensus depends on each of them. Returns when there is a leader and
-/// the agents are registered again. If all voters have lost their data, `confirm` is asked before
-/// they form a new, empty quorum.
+/// Restarts `service` on the run's hosts. Stopped instances start first, all at once, so that the
+/// quorum (the key-value store) regains a lost majority. The running instances then restart one
+/// after the other, the leader last. Running voters do not restart if they are a bare majority.
+/// Returns when there is a leader and the agents are registered again. If all voters have lost
+/// their data, `confirm` is asked before they form a new, empty quorum.
 ///
 /// # Errors
-/// `confirm` refuses; the restart of a voter would end consensus; a host fails or its service is not
-/// ready in time, in which case the remaining hosts are not restarted; or the cluster is not as
-/// healthy as before in time.
+/// `confirm` refuses; the restart of a voter would lose the majority; a host fails or its service
+/// is not ready in time, in which case the remaining hosts are not restarted; or the cluster is not
+/// as healthy as before in time.
 pub async fn restart(
     run: &mut Run,
     service: Service,
     confirm: impl AsyncFnOnce(&LostQuorum) -> bool,
 ) -> Result<RunSummary, RunError> {
     if service == Service::Quorum {
-        run.spec.require_own_quorum(
+        run.spec.require_bundled_quorum(
             "restart its members on their own hosts, for example with `systemctl restart etcd`",
         )?;
     }
@@ -93,8 +93,8 @@ async fn restart_one_by_one(
     service: Service,
     leader: Option<&str>,
 ) -> Result<(), RunError> {
-    // If the start of stopped voters has just restored consensus, the restart of another one could
-    // end it again.
+    // If starting the stopped voters has just restored the majority, restarting another voter could
+    // lose it again.
     if service == Service::Quorum && !start::running_voters_may_restart(run)? {
         return Ok(());
     }

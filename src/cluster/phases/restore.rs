@@ -1,4 +1,4 @@
-//! Starts a new quorum from a backup.
+//! Starts a new quorum (a Raft cluster of the key-value store) from a backup.
 
 use super::rebuild::{Source, start_new_quorum};
 use super::voter_data::{self, VoterData};
@@ -45,7 +45,7 @@ pub async fn restore(
     allowed: &RestoreOptions,
     confirm: impl AsyncFnOnce(&RestorePreview) -> bool,
 ) -> Result<RunSummary, RunError> {
-    run.spec.require_own_quorum("use `etcdctl snapshot restore` there")?;
+    run.spec.require_bundled_quorum("use `etcdctl snapshot restore` there")?;
     check_all_voters_included(run)?;
     run.phase("connect", "Connect and inspect", connect::inspect_all_for_restore).await?;
     operator_folder::reload_if_created_by_another_run(run)?;
@@ -78,7 +78,8 @@ pub async fn restore(
     run.end()
 }
 
-/// Excluded voters would keep the old quorum running, possibly with a majority.
+/// Refuses a `--limit` that excludes voters. They would keep the old quorum running, possibly with
+/// a majority.
 fn check_all_voters_included(run: &Run) -> Result<(), RunError> {
     let queried = |voter: &&HostSpec| run.hosts.iter().any(|host| host.spec.name == voter.name);
     let voters = run.spec.voters();
@@ -126,8 +127,8 @@ fn check_names(
     )))
 }
 
-/// Checks that `old` loses its majority once the voters in `stoppable` are stopped. The remaining
-/// voters count as running unless `without` names them.
+/// Checks that no majority of the voters `old` runs once those in `stoppable` are stopped. The
+/// other voters count as running unless `without` names them.
 fn check_no_majority(
     old: &BTreeSet<String>,
     stoppable: &BTreeSet<String>,

@@ -8,8 +8,8 @@ use crate::run::{HostRun, Run, RunError};
 use crate::{RunEvent, Service};
 use std::collections::BTreeSet;
 
-/// Determines the moves. Refuses to continue if the operator has not confirmed them; with `check`,
-/// only reports them.
+/// Determines which services move to other hosts. Refuses to continue if the operator has not
+/// confirmed the moves; with `--check`, only reports them.
 pub(super) fn compare(
     run: &mut Run,
     quorum: &QuorumState,
@@ -102,7 +102,7 @@ mod tests {
     const PRUNE: bool = true;
     const KEEP_UNLISTED: bool = false;
 
-    /// The selected host is new, and knows nothing of the cluster.
+    /// `--limit` selects only a new host, which cannot report where the services run.
     #[test]
     fn limited_run_names_the_services_on_other_hosts() {
         const HOSTS: &str = "[masters]\nm1\nm2\nm3\n[zookeeper]\nm1\nz1\nz2\n[marathon]\nz1\n";

@@ -1,4 +1,5 @@
-//! Starts units in waves, in the order of their dependencies. Each wave waits for the previous one.
+//! Starts units in the order of their dependencies, in waves: groups of services that do not depend
+//! on each other. Each wave waits until the previous one is ready.
 
 use super::voter_data::has_reachable_voter;
 use super::{membership, units};
@@ -56,7 +57,7 @@ enum Instances {
     Stopped,
 }
 
-/// Starts or restarts these instances of `services` on all hosts in parallel.
+/// Starts or restarts the running or the stopped instances of `services` on all hosts in parallel.
 async fn start_in_parallel(
     run: &mut Run,
     services: &[Service],
@@ -95,9 +96,9 @@ fn check_majority_without_one(run: &Run) -> Result<(), RunError> {
     )))
 }
 
-/// Whether `mesoform restart` may restart the voters that ran before it. If it has just restored
-/// consensus by starting the stopped voters, the restart of another voter may end consensus again,
-/// and is not needed.
+/// Whether `mesoform restart` may restart the voters that were already running. If the command has
+/// just restored the majority by starting the stopped voters, restarting another voter is not
+/// needed and could lose the majority again.
 pub(super) fn running_voters_may_restart(run: &Run) -> Result<bool, RunError> {
     let Err(error) = check_majority_without_one(run) else { return Ok(true) };
     let was_started =
@@ -110,8 +111,8 @@ pub(super) fn running_voters_may_restart(run: &Run) -> Result<bool, RunError> {
     Ok(false)
 }
 
-/// Refuses changes that require the restart of a voter if that would end consensus. Called before
-/// the changes are made and again before each restart, since a host may fail in between.
+/// Refuses changes that require the restart of a voter if that would lose the majority. Called
+/// before the changes are made and again before each restart, since a host may fail in between.
 pub(super) fn check_planned_voter_restarts(run: &Run) -> Result<(), RunError> {
     let unit = Service::Quorum.unit();
     let restarts =
@@ -136,8 +137,8 @@ async fn rolling_restart(run: &mut Run, service: Service) -> Result<(), RunError
     run.check_reachable_hosts()
 }
 
-/// Starts or restarts the units of `services` that the host's changes contain, and waits until they
-/// are ready.
+/// Starts or restarts those units of `services` for which the host has a planned start or restart,
+/// and waits until they are ready.
 async fn start(
     host: &mut HostRun,
     services: &[Service],

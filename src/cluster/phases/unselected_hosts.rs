@@ -9,11 +9,12 @@ use crate::{HostSpec, Service, hostplan};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The hosts on which a running cluster may have its voters and schedulers.
+/// The hosts outside of `--limit` on which the cluster may run voters or schedulers.
 #[derive(Default)]
 pub(super) struct UnselectedHosts {
     /// The hosts of this cluster, and those that cannot be reached.
     pub hosts: Vec<HostRun>,
+    /// The members of the quorum (the key-value store), as these hosts report them.
     pub quorum: QuorumState,
 }
 
@@ -94,7 +95,7 @@ pub(super) mod tests {
         fn on_event(&self, _: RunEvent) {}
     }
 
-    /// A run over the hosts `limit` of an inventory.
+    /// A run over `inventory`, restricted to the hosts in `limit` as by `--limit`.
     pub fn limited_run(inventory: &str, limit: &[&str]) -> Run {
         let file = Path::new("hosts.ini");
         let inventory = Inventory::parse(inventory, file, &ExtraVars::default()).unwrap();
@@ -131,7 +132,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn others_are_queried_only_if_central_services_start() {
+    fn excluded_hosts_are_queried_only_to_start_central_services_or_to_prune() {
         const MOVED: &str = "[masters]\nm1\nm2\n[zookeeper]\nm1\nz1\nz2\n[agents]\na1\n";
         assert_eq!(queried_hosts(&limited_run(MOVED, &["z1"])), "m1 m2");
         assert_eq!(queried_hosts(&limited_run(MOVED, &["z1", "m1"])), "m2");

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
 
-/// Sets up the cluster, or reports the changes with `check`.
+/// Sets up or updates the cluster. With `--check`, only reports the changes.
 ///
 /// # Errors
 /// A phase failed. The next run makes the remaining changes.
@@ -27,7 +27,7 @@ pub async fn up(run: &mut Run) -> Result<RunSummary, RunError> {
         run.phase("apply", "Apply the plans", apply::apply).await?;
         run.phase("start", "Start the services", start::start_in_waves).await?;
     }
-    if run.hosts.iter().any(|host| !host.removed_services.is_empty()) {
+    if run.hosts.iter().any(|host| !host.services_to_remove.is_empty()) {
         run.phase("remove", "Remove old services", remove_services::remove_all).await?;
     }
     run.phase("verify", "Check the cluster", wait_healthy::wait_until_healthy).await?;

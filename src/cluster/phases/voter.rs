@@ -1,4 +1,5 @@
-//! Runs `mesoform voter …` on a host, which accesses the voter with the voter's certificate.
+//! Runs `mesoform voter …` on a host. That command administers the host's voter (its server of the
+//! key-value store), and authenticates with the voter's certificate.
 
 use super::copy::copy_stream;
 use crate::run::{HostRun, Run, RunError};
@@ -18,7 +19,7 @@ const MAX_OUTPUT: u64 = 64 * 1024;
 /// Exit code for unknown arguments.
 const UNKNOWN_ARGUMENTS: u32 = 5;
 
-/// Command line for the installed version.
+/// The command line that runs `mesoform voter` with the installed binary.
 pub(super) fn command(args: &str) -> String {
     format!("{} voter {args}", HostPaths::system().bin.join("mesoform").display())
 }

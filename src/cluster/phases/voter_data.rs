@@ -1,4 +1,5 @@
-//! Examines the data folders of voters, whether or not the voters run.
+//! Examines the data folders of voters, whether or not the voters run. A voter is a server of the
+//! quorum (the key-value store), and a quorum is identified by its Raft cluster id.
 
 use super::host_reports::query_voters;
 use crate::health::LostQuorum;
@@ -15,7 +16,7 @@ use std::path::{Path, PathBuf};
 /// The quorum data of a voter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VoterData {
-    /// Id of the quorum in hex, if it is known.
+    /// The Raft cluster id in hex, if it is known.
     pub quorum: Option<String>,
     /// Revision and log index, if the voter runs.
     pub position: Option<LogPosition>,
@@ -82,16 +83,16 @@ pub(super) async fn read_all(run: &mut Run) -> Result<BTreeMap<String, VoterData
     let found: BTreeMap<String, Option<VoterData>> = reads.try_collect().await?;
     let running: BTreeMap<&String, &QuorumView> = quorum_views(&reports).collect();
     let prefer_live_report = |host: String, data: Option<VoterData>| match running.get(&host) {
-        // A voter may know a quorum without having any of its data.
+        // A voter may know the cluster id without having any data.
         Some(view) => (view.raft_index > 0).then(|| (host, VoterData::from(*view))),
         None => Some((host, data?)),
     };
     Ok(found.into_iter().filter_map(|(host, data)| prefer_live_report(host, data)).collect())
 }
 
-/// Returns all voters if none of them has quorum data and one that ran before is stopped: starting
-/// it would form a new, empty quorum. Returns `None` if a voter cannot be reached, because it may
-/// have data, and no new quorum forms without it.
+/// Detects that all data is lost: no voter has data, and a voter that ran before is stopped.
+/// Starting that voter would form a new, empty quorum. Returns `None` if any voter is unreachable,
+/// because that voter may have data, and no new quorum can form without it.
 pub(super) async fn find_lost_quorum(run: &mut Run) -> Result<Option<LostQuorum>, RunError> {
     let voters: Vec<&HostRun> = run.hosts.iter().filter(|host| has_reachable_voter(host)).collect();
     let unit = Service::Quorum.unit();
@@ -141,10 +142,11 @@ fn data_dir() -> PathBuf {
     HostPaths::system().var.join(Service::Quorum.to_string())
 }
 
-/// Files in a voter's data folder, as defined in the crate `quorum`. `.begun` contains data whose
-/// installation is not finished.
+/// Files in a voter's data folder, as defined in the crate `quorum`.
 const RECORD_FILE: &str = "voter.json";
-const DATA_FILES: [&str; 3] = ["state.redb", "log.redb", ".begun"];
+const DATA_FILES: [&str; 3] = ["state.redb", "log.redb", UNFINISHED_SWAP_DIR];
+/// Holds the new data of a restore or of `--force-new-cluster` while it replaces the old data.
+const UNFINISHED_SWAP_DIR: &str = ".begun";
 
 fn query(dir: &Path) -> StateQuery {
     let mut query = StateQuery::default();
@@ -175,7 +177,7 @@ fn data_from_files(record: Option<&str>, found: impl Fn(&str) -> bool) -> Option
         #[serde(default)]
         cluster_id: u64,
     }
-    let is_unfinished = found(".begun");
+    let is_unfinished = found(UNFINISHED_SWAP_DIR);
     match record.and_then(|text| serde_json::from_str::<Record>(text).ok()) {
         Some(Record { cluster_id: 0 }) if !is_unfinished => None,
         Some(Record { cluster_id }) if !is_unfinished => {
@@ -216,7 +218,7 @@ mod tests {
         assert_eq!(read_folder(path), None);
         let record = |text: &str| std::fs::write(path.join(RECORD_FILE), text).unwrap();
         record(r#"{"format": 1, "cluster": "c", "node_id": 5, "cluster_id": 0}"#);
-        assert_eq!(read_folder(path), None, "it has never been in a quorum");
+        assert_eq!(read_folder(path), None, "the voter has never joined a quorum");
         record(
             r#"{"format": 1, "cluster": "c", "node_id": 5, "cluster_id": 18446744073709551615}"#,
         );

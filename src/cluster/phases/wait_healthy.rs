@@ -13,8 +13,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// after a change, a problem may look permanent and still disappear.
 const PERMANENT_AFTER: Duration = Duration::from_secs(10);
 
-/// Waits until the quorum, the masters and the schedulers have leaders, the scheduler is connected,
-/// and all agents are registered.
+/// Waits until the key-value store, the masters and the schedulers have leaders, the scheduler is
+/// connected, and all agents are registered.
 pub(super) async fn wait_until_healthy(run: &mut Run) -> Result<(), RunError> {
     let problems = |run: &Run, health: &Health| {
         let is_on_run_hosts = |problem: &&HealthProblem| {
@@ -78,7 +78,8 @@ async fn wait(
     }
 }
 
-/// The cluster's health, with the result of `awaited` as its problems. Also stored in the summary.
+/// Queries the cluster's health, and keeps only the problems that `awaited` selects. Also stores
+/// the result in the run's summary.
 async fn check_health(
     run: &mut Run,
     awaited: impl Fn(&Run, &Health) -> Vec<HealthProblem>,

@@ -168,7 +168,7 @@ fn port_of_other_process_is_reported_despite_running_service() {
 }
 
 #[test]
-fn full_disk_does_not_block_repairs() {
+fn full_data_disk_is_accepted_on_a_host_of_the_cluster() {
     let problems = problems(|facts, _| {
         facts.cluster = identity("ours", "f00d");
         facts.disk_free_mib.insert("/var/lib".into(), 10);

@@ -9,7 +9,7 @@ pub struct DrainedHost {
     /// The host name that the agent reports.
     pub host: String,
     pub since: Option<Timestamp>,
-    /// How many instances are left there.
+    /// Number of instances that still run on the host.
     pub instances: usize,
 }
 

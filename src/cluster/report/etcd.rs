@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 pub struct EtcdView {
     pub members: Vec<EtcdMember>,
-    /// Error of a read that needs consensus.
+    /// Set if a linearizable read, which needs a majority of the members, failed.
     pub error: Option<String>,
     /// Expiry date of the host's client certificate, if it has one.
     pub not_after: Option<Timestamp>,

@@ -1,5 +1,7 @@
 //! The state of a host's services: the output of `mesoform report`, which runs over the SSH
 //! connection. So the operator's machine needs no access to other ports.
+//!
+//! The quorum is the bundled key-value store, and a voter is one of its Raft servers.
 
 mod certificate;
 mod drained;
@@ -114,6 +116,7 @@ pub enum View {
     Agent(AgentView),
 }
 
+/// The state that one voter reports.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct QuorumView {
@@ -151,7 +154,8 @@ pub struct QuorumView {
 
 impl QuorumView {
     /// Whether the voter knows an active leader. Followers of a leader that has lost its majority
-    /// still name it, but that leader reports that it does not lead.
+    /// still name it, so `all`, the views of all voters, is checked for a leader that has stepped
+    /// down.
     pub fn is_led<'v>(&self, mut all: impl Iterator<Item = &'v Self>) -> bool {
         self.leader_id != 0
             && !all.any(|view| view.member_id == self.leader_id && view.leader_id != view.member_id)
@@ -163,8 +167,9 @@ impl QuorumView {
 #[serde(default)]
 pub struct MasterView {
     pub leading: bool,
-    /// The fencing token of a leading master: quorum id and revision.
+    /// The Raft cluster id of the quorum. With `revision`, the fencing token of a leading master.
     pub quorum: Option<String>,
+    /// The store's revision at which the master was elected. `leadership` is the name in JSON.
     #[serde(rename = "leadership")]
     pub revision: Option<i64>,
     pub leader: Option<Leader>,
@@ -196,8 +201,9 @@ pub struct AgentEntry {
 #[serde(default)]
 pub struct FencedEntry {
     pub hostname: String,
-    /// The highest fencing token that the agent has accepted: quorum id, if known, and revision.
+    /// The Raft cluster id, if known, of the highest fencing token that the agent has accepted.
     pub seen_quorum: Option<String>,
+    /// The revision of that fencing token. `seen_leadership` is the name in JSON.
     #[serde(rename = "seen_leadership")]
     pub seen_revision: i64,
 }
@@ -254,7 +260,9 @@ pub struct AgentView {
     pub trouble: Option<String>,
     /// The agent refuses the messages of the leading master.
     pub fenced: bool,
+    /// The Raft cluster id, if known, of the highest fencing token that the agent has accepted.
     pub seen_quorum: Option<String>,
+    /// The revision of that fencing token. `seen_leadership` is the name in JSON.
     #[serde(rename = "seen_leadership")]
     pub seen_revision: i64,
     /// Number of tasks by state.

@@ -33,7 +33,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn failures_have_a_start_time() {
+    fn time_of_the_first_failure_is_kept_until_a_success() {
         let [one, two, three]: [Timestamp; 3] =
             [1, 2, 3].map(|n| Timestamp::from_second(n).unwrap());
         let trouble = || vec!["agent: connection refused".to_owned()];

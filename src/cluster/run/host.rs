@@ -23,10 +23,10 @@ pub(crate) struct HostRun {
     pub observed_at: jiff::Timestamp,
     /// Set if the host has failed. The rest of the run skips the host.
     pub failure: Option<RunError>,
-    /// This host takes part in a change of the quorum's members.
+    /// Whether the host takes part in a membership change of the key-value store.
     pub in_membership_change: bool,
     /// Services to remove from the host.
-    pub removed_services: BTreeSet<Service>,
+    pub services_to_remove: BTreeSet<Service>,
 }
 
 impl HostRun {
@@ -43,13 +43,13 @@ impl HostRun {
             observed_at: jiff::Timestamp::UNIX_EPOCH,
             failure: None,
             in_membership_change: false,
-            removed_services: BTreeSet::new(),
+            services_to_remove: BTreeSet::new(),
         }
     }
 
     /// Whether the host needs any changes.
     pub fn needs_changes(&self) -> bool {
-        !self.changes.is_empty() || self.in_membership_change || !self.removed_services.is_empty()
+        !self.changes.is_empty() || self.in_membership_change || !self.services_to_remove.is_empty()
     }
 
     /// Whether the host needs a new certificate.
@@ -157,7 +157,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn plan_must_match_binary() {
+    async fn replacing_the_binary_discards_the_plan() {
         let mut host = host();
         host.change_binary(artifact("x86_64").await);
         assert!(

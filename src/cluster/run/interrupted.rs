@@ -18,7 +18,7 @@ impl Run {
     /// The phase that describes an interruption between or after the phases.
     fn last_phase(&self) -> &'static str {
         match self.summary.phases.last().map_or("", |(phase, ..)| *phase) {
-            // After these, the run only reads reports and removes the locks.
+            // After these phases, the run only reads reports and removes the locks.
             "drain" | "force" | "verify" => "done",
             phase => phase,
         }
@@ -36,15 +36,16 @@ impl Run {
     }
 }
 
-/// The names of the phases are part of the JSON events, and cannot change.
+/// Describes the state after an interruption in `phase`. The names of the phases are part of the
+/// JSON events, and cannot change.
 fn remaining_work(phase: &str, hosts: &str) -> String {
     const RERUN_HINT: &str = "run the same command again to continue";
     match phase {
-        // Uploads the binary.
+        // The phase that uploads the binary.
         "carry" => {
             format!("hosts may have received the binary, but do not use it yet; {RERUN_HINT}")
         }
-        // `mesoform down` may have moved instances before.
+        // Not "nothing was changed": `mesoform down` may have moved instances before this phase.
         "open" => format!("no service was changed; {RERUN_HINT}"),
         "lock" => format!("no service was changed, and the hosts are unlocked; {RERUN_HINT}"),
         "apply" => format!(

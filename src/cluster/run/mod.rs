@@ -32,7 +32,7 @@ pub struct RunOptions {
     pub forks: usize,
     /// The hosts that may be changed; `None` for all.
     pub limit: Option<BTreeSet<String>>,
-    /// Time limit for each wave of starts, and for the cluster to become healthy.
+    /// Time limit for each group of units to start, and for the cluster to become healthy.
     pub deadline: Duration,
 }
 
@@ -63,11 +63,11 @@ pub struct Run {
     pub(crate) accepts_role_moves: bool,
     /// Files for an external etcd.
     pub(crate) etcd: Option<EtcdFiles>,
-    /// Changes of the quorum's members.
+    /// Pending changes of the Raft members of the quorum (the key-value store).
     pub(crate) membership_changes: Vec<MembershipChange>,
-    /// Agents that may be drained because of this run. If it ends early, its message names them.
+    /// Hosts that this run may have drained. If the run ends early, its error message names them.
     pub(crate) drained: Vec<String>,
-    /// The newest format level of the quorum's data that this version can read, if it is known.
+    /// The newest level (version of the quorum's data format) that this binary can read, if known.
     pub(crate) newest_format_level: Option<u32>,
     /// Counts the changes that are reported to `observer`.
     changes: Arc<ChangeCounter>,
@@ -202,9 +202,9 @@ impl Run {
         found: Result<Artifact, RunError>,
     ) -> Result<Artifact, RunError> {
         if let Ok(found) = &found {
-            // Compress the binary while the hosts are queried. The compressed file is stored beside
-            // the binary, so this is not done for a check. Hosts that were created with the binary
-            // need no upload.
+            // Compress the binary for the upload while the hosts are queried. Skip this with
+            // `--check`, since it writes a file beside the binary, and if the hosts were created
+            // with the binary, since they need no upload.
             let binary = found.binary.clone();
             if !self.options.check && !self.binaries.is_installed(arch) {
                 tokio::spawn(async move { binary.prepare().await });

@@ -76,9 +76,9 @@ async fn failed_plan_is_reported_with_place_cause_and_remedy() {
     assert_eq!(error.to_string(), "/x: disk full; make room");
 }
 
-/// The host would end the session.
+/// The host would end the session if it received a line above the size limit.
 #[tokio::test]
-async fn too_many_files_are_refused() {
+async fn plan_above_the_size_limit_is_refused() {
     let mut session = session_with_answers(&[HELLO, DONE]).await.unwrap();
     let content = "x".repeat(17 << 20);
     let file = Step::File { path: "/x".into(), ownership: Ownership::root(0o644), content };
@@ -89,7 +89,7 @@ async fn too_many_files_are_refused() {
 }
 
 #[tokio::test]
-async fn other_run_is_named_despite_wrong_clock() {
+async fn lock_owner_is_reported_despite_extreme_timestamps() {
     let busy = r#"{"reply":"busy","now_ms":9223372036854775807,"lock":{"owner":"ann@desk",
         "run_id":"r1","since_ms":-9223372036854775808,"expires_ms":-1}}"#;
     let mut session = session_with_answers(&[HELLO, &busy.replace('\n', "")]).await.unwrap();

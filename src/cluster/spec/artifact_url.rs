@@ -16,8 +16,8 @@ impl ArtifactUrl {
     pub(super) fn of(var: &Var) -> Option<Self> {
         let text = var.as_text()?;
         let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))?;
-        // The URL becomes part of a shell command in a systemd unit, in double quotes. An @ would
-        // follow a password.
+        // The URL becomes part of a shell command in a systemd unit, in double quotes. `@` is
+        // refused, so that the URL cannot contain a password.
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._~:/?#[]&+,;=%{}".contains(c);
         let without_placeholders =
             text.replace("{arch}", "").replace("{sha256}", "").replace("{version}", "");

@@ -185,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn pin_of_a_smart_card_is_no_password() {
+    fn smart_card_disables_password_authentication() {
         let (options, spec_errors) =
             read("ansible_ssh_pkcs11_provider=/lib/card.so ansible_ssh_args=-C");
         assert_eq!(spec_errors, "");

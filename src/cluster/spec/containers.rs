@@ -45,17 +45,17 @@ pub(super) fn options(reader: &mut Reader) -> ContainerOptions {
         sockets
     });
     let allow = reader.get(ALLOW).and_then(|var| {
-        let rights = list_items(&var.value)
-            .and_then(|items| items.iter().map(|item| container_right(item)).collect());
-        if rights.is_none() {
+        let permissions = list_items(&var.value)
+            .and_then(|items| items.iter().map(|item| container_permission(item)).collect());
+        if permissions.is_none() {
             report_invalid(reader, ALLOW, var, "privileged, host-paths, or both with a comma");
         }
-        rights
+        permissions
     });
     ContainerOptions { sockets, allow: allow.unwrap_or_default() }
 }
 
-fn container_right(text: &str) -> Option<ContainerPermission> {
+fn container_permission(text: &str) -> Option<ContainerPermission> {
     serde_json::from_value(text.into()).ok()
 }
 

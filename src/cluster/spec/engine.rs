@@ -34,7 +34,8 @@ pub(super) fn read(host: &Host, spec_errors: &mut SpecErrors) -> Option<Registri
     (wanted == Some(true)).then_some(registries)
 }
 
-/// The package manager of `host`, for the documents of `mesoform render`. `up` detects it.
+/// The package manager of `host`, for the user data that `mesoform render` writes. `up` detects the
+/// package manager instead.
 pub(super) fn package_manager(host: &Host, spec_errors: &mut SpecErrors) -> PackageManager {
     let Some(var) = host.non_null_var(MANAGER) else { return PackageManager::Apt };
     let manager = var.as_text().and_then(|text| text.to_lowercase().parse().ok());
@@ -72,7 +73,7 @@ fn insecure(value: &Value) -> Result<Vec<String>, String> {
     })
 }
 
-/// Engines do not support a path after the host.
+/// Parses the URL of a mirror. Container engines do not support a path after the host.
 fn mirror(url: &str) -> Result<String, &'static str> {
     let url = url.strip_suffix('/').unwrap_or(url);
     let address = url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"));

@@ -59,7 +59,7 @@ impl SpecErrors {
         self.sorted()
     }
 
-    /// Sorts by position, and removes duplicates from group variables.
+    /// Sorts by position and removes duplicates: an error in a group variable occurs once per host.
     pub(super) fn sorted(mut self) -> Self {
         self.errors.sort();
         self.errors.dedup();

@@ -17,14 +17,15 @@ pub struct HostSpec {
     /// Name or address that the other hosts use.
     pub address: String,
     pub services: BTreeSet<Service>,
-    /// Number of the voter (`zoo_id`), if the host has one.
+    /// The number (`zoo_id`) of the host's voter, if the host runs a server of the key-value store.
     pub slot: Option<u8>,
     pub attributes: Vec<Attribute>,
     pub resources: ResourceSettings,
-    /// Architecture as in `uname -m`, for the documents of `mesoform render` (`mesoform_arch`).
-    /// `up` detects it.
+    /// Architecture as in `uname -m`, for the user data of `mesoform render` (`mesoform_arch`).
+    /// `up` detects the architecture instead.
     pub arch: String,
-    /// Package manager, for the same documents (`mesoform_package_manager`). `up` detects it.
+    /// Package manager, for the user data of `mesoform render` (`mesoform_package_manager`).
+    /// `up` detects the package manager instead.
     pub package_manager: PackageManager,
     /// Set if the host needs a container engine (`mesoform_docker`), with its registry settings.
     pub engine: Option<Registries>,

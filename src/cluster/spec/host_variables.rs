@@ -109,7 +109,7 @@ fn extra_cloud_config(host: &Host, spec_errors: &mut SpecErrors) -> Option<Value
         let remedy = "write modules of cloud-init as its keys, in group_vars or host_vars";
         spec_errors.add(&var.origin, cause, remedy);
     }
-    // Other types would replace mesoform's own lists.
+    // These keys must be lists, so that the merge appends them to mesoform's own lists.
     for key in ["users", "write_files", "runcmd"] {
         if var.value.get(key).is_some_and(|value| !value.is_array()) {
             let cause = format!("{key} in mesoform_extra_cloud_config is not a list");

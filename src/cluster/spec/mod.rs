@@ -50,10 +50,12 @@ pub struct ClusterSpec {
     pub name: String,
     /// All hosts with a role, in the order of the inventory.
     pub hosts: Vec<HostSpec>,
-    /// The hosts that the first release chose for voters and schedulers, if they differ.
+    /// The hosts that mesoform's first release chose for voters and schedulers, if this release
+    /// chooses other hosts for the same inventory.
     pub former_roles: Option<FormerRoles>,
     pub options: Options,
-    /// An external etcd instead of the quorum; no host is a voter then.
+    /// An external etcd instead of the quorum (the bundled key-value store). If set, no host runs a
+    /// voter (a server of the quorum).
     pub etcd: Option<EtcdSpec>,
     /// Folder with templates that override the embedded ones (`mesoform_templates`).
     pub templates: Option<PathBuf>,
@@ -79,7 +81,7 @@ impl ClusterSpec {
         voters
     }
 
-    /// Number of voters for consensus; 0 without voters.
+    /// Number of voters that form a majority; 0 without voters.
     pub fn majority(&self) -> usize {
         match self.hosts_with(Service::Quorum).count() {
             0 => 0,

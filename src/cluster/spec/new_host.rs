@@ -1,5 +1,5 @@
-//! Hosts that join by themselves. They are treated as lines of the inventory, so that `up` changes
-//! nothing once the operator has added those lines.
+//! Hosts that join the cluster with a token, without `up`. They are treated as additional lines of
+//! the inventory, so that `up` changes nothing once the operator has added those lines.
 
 use super::roles::{self, MASTERS};
 use mesoform_inventory::{Inventory, Source};

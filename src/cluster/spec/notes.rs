@@ -46,7 +46,8 @@ pub(super) fn find_ignored_settings(
     let mut ignored_ids = 0;
     for host in inventory.hosts() {
         let member = members.get(host.name());
-        // Without voters, the note names the etcd, which `spec` may lack.
+        // With an external etcd, the note names its URLs. Skip the note if the etcd settings are
+        // invalid and therefore missing in `spec`.
         if let Some(var) = host.var("zoo_id").filter(|_| !member.is_some_and(|host| is_voter(host)))
             && (has_voters || spec.etcd.is_some())
         {

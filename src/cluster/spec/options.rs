@@ -16,10 +16,11 @@ pub struct Options {
     pub task_user: String,
     /// Maximum size of a task's log file in MiB before it is rotated (`mesoform_task_log_size`).
     pub task_log_mib: u64,
-    /// URL from which hosts with a boot document download the binary
+    /// URL from which hosts download the binary if they are set up by user data
     /// (`mesoform_artifact_url`).
     pub artifact_url: Option<ArtifactUrl>,
-    /// URL of `mesoform serve`, where hosts with a boot document join (`mesoform_join_url`).
+    /// URL of `mesoform serve`, where hosts join if they are set up by user data
+    /// (`mesoform_join_url`).
     pub join_url: Option<JoinUrl>,
     /// Whether hosts serve the binary to other hosts during `up` (`mesoform_pass_on=yes|no`).
     pub pass_on: bool,
@@ -87,7 +88,7 @@ impl Default for Ports {
 /// Intervals and time limits in milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct Timing {
-    /// Interval of the heartbeats of the quorum's leader.
+    /// Interval of the Raft heartbeats in the quorum (the key-value store).
     pub heartbeat: u64,
     /// Time without heartbeats before a voter starts an election.
     pub election_timeout: u64,
@@ -141,11 +142,11 @@ mod tests {
     use mesoform_mesos::agent_protocol::{CONNECT_TIMEOUT, SILENT_HOST_TIMEOUT};
     use std::time::Duration;
 
-    /// `docs/design/services.md` explains the steps.
+    /// `docs/design/services.md` explains the steps of the failover that this test adds up.
     #[test]
     fn tasks_of_a_dead_host_are_replaced_within_15_seconds() {
         let timing = Timing::default();
-        // For messages, the registry, offers, and the start of the new tasks.
+        // Time for messages, the registry, offers, and the start of the new tasks.
         let overhead = Duration::from_secs(2);
         let agent_lost =
             Duration::from_millis(timing.agent_ping * u64::from(timing.agent_ping_misses));

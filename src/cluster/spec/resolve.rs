@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-/// If this variable is set, no host is a voter.
+/// If this variable is set, the cluster uses an external etcd, and no host is a voter.
 const ENDPOINTS: &str = "mesoform_quorum_endpoints";
 const CLUSTER_NAME: &str = "mesoform_cluster_name";
 
@@ -35,7 +35,7 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     check_privileged_ports(&cluster_hosts, &options.ports, &mut spec_errors);
     let name = name(inventory, &cluster_hosts, &mut spec_errors);
     let etcd = etcd(inventory, &cluster_hosts, &name, &mut spec_errors);
-    let hosts = hosts(inventory, members, roles.has_shared_quorum(), &mut spec_errors);
+    let hosts = hosts(inventory, members, roles.has_shared_voter_group(), &mut spec_errors);
     check_addresses(inventory, &hosts, &mut spec_errors);
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);
     let templates = templates(&cluster_hosts, &inventory_folder(inventory), &mut spec_errors);
@@ -68,8 +68,8 @@ pub fn resolve_hosts(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     let mut spec_errors = SpecErrors::default();
     let name = common_cluster_name(inventory).unwrap_or_else(|| name_from_file(inventory));
     let members = inventory.hosts().map(|host| (host, BTreeSet::new())).collect();
-    let has_shared_quorum = false;
-    let hosts = hosts(inventory, members, has_shared_quorum, &mut spec_errors);
+    let has_shared_voter_group = false;
+    let hosts = hosts(inventory, members, has_shared_voter_group, &mut spec_errors);
     let state_dir = inventory_folder(inventory).join(".mesoform").join(&name);
     spec_errors.into_result(ClusterSpec {
         name,
@@ -87,12 +87,12 @@ pub fn resolve_hosts(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
 fn hosts(
     inventory: &Inventory,
     members: Vec<(&Host, BTreeSet<Service>)>,
-    has_shared_quorum: bool,
+    has_shared_voter_group: bool,
     spec_errors: &mut SpecErrors,
 ) -> Vec<HostSpec> {
     let votes = |services: &BTreeSet<Service>| services.contains(&Service::Quorum);
     let voting: Vec<&Host> = members.iter().filter(|(_, s)| votes(s)).map(|(h, _)| *h).collect();
-    let slots = voters::slots(&voting, has_shared_quorum, spec_errors);
+    let slots = voters::slots(&voting, has_shared_voter_group, spec_errors);
     let mut spec = |(host, services): (&Host, _)| {
         let slot = slots.get(host.name()).copied();
         host_variables::spec(inventory, host, services, slot, spec_errors)
@@ -108,8 +108,8 @@ fn etcd(
 ) -> Option<EtcdSpec> {
     let voters = inventory.hosts().filter(|host| host.in_group("quorum")).map(Host::name);
     let folder = inventory_folder(inventory);
-    let wanted = etcd::InventoryContext { cluster, folder: &folder, voters: voters.collect() };
-    etcd::read(&mut Reader { hosts, spec_errors }, &wanted)
+    let context = etcd::InventoryContext { cluster, folder: &folder, voters: voters.collect() };
+    etcd::read(&mut Reader { hosts, spec_errors }, &context)
 }
 
 /// Only root can listen on lower ports, and of all services only the agent runs as root.

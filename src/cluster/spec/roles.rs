@@ -75,11 +75,12 @@ pub(super) struct Roles {
     is_host_list: bool,
     /// Group names that assign no role.
     ignored: &'static [&'static str],
-    /// The groups of voters; without one, masters vote.
+    /// The groups that select the voters (servers of the key-value store). If empty, the masters
+    /// are the voters.
     quorum: &'static [&'static str],
     /// Hosts of these groups that do not vote.
     non_voters: BTreeSet<String>,
-    /// The groups of schedulers; without one, masters run them.
+    /// The groups that select the schedulers. If empty, the masters' hosts run the schedulers.
     schedulers: &'static [&'static str],
     /// The cluster uses an external etcd.
     pub without_voters: bool,
@@ -113,7 +114,7 @@ impl Roles {
         let groups = quorum.iter().filter(|name| !ignored.contains(name));
         let groups = groups.filter_map(|name| inventory.group(name));
         let non_voters = match quorum.len() {
-            // The group `[quorum]` is not trimmed: an invalid number of hosts is an error.
+            // All hosts of the group `[quorum]` vote: an invalid number of hosts is an error.
             0 | 1 => BTreeSet::new(),
             _ => voters::non_voters(groups.flat_map(|group| group.hosts())),
         };
@@ -127,8 +128,8 @@ impl Roles {
         }
     }
 
-    /// Whether the voters are in a group that other playbooks use, too.
-    pub fn has_shared_quorum(&self) -> bool {
+    /// Whether the voters come from a group that other playbooks use too, such as `[zookeeper]`.
+    pub fn has_shared_voter_group(&self) -> bool {
         self.quorum.len() > 1
     }
 

@@ -1,4 +1,5 @@
-//! Selects the voters (the quorum's Raft members), and assigns each a slot: a number like ZooKeeper's `zoo_id`.
+//! Selects the voters (the Raft servers of the key-value store), and assigns each a slot: a number
+//! like ZooKeeper's `zoo_id`.
 
 use super::SpecErrors;
 use mesoform_inventory::{Host, Origin, Var};
@@ -7,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maximum number of voters.
 pub(super) const MAX_VOTERS: usize = 9;
 
-/// Returns the hosts that do not vote. `hosts` is a group that other playbooks use, too, so their
-/// number may be even or too large. Those with the lowest `zoo_id` vote, or the first ones in the
-/// group. So the voters stay the same if other parts of the inventory change.
+/// Returns the hosts that do not vote. `hosts` comes from a group that other playbooks use too, so
+/// the number of hosts may be even or too large. The hosts with the lowest `zoo_id` vote, or else
+/// the first ones in the group. So the voters stay the same if other parts of the inventory change.
 pub(super) fn non_voters<'a>(hosts: impl Iterator<Item = &'a Host>) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let mut hosts: Vec<&Host> = hosts.filter(|host| names.insert(host.name())).collect();
@@ -20,8 +21,8 @@ pub(super) fn non_voters<'a>(hosts: impl Iterator<Item = &'a Host>) -> BTreeSet<
     hosts.into_iter().skip(voters).map(|host| host.name().to_owned()).collect()
 }
 
-/// Sort key for hosts from a script, which may list them in another order each time. `None` for
-/// other hosts, which stay in the order of the inventory.
+/// Sort key for hosts from an inventory script, which may list them in another order each time.
+/// `None` for other hosts, which stay in the order of the inventory.
 fn name_if_unordered(host: &Host) -> Option<&str> {
     let is_from_script = host.origin().line.is_none() && host.inventory_file().is_some();
     is_from_script.then(|| host.name())

@@ -43,8 +43,8 @@ impl ExpectedState<'_> {
         let wanted = fingerprint(&[file.to_owned()], &self.host);
         let state = self.host.units.entry(unit.to_owned()).or_default();
         let difference = |kind| Difference::new(kind, ResourceKind::Unit, unit);
-        // Not `Start` or `Restart`, which follow after the plan's job: the job itself starts the
-        // engine, or makes it load its settings.
+        // `Start` and `Restart` are executed only after the job that applies the plan. The job
+        // itself starts or reloads the engine, so the kinds here are `Enable` and `Update`.
         let change = if !state.enabled || !state.is_up() {
             difference(ChangeKind::Enable).with_reasons(stopped_reason(state))
         } else if has_settings && state.started_inputs != wanted {

@@ -178,7 +178,7 @@ fn credential_has_no_diff() {
 }
 
 #[test]
-fn absent_folder_includes_its_content() {
+fn removing_a_folder_also_removes_its_content() {
     let state = UnitState { enabled: true, active: "active".into(), ..UnitState::default() };
     let mut host = Host::default();
     host.apply(&plan(vec![file("/etc/x/a", "a"), file("/etc/x/b", "b")]));
@@ -282,7 +282,8 @@ fn readable_key_gets_correct_mode() {
     );
 }
 
-/// `installed` has the time of each installation. `link` is the version that a service starts from.
+/// A host with the versions `installed`, each with its installation time. `link` is the version
+/// that a service starts from.
 fn with_versions(installed: &[(&str, i64)], running: &[&str], link: &str) -> Host {
     let mut host = Host::default();
     let versions = &mut host.state.versions;

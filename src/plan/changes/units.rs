@@ -15,8 +15,8 @@ impl ExpectedState<'_> {
         let state = self.host.units.entry(name.to_owned()).or_default();
         let difference = |kind| Difference::new(kind, ResourceKind::Unit, name);
         let mut all = Vec::new();
-        // A unit without an `[Install]` section cannot be enabled. If its files change, the new unit file
-        // may have one.
+        // A unit without an `[Install]` section cannot be enabled. Try again if its files change,
+        // since the new unit file may have that section.
         let cannot_be_enabled =
             state.is_static && wanted.is_some() && state.started_inputs == wanted;
         if state.enabled != enabled && !cannot_be_enabled {

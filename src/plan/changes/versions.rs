@@ -11,7 +11,7 @@ impl ExpectedState<'_> {
     /// version that is running. A running version still counts towards `spare`, so that the exit of
     /// its process causes no change in the next run.
     pub(super) fn apply_versions(&mut self, dir: &Path, spare: usize) -> Vec<Difference> {
-        let linked = self.linked(dir);
+        let linked = self.linked_versions(dir);
         let versions = &self.host.versions;
         let mut others: Vec<(&String, &i64)> =
             versions.installed.iter().filter(|(name, _)| !linked.contains(*name)).collect();
@@ -29,7 +29,7 @@ impl ExpectedState<'_> {
     }
 
     /// The versions that symlinks point to after the steps so far.
-    fn linked(&self, dir: &Path) -> BTreeSet<String> {
+    fn linked_versions(&self, dir: &Path) -> BTreeSet<String> {
         let wanted = self.host.paths.values().filter(|state| state.kind == FileKind::Link);
         let wanted = wanted.filter_map(|state| state.target.as_ref());
         let links = self.host.versions.links.iter();

@@ -37,13 +37,13 @@ const DOCKERD: (&str, &str) = ("/usr/sbin/dockerd", "");
 
 #[test]
 fn new_docker_has_live_restore() {
-    let bare = observed(PackageManager::Apt, &[]);
-    insta::assert_snapshot!(content(&Registries::default(), &bare), @r#"
+    let new_host = observed(PackageManager::Apt, &[]);
+    insta::assert_snapshot!(content(&Registries::default(), &new_host), @r#"
     {
       "live-restore": true
     }
     "#);
-    insta::assert_snapshot!(content(&registries(), &bare), @r#"
+    insta::assert_snapshot!(content(&registries(), &new_host), @r#"
     {
       "insecure-registries": [
         "10.0.0.1:5000"
@@ -108,9 +108,9 @@ fn invalid_settings_are_not_replaced() {
 
 #[test]
 fn podman_has_a_separate_file() {
-    let bare = observed(PackageManager::Dnf, &[]);
-    assert_eq!(engine_settings(&Registries::default(), &bare), Ok(None));
-    let text = content(&registries(), &bare);
+    let new_host = observed(PackageManager::Dnf, &[]);
+    assert_eq!(engine_settings(&Registries::default(), &new_host), Ok(None));
+    let text = content(&registries(), &new_host);
     insta::assert_snapshot!(text, @r#"
     # Written by mesoform: change the inventory, not this file.
 
@@ -154,7 +154,7 @@ fn installed_engine_is_detected() {
 }
 
 #[test]
-fn parent_folders_start_at_the_root() {
+fn parent_folders_are_listed_outermost_first() {
     let folders = |engine: ContainerEngine| {
         let folders = ContainerEngine::parent_folders(engine.settings_file().unwrap());
         folders.iter().map(|path| path.display().to_string()).collect::<Vec<_>>()

@@ -19,12 +19,12 @@ pub fn parse_probe(text: &str) -> Result<(Facts, HostState), PlanError> {
     let mut versions = BinaryVersions::default();
     let mut packages = Packages::default();
     for record in records(text)? {
-        match record.word {
+        match record.kind {
             "enc" => encoding = Encoding::parse(&record)?,
             "user" => drop(users.insert(record.rest.to_owned())),
             "unit" | "inputs" => units.read(&record),
             "version" | "version-link" | "runs" => {
-                read_version(&mut versions, record.word, record.rest)
+                read_version(&mut versions, record.kind, record.rest)
             }
             "manager" | "package" => read_package(&mut packages, &record)?,
             "path" | "existing" | "stat" | "link" | "hashed" | "sha" | "text" => {
@@ -40,9 +40,10 @@ pub fn parse_probe(text: &str) -> Result<(Facts, HostState), PlanError> {
     Ok((facts, HostState { paths, users, units, certificates, cluster_name, versions, packages }))
 }
 
-/// The package manager comes first, since the format of the other lines depends on it.
+/// Reads a `manager` or `package` record. The script reports the package manager first, since the
+/// format of the `package` records depends on it.
 fn read_package(packages: &mut Packages, record: &Record<'_>) -> Result<(), PlanError> {
-    if record.word == "manager" {
+    if record.kind == "manager" {
         let manager =
             record.rest.parse().map_err(|()| record.error("the package manager is unknown"))?;
         packages.manager = Some(manager);
@@ -56,9 +57,9 @@ fn read_package(packages: &mut Packages, record: &Record<'_>) -> Result<(), Plan
     Ok(())
 }
 
-/// Ignores folders that are not versions.
-fn read_version(versions: &mut BinaryVersions, word: &str, rest: &str) {
-    match (word, rest.split_once(' ')) {
+/// Reads a record about the versions of the binary. Ignores folders that are not versions.
+fn read_version(versions: &mut BinaryVersions, kind: &str, rest: &str) {
+    match (kind, rest.split_once(' ')) {
         ("version", Some((installed_at, name))) if BinaryVersions::is_valid_name(name) => {
             versions.installed.extend(
                 installed_at.parse().ok().map(|installed_at| (name.to_owned(), installed_at)),

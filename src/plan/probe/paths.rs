@@ -26,14 +26,14 @@ type PathsAndCertificates = (BTreeMap<PathBuf, PathState>, BTreeMap<PathBuf, Str
 impl Paths {
     pub fn read(&mut self, record: &Record<'_>, encoding: Encoding) -> Result<(), PlanError> {
         self.line = record.line;
-        match record.word {
+        match record.kind {
             "path" => self.names.push(decode_path(record)?),
             "existing" => self.existing = record.indexes()?.into(),
             "hashed" => self.hashed = record.indexes()?.into(),
             "stat" => self.read_stat(record)?,
             "sha" => self.read_hash(record)?,
             "link" => self.state_of(record)?.target = Some(encoding.target(record)?.into()),
-            // The remaining word is `text`.
+            // The only other kind is `text`.
             _ => self.state_of(record)?.text = encoding.text(record)?,
         }
         Ok(())

@@ -2,12 +2,13 @@
 
 use crate::PlanError;
 
-/// One record of the script's output: `@word rest`, and the encoded lines after it.
+/// One record of the script's output: a line `@KIND REST`, and the encoded lines after it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record<'a> {
     /// Line number, from 1.
     pub line: usize,
-    pub word: &'a str,
+    pub kind: &'a str,
+    /// The rest of the line after the kind.
     pub rest: &'a str,
     pub body: String,
 }
@@ -43,8 +44,8 @@ pub fn records(text: &str) -> Result<Vec<Record<'_>>, PlanError> {
         }
         match line.strip_prefix('@') {
             Some(line_rest) => {
-                let (word, rest) = line_rest.split_once(' ').unwrap_or((line_rest, ""));
-                all.push(Record { line: number + 1, word, rest, body: String::new() });
+                let (kind, rest) = line_rest.split_once(' ').unwrap_or((line_rest, ""));
+                all.push(Record { line: number + 1, kind, rest, body: String::new() });
             }
             None => {
                 if let Some(last) = all.last_mut() {

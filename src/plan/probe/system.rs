@@ -20,7 +20,7 @@ pub struct System {
 impl System {
     pub fn read(&mut self, record: &Record<'_>) -> Result<(), PlanError> {
         let facts = &mut self.facts;
-        match record.word {
+        match record.kind {
             "uname" => self.uname(record)?,
             "time" => facts.epoch_ms = epoch_ms(record)?,
             "uid" => facts.uid = number(record)?,
@@ -73,7 +73,7 @@ impl System {
 
 fn number<T: std::str::FromStr>(record: &Record<'_>) -> Result<T, PlanError> {
     let rest = record.rest.trim();
-    rest.parse().map_err(|_| record.error(format!("{}: {rest:?} is not a number", record.word)))
+    rest.parse().map_err(|_| record.error(format!("{}: {rest:?} is not a number", record.kind)))
 }
 
 /// Extracts `252` from `252.39-1~deb12u1`.

@@ -15,7 +15,7 @@ pub struct Units {
 
 impl Units {
     pub fn read(&mut self, record: &Record<'_>) {
-        if record.word == "inputs" {
+        if record.kind == "inputs" {
             let fields = record.rest.split_once(' ');
             self.inputs.extend(fields.map(|(unit, inputs)| (unit.to_owned(), inputs.to_owned())));
         } else if let Some((property, value)) = record.rest.split_once('=') {

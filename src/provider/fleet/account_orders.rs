@@ -27,7 +27,7 @@ impl AccountOrders {
         Ok(devices)
     }
 
-    /// The orders of hosts that have none of these machines.
+    /// The orders of the hosts that have no machine in `devices`.
     pub fn missing(&self, devices: &[Device]) -> Vec<&Order> {
         let has = |order: &&Order| devices.iter().any(|one| one.labels.host == order.host);
         self.orders.iter().filter(|order| !has(order)).collect()
@@ -41,13 +41,14 @@ impl AccountOrders {
     ) -> Result<bool, ProviderError> {
         let orders = match self.provider.queued_orders().await {
             Ok(orders) => orders,
-            // Compatible services may have no such list, and tokens may have no access to it. 429 is a rate limit.
+            // Other services with the same API may lack this list, and the token may have no access
+            // to it. The range ends before 429, which is only a rate limit.
             Err(
                 ProviderError::Refused { status: 400..=428, .. }
                 | ProviderError::Token { .. }
                 | ProviderError::Malformed { .. },
             ) => return Ok(false),
-            // Without an earlier order, the list is not necessary.
+            // The list only matters if the result of an earlier order is unknown.
             Err(_) if state.unconfirmed_order.is_none() => return Ok(false),
             Err(error) => return Err(error),
         };
@@ -65,8 +66,8 @@ impl AccountOrders {
         }
     }
 
-    /// Fails if the provider would delete the new machine at once.
-    pub fn check_end(order: &Order) -> Result<(), FleetError> {
+    /// Fails if the termination time has passed: the provider would delete the new machine at once.
+    pub fn check_termination_time(order: &Order) -> Result<(), FleetError> {
         match order.device.terminate_at {
             Some(end) if end <= Timestamp::now() => {
                 Err(FleetError::Ended { host: order.host.clone(), end })
@@ -91,7 +92,7 @@ impl AccountOrders {
         cluster_id: &str,
         setup: Option<&SetupDocuments<'_>>,
     ) -> Result<NewDevice, FleetError> {
-        Self::check_end(order)?;
+        Self::check_termination_time(order)?;
         let limit = self.provider.capabilities().user_data_limit;
         let mut device = order.device.clone();
         cluster_id.clone_into(&mut device.labels.cluster_id);

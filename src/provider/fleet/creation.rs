@@ -9,15 +9,17 @@ use std::time::Duration;
 /// Intervals and time limits for new machines.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
-    /// Between two requests for the list of ordered machines.
+    /// Interval between requests for the list of ordered machines.
     pub list_interval: Duration,
-    /// Until an order without a response counts as failed.
+    /// Time after which an order without a response counts as failed.
     pub lost_limit: Duration,
-    /// Until the provider must list the machines of an accepted order that it does not work on any more.
+    /// Time within which the provider must list the machines of an accepted order, unless the order
+    /// is still in its queue.
     pub accepted_limit: Duration,
-    /// Until the provider must have carried out an order.
+    /// Maximum time to wait for an order in the provider's queue.
     pub queue_limit: Duration,
-    /// Between the first two requests for the state of machines that are being installed. It grows up to tenfold.
+    /// Initial interval between requests for the state of machines that are being installed. The
+    /// interval grows up to tenfold.
     pub poll_interval: Duration,
     pub retries: Retries,
 }
@@ -59,18 +61,18 @@ pub(super) enum Step {
     NotListed,
 }
 
-/// The orders for the missing machines of an account.
+/// State machine that decides when to order the missing machines of an account.
 pub(super) struct Creation {
     timing: Timing,
     /// Number of orders without a response.
-    lost: u32,
+    lost_responses: u32,
     pending: Option<PendingOrder>,
 }
 
 /// An order whose machines the provider does not list yet.
 #[derive(Clone, Copy)]
 struct PendingOrder {
-    /// Since the first step.
+    /// When to stop waiting, as the time since the first step.
     deadline: Duration,
     accepted: bool,
 }
@@ -81,7 +83,7 @@ impl Creation {
         // The provider may work on the interrupted request until its time limit.
         let limit = timing.retries.timeout + timing.lost_limit;
         let order = |age| PendingOrder { deadline: limit.saturating_sub(age), accepted: false };
-        Self { timing, lost: 0, pending: interrupted.map(order) }
+        Self { timing, lost_responses: 0, pending: interrupted.map(order) }
     }
 
     /// The next step. `elapsed` is the time since the first step.
@@ -90,7 +92,7 @@ impl Creation {
             _ if all_listed => Step::Done,
             Some(order) if elapsed < order.deadline => Step::Wait(self.timing.list_interval),
             Some(PendingOrder { accepted: true, .. }) => Step::NotListed,
-            _ if self.lost == MAX_ORDERS => Step::NotListed,
+            _ if self.lost_responses == MAX_ORDERS => Step::NotListed,
             _ => Step::Create,
         }
     }
@@ -101,7 +103,7 @@ impl Creation {
         if elapsed >= self.timing.queue_limit {
             return Step::NotListed;
         }
-        // After the end of its work, the provider may list the machines with a delay.
+        // After the order has left its queue, the provider may list the machines with a delay.
         let deadline = elapsed + self.timing.lost_limit;
         let accepted = self.pending.is_some_and(|order| order.accepted);
         self.pending = Some(PendingOrder { deadline, accepted });
@@ -116,7 +118,7 @@ impl Creation {
 
     /// The response to the last order was lost.
     pub fn lost(&mut self, elapsed: Duration) {
-        self.lost += 1;
+        self.lost_responses += 1;
         let deadline = elapsed + self.timing.lost_limit;
         self.pending = Some(PendingOrder { deadline, accepted: false });
     }

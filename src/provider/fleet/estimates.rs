@@ -23,7 +23,7 @@ impl Fleet {
             let mut prices: Vec<(&NewDevice, String)> = Vec::new();
             let is_wanted = |order: &&Order| hosts.contains(&order.host.as_str());
             for order in account.orders.iter().filter(is_wanted) {
-                AccountOrders::check_end(order)?;
+                AccountOrders::check_termination_time(order)?;
                 let device = &order.device;
                 let same = |(other, _): &&(&NewDevice, String)| device.has_same_price(other);
                 let known = prices.iter().find(same).map(|(_, price)| price.clone());

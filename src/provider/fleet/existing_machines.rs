@@ -36,7 +36,8 @@ impl Fleet {
     }
 
     /// # Errors
-    /// The provider refuses the request, there is no such machine, or the machines were created from another folder.
+    /// The provider refuses the request, there is no such machine, or the machines were created
+    /// from another operator's folder.
     pub async fn delete(&self, found: &Found, host: &str) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         let deleted = account.provider.delete(device).await;
@@ -61,7 +62,7 @@ impl Fleet {
         FleetError::combine(results)
     }
 
-    /// Fails if machines may appear later that an interrupted run has ordered.
+    /// Fails if the provider may still create machines that an interrupted run has ordered.
     ///
     /// # Errors
     /// A provider still works on the order, or does not answer.
@@ -127,7 +128,8 @@ impl AccountOrders {
     }
 }
 
-/// A reinstalled machine has the host key of its user-data again, or reports a new one.
+/// The labels for a machine that is about to be reinstalled. It will have the host key of its
+/// user-data again, or report a new one.
 async fn labels_after_reinstallation(
     account: &AccountOrders,
     device: &Device,

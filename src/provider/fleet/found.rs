@@ -12,7 +12,7 @@ pub struct Found {
     hosts: BTreeMap<String, (usize, Device)>,
     /// Hosts of the inventory without a machine.
     missing: Vec<String>,
-    /// Machines of hosts that are not in the inventory, and second machines of hosts.
+    /// Machines of hosts that are not in the inventory, and extra machines of hosts that have one.
     surplus: Vec<(usize, Device)>,
 }
 
@@ -46,7 +46,7 @@ impl Found {
         self.missing.extend(missing.map(|host| (*host).to_owned()));
     }
 
-    /// The machine of a host, or the machine with this id of its provider.
+    /// Looks up a machine by the name of its host, or by the provider's id of the machine.
     pub(super) fn get(&self, name: &str) -> Option<(usize, &Device)> {
         let surplus = self.surplus.iter().find(|(_, device)| device.labels.host == name);
         let host = self.hosts.get(name).or(surplus).map(|(account, device)| (*account, device));
@@ -85,8 +85,9 @@ impl Found {
         lines
     }
 
-    /// Lines for hosts without an address, to append to [`Self::inventory_lines`]. No command can log in to them by
-    /// mistake, since these names never resolve (RFC 6761).
+    /// Lines for hosts without an address, to append to [`Self::inventory_lines`].
+    /// Their addresses end in `.invalid` and never resolve (RFC 6761), so no command can log in to
+    /// a wrong machine.
     pub fn placeholder_lines(&self) -> String {
         let new = self.hosts().filter(|(_, _, device)| device.address().is_none());
         let new = new.map(|(_, host, _)| host);

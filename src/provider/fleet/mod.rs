@@ -25,7 +25,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The hosts of an inventory that are machines of providers.
 pub struct Fleet {
-    /// Without the addresses of the machines.
+    /// The cluster, resolved without the addresses of the machines.
     spec: ClusterSpec,
     file: StateFile,
     timing: Timing,
@@ -75,7 +75,8 @@ impl Fleet {
         Ok(found)
     }
 
-    /// Whether earlier calls may have created, changed or deleted a machine. A later error does not tell this.
+    /// Whether earlier calls may have created, changed or deleted a machine. The error of a later
+    /// call does not show this.
     pub fn has_changed_machines(&self) -> bool {
         self.has_changed_machines.load(Ordering::Relaxed)
     }
@@ -84,7 +85,7 @@ impl Fleet {
         self.has_changed_machines.store(true, Ordering::Relaxed);
     }
 
-    /// Records a change, unless the provider has refused the request with this result.
+    /// Records a change, unless `result` shows that the provider did not carry out the request.
     fn record_result(&self, result: &Result<(), ProviderError>) {
         if result.as_ref().err().is_none_or(ProviderError::may_have_changed_machines) {
             self.record_change();
@@ -96,8 +97,8 @@ impl Fleet {
         self.accounts.iter().flat_map(|account| &account.orders).map(|order| order.host.as_str())
     }
 
-    /// The machine of a host, or the machine with this id of its provider. Other functions accept a host or
-    /// an id, too.
+    /// Looks up a machine by the name of its host, or by the provider's id of the machine. The
+    /// parameter `host` of the other methods also accepts both.
     ///
     /// # Errors
     /// There is no such machine.
@@ -113,7 +114,8 @@ impl Fleet {
     }
 
     /// Stores the machines' cluster id in the operator's folder, for a cluster that was created from another folder.
-    /// `master` is a host that is known to belong to it: other clusters may have the same name.
+    /// `master` is a host that is known to belong to that cluster: other clusters may have the same
+    /// name.
     ///
     /// # Errors
     /// The folder cannot be written to.
@@ -145,6 +147,7 @@ impl Fleet {
         Err(FleetError::OtherCluster { service, cluster, hosts: hosts.join(", ") })
     }
 
+    /// Same as [`Self::device`], but fails if the machines may belong to another cluster.
     fn owned_device<'a>(
         &'a self,
         found: &'a Found,

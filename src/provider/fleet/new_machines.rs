@@ -114,7 +114,7 @@ impl Fleet {
                         Err(error) => {
                             state.end_orders();
                             self.file.write(state)?;
-                            return Err(self.name_missing(account, &state.id, error).await);
+                            return Err(self.with_missing_hosts(account, &state.id, error).await);
                         }
                     }
                 }
@@ -122,7 +122,7 @@ impl Fleet {
         }
     }
 
-    /// Sends an order, and adds its ids to the state as soon as the provider tells them.
+    /// Sends an order, and adds its ids to the state as soon as the provider returns them.
     async fn order(
         &self,
         account: &AccountOrders,
@@ -141,7 +141,7 @@ impl Fleet {
     }
 
     /// Adds the hosts without a machine to the error of an order that was carried out in part.
-    async fn name_missing(
+    async fn with_missing_hosts(
         &self,
         account: &AccountOrders,
         cluster_id: &str,

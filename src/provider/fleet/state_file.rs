@@ -23,7 +23,7 @@ pub(super) struct FleetState {
     /// The id of the cluster in the labels of its machines. Empty before the first machine is created.
     #[serde(default)]
     pub id: String,
-    /// When machines were ordered; removed when the result is known.
+    /// When machines were ordered; `None` once the result is known. Stored as `creating`.
     #[serde(rename = "creating", default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed_order: Option<Timestamp>,
     /// The provider's ids of all orders whose result is unknown. `None` if a response has not arrived.

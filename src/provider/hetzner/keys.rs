@@ -40,7 +40,7 @@ fn is_same(one: &str, other: &str) -> bool {
     one.split_whitespace().take(2).eq(other.split_whitespace().take(2))
 }
 
-/// Contains the end of the key, since names must be unique in the project.
+/// The name for a new key. It contains the end of the key, since names must be unique in a project.
 fn name(key: &str) -> String {
     let data = key.split_whitespace().nth(1).unwrap_or_default();
     let letters: Vec<char> = data.chars().filter(char::is_ascii_alphanumeric).collect();

@@ -15,9 +15,9 @@ use crate::{
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// The maximum of the API.
+/// The largest page size that the API allows.
 const PER_PAGE: &str = "50";
-/// Between two requests for the state of an action.
+/// Interval between requests for the state of an action.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// An installation takes up to a minute. An action that is still running after this number of requests counts as
 /// successful, since the API has accepted it.
@@ -25,7 +25,7 @@ const MAX_POLLS: u32 = 300;
 /// What the operator can do about servers whose creation failed.
 const DELETE_INCOMPLETE: &str = "`mesoform hosts delete HOST` deletes a server that is incomplete";
 
-/// The project that the token belongs to.
+/// A client for the project that the token belongs to.
 pub struct Hetzner {
     client: Client,
 }
@@ -45,17 +45,18 @@ impl Hetzner {
         self.client.pages(path, &query, name, read::page).await
     }
 
-    /// Returns the response. `known`: the keys of the previous server, and their ids.
+    /// Orders one server and returns the response. `key_cache` holds the SSH keys of the previous
+    /// server, and their ids.
     async fn create_one<'d>(
         &self,
         device: &'d NewDevice,
-        known: &mut (&'d [String], Vec<u64>),
+        key_cache: &mut (&'d [String], Vec<u64>),
     ) -> Result<Value, ProviderError> {
         // Most servers have the same keys.
-        if known.0 != device.keys {
-            *known = (&device.keys, self.add_missing_keys(&device.keys).await?);
+        if key_cache.0 != device.keys {
+            *key_cache = (&device.keys, self.add_missing_keys(&device.keys).await?);
         }
-        let body = write::server(device, &known.1);
+        let body = write::server(device, &key_cache.1);
         self.client.call(Call::post("/servers", Some(&body))).await
     }
 
@@ -91,7 +92,7 @@ impl Hetzner {
         Ok((action["status"] == "error").then(|| read::action_error(&action)))
     }
 
-    /// The image that the server was created from. The API expects even its id as text.
+    /// The image that the server was created from. The API expects a string, even for an id.
     async fn image(&self, device: &Device) -> Result<Value, ProviderError> {
         let path = format!("/servers/{}", device.id);
         let server = self.client.call(Call::get(&path, &[])).await?;

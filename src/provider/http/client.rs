@@ -42,7 +42,7 @@ pub(crate) struct Call<'a> {
     pub path: &'a str,
     pub query: &'a [(&'a str, &'a str)],
     pub body: Option<&'a Value>,
-    /// Whether it can be repeated after a lost response.
+    /// Whether the request can be repeated after a lost response.
     pub idempotent: bool,
 }
 
@@ -51,8 +51,8 @@ impl<'a> Call<'a> {
         Self { method: Method::GET, path, query, body: None, idempotent: true }
     }
 
-    /// Is not repeated after a lost response, since it may create or start something. `body` is `None` for routes that
-    /// take no parameters.
+    /// A POST request, which is not repeated after a lost response, since it may create or start
+    /// something. `body` is `None` for routes that take no parameters.
     pub fn post(path: &'a str, body: Option<&'a Value>) -> Self {
         Self { method: Method::POST, path, query: &[], body, idempotent: false }
     }
@@ -155,7 +155,7 @@ impl Client {
         let request = self.http.request(call.method.clone(), self.url(call));
         let request = match call.body {
             Some(body) => request.json(body),
-            // Servers may require it, and hyper sends no length for an empty body.
+            // Servers may require `Content-Length`, and hyper omits it for an empty body.
             None if call.method == Method::POST => request.header(CONTENT_LENGTH, "0"),
             None => request,
         };
@@ -188,7 +188,7 @@ impl Client {
         })
     }
 
-    /// The error of a service or a proxy may repeat the headers of the request.
+    /// Redacts the token, since an error from the API or a proxy may repeat the request's headers.
     fn without_token(&self, body: &[u8]) -> String {
         let text = String::from_utf8_lossy(body);
         match self.endpoint.token.expose() {
@@ -229,7 +229,7 @@ impl Client {
     fn refusal(&self, call: &Call<'_>, status: StatusCode, cause: String) -> ProviderError {
         let (service, variable) = (self.service(), self.endpoint.variable);
         let status = status.as_u16();
-        // The messages of rate limits may contain the same words as those of other limits.
+        // Skip the lookup for rate limits (429), whose messages may match the remedies for quotas.
         let known = remedy::for_cause(self.endpoint.remedies, &cause).filter(|_| status != 429);
         match (status, known) {
             (401, _) | (403, None) => ProviderError::Token { service, status, cause, variable },

@@ -10,7 +10,7 @@ const MAX_PAGES: u32 = 1_000;
 /// Maximum number of attempts to read a list that changes meanwhile.
 const MAX_READS: u32 = 3;
 
-/// What a response tells about its list.
+/// The pagination data of a response.
 pub(crate) struct PageInfo {
     /// Another page follows.
     pub more: bool,
@@ -38,7 +38,7 @@ impl Client {
         Ok(self.read_pages(path, query, list, info).await?.0)
     }
 
-    /// Reads the pages once. Also returns all numbers of items that the responses contain.
+    /// Reads the pages once. Also returns the distinct totals that the responses reported.
     async fn read_pages(
         &self,
         path: &str,
@@ -57,7 +57,8 @@ impl Client {
                 Some(Value::Array(page)) if !page.is_empty() && !items.ends_with(&page) => {
                     items.extend(page);
                 }
-                // Some services return null instead of an empty list. Those without pages repeat their list.
+                // Some services return null instead of an empty list. Services without
+                // pagination return the same list for each page.
                 Some(Value::Array(_) | Value::Null) => break,
                 _ => {
                     return Err(

@@ -7,9 +7,9 @@ use std::time::Duration;
 /// The number of attempts, their time limit, and the pauses between them.
 #[derive(Debug, Clone, Copy)]
 pub struct Retries {
-    /// Including the first one.
+    /// Maximum number of attempts, including the first one.
     pub attempts: u32,
-    /// For a request with its complete response.
+    /// Time limit for one request with its complete response.
     pub timeout: Duration,
     /// The first pause; each further one is twice as long.
     pub first: Duration,
@@ -35,9 +35,9 @@ pub(super) enum AttemptFailure {
     NotSent,
     /// The connection failed before the complete response arrived.
     Lost,
-    /// The provider refused it because of a rate limit.
-    TooMany { wait: Option<Duration> },
-    /// The provider refused it because of another change of the same machine.
+    /// The provider refused the request because of a rate limit.
+    RateLimited { wait: Option<Duration> },
+    /// The provider refused the request because of another change of the same machine.
     Locked,
     /// HTTP 5xx: the provider may have carried out the request.
     ServerError,
@@ -52,7 +52,7 @@ impl AttemptFailure {
         now: Timestamp,
     ) -> Option<Self> {
         match status {
-            429 => Some(Self::TooMany { wait: wait(headers, now) }),
+            429 => Some(Self::RateLimited { wait: wait(headers, now) }),
             423 => Some(Self::Locked),
             // An error code of Hetzner. Other errors with this status, such as names that are in use, are permanent.
             409 if cause.ends_with("(conflict)") => Some(Self::Locked),
@@ -71,7 +71,7 @@ impl Retries {
         next: u32,
     ) -> Option<Duration> {
         let is_safe = match failure {
-            AttemptFailure::NotSent | AttemptFailure::TooMany { .. } | AttemptFailure::Locked => {
+            AttemptFailure::NotSent | AttemptFailure::RateLimited { .. } | AttemptFailure::Locked => {
                 true
             }
             AttemptFailure::Lost | AttemptFailure::ServerError => idempotent,
@@ -81,18 +81,18 @@ impl Retries {
         }
         let backoff = self.first.saturating_mul(1 << next.saturating_sub(2).min(16));
         let requested = match failure {
-            AttemptFailure::TooMany { wait } => wait.unwrap_or_default(),
+            AttemptFailure::RateLimited { wait } => wait.unwrap_or_default(),
             _ => Duration::ZERO,
         };
         Some(backoff.min(self.longest).max(requested))
     }
 }
 
-/// Numbers in the headers up to this one are seconds from now on, larger ones seconds since 1970.
+/// A header value up to this number is a delay in seconds. A larger value is a Unix timestamp.
 const MAX_PERIOD: i64 = 1_000_000_000;
 
-/// The headers with a pause, and its limit. The period of a rate limit may end in an hour, but providers usually accept
-/// requests much earlier.
+/// The headers that ask for a pause, each with the longest pause that is honoured. The window of a
+/// rate limit may end only in an hour, but providers usually accept requests much earlier.
 const HEADERS: [(&str, Duration); 3] = [
     ("retry-after", Duration::from_secs(120)),
     ("x-ratelimit-reset", Duration::from_secs(30)),
@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn only_idempotent_requests_are_repeated_after_lost_responses() {
         let retries = Retries { attempts: 3, first: SECOND, ..Retries::default() };
-        let busy = AttemptFailure::TooMany { wait: None };
+        let busy = AttemptFailure::RateLimited { wait: None };
         for (failure, idempotent, expected) in [
             (AttemptFailure::NotSent, false, Some(SECOND)),
             (busy, false, Some(SECOND)),

@@ -14,14 +14,14 @@ use crate::{
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// The maximum of the API.
+/// The largest page size that the API allows.
 const PER_PAGE: &str = "100";
-/// Between two requests for the state of a batch.
+/// Interval between requests for the state of a batch.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The batches of an order usually take seconds. After this time, the machines are searched by their tags.
 const BATCH_LIMIT: Duration = Duration::from_secs(60);
 
-/// One project.
+/// A client for one project.
 pub struct Metal {
     client: Client,
     project: String,

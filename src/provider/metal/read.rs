@@ -111,7 +111,7 @@ pub(super) fn event(value: &Value) -> Option<Event> {
     Some(Event { time, text: words?, user_data_failed })
 }
 
-/// The price of a plan per hour. Some metros have their own.
+/// The price of a plan per hour. Some metros have their own price.
 pub(super) fn price(plan: &Value, metro: &str) -> Option<f64> {
     let mut metros = plan["available_in_metros"].as_array().into_iter().flatten();
     let metro = metros.find(|one| one["code"] == metro);
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn only_failures_of_user_data_are_failures() {
+    fn failed_provisioning_step_is_no_failure_of_user_data() {
         let user_data_failed = |kind: &str, state: &str| {
             let value = json!({ "type": kind, "state": state, "body": "text" });
             event(&value).unwrap().user_data_failed

@@ -1,6 +1,6 @@
-//! What the operator can do about refused requests. The API has neither error codes nor documented messages, so these are
-//! words of messages that users of the original service have published, and the usual word for limits of an account. All
-//! others are shown without advice.
+//! What the operator can do about refused requests. The API has neither error codes nor documented
+//! messages. So the patterns come from messages that users of the original service have published,
+//! except for "quota", the usual word for an account's limit. Other messages get no advice.
 
 use crate::http::Remedies;
 

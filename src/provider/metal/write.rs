@@ -15,8 +15,9 @@ pub(super) fn tags(labels: &Labels, others: &[String]) -> Vec<String> {
     ours.chain(others.iter().cloned()).collect()
 }
 
-/// Everything except the name. SSH keys are in the user-data: the API would add keys from this request to the project,
-/// and all later machines of the project would accept them.
+/// The body of a request for a machine, without its host name. SSH keys are only in the user-data:
+/// the API would add keys from this request to the project, and all later machines of the project
+/// would accept them.
 pub(super) fn device(device: &NewDevice) -> Value {
     let mut body = json!({
         "plan": device.plan,

@@ -29,7 +29,7 @@ pub fn counted_hosts(inventory: &Inventory) -> Result<String, SpecErrors> {
         let hosts = (1..=count).map(|number| format!("{name}-{number}\n"));
         let _ = write!(lines, "\n[{name}]\n{}", hosts.collect::<String>());
     }
-    // One value on the command line counts for each group.
+    // An invalid value on the command line has added the same error for each group.
     errors.dedup();
     if errors.is_empty() { Ok(lines) } else { Err(errors.into()) }
 }

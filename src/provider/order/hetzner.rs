@@ -5,7 +5,8 @@ use super::{Account, ProviderKind};
 use crate::{Labels, NewDevice, Purchase};
 use mesoform_cluster::SpecError;
 
-/// Returns the account, the machine, and `None` as the URL for reports of the boot status, which Hetzner lacks.
+/// Returns the account, the machine, and the URL to which the machine reports its host key. The URL
+/// is always `None`, since Hetzner has no such service.
 pub(super) fn read(
     variables: &mut Variables<'_>,
     cluster: &str,

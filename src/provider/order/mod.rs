@@ -51,7 +51,7 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
     for host in inventory.hosts() {
         let has_address =
             ["ansible_host", "ansible_ssh_host"].iter().any(|name| host.var(name).is_some());
-        let (Some(found), false) = (spec.host(host.name()), has_address) else { continue };
+        let (Some(host_spec), false) = (spec.host(host.name()), has_address) else { continue };
         let mut variables = Variables { host, folder: &folder, errors: &mut errors };
         let Some(kind) = variables.provider() else { continue };
         // Only checked here: the command line chooses the addresses when the machines exist.
@@ -64,7 +64,7 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
                 "set mesoform_artifact_url to a URL from which the hosts can download the binary";
             variables.add_error_at(BOOTSTRAP, cause, remedy);
         }
-        let keys = keys::read(&mut variables, &found.connection);
+        let keys = keys::read(&mut variables, &host_spec.connection);
         let (account, mut device, metadata) = match kind {
             ProviderKind::Metal => metal::read(&mut variables),
             ProviderKind::Hetzner => hetzner::read(&mut variables, &spec.name),
@@ -80,8 +80,8 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
         device.keys = keys;
         device.labels.cluster.clone_from(&spec.name);
         host.name().clone_into(&mut device.labels.host);
-        let user = found.connection.user.clone().unwrap_or_else(|| DEFAULT_USER.to_owned());
-        let (host, extra_cloud_config) = (host.name().to_owned(), found.extra_cloud_config.clone());
+        let user = host_spec.connection.user.clone().unwrap_or_else(|| DEFAULT_USER.to_owned());
+        let (host, extra_cloud_config) = (host.name().to_owned(), host_spec.extra_cloud_config.clone());
         orders.push(Order {
             host,
             account,

@@ -85,7 +85,7 @@ fn users(users: &[User]) -> Vec<UserEntry> {
     }
 }
 
-pub(super) fn write_file(file: &File, packed: Option<&Rc<str>>) -> WriteFile {
+pub(super) fn write_file(file: &File, gzipped: Option<&Rc<str>>) -> WriteFile {
     let Ownership { user, group, mode } = &file.ownership;
     let is_root = |name: &str| matches!(name, "" | "root");
     let has_other_owner = !is_root(user) || !is_root(group);
@@ -94,9 +94,9 @@ pub(super) fn write_file(file: &File, packed: Option<&Rc<str>>) -> WriteFile {
         path: file.path.display().to_string(),
         owner: has_other_owner.then(|| format!("{}:{}", name(user), name(group))),
         permissions: (*mode != 0o644).then(|| format!("{mode:04o}")),
-        encoding: packed.map(|_| Encoding::GzipBase64),
+        encoding: gzipped.map(|_| Encoding::GzipBase64),
         // cloud-init writes files without `defer` before it creates the users.
         defer: has_other_owner,
-        content: packed.map_or_else(|| file.content.clone(), |packed| packed.as_ref().to_owned()),
+        content: gzipped.map_or_else(|| file.content.clone(), |gzipped| gzipped.as_ref().to_owned()),
     }
 }

@@ -26,15 +26,15 @@ pub(super) fn write(
     let mut units = Vec::new();
     let mut files = Vec::new();
     for (number, file) in boot.files.iter().enumerate() {
-        let packed = compressed.get(&number);
-        let file = match packed {
+        let gzipped = compressed.get(&number);
+        let file = match gzipped {
             // The address cannot be replaced in compressed content.
             Some(_) => file.clone(),
             None => with_address_variable(file, address),
         };
-        match unit_name(&file).filter(|_| packed.is_none()) {
+        match unit_name(&file).filter(|_| gzipped.is_none()) {
             Some(name) => units.push(Unit::new(name, enabled(boot, name), file.content.clone())),
-            None => files.push(serde_json::to_value(CoreosFile::from(write_file(&file, packed)))?),
+            None => files.push(serde_json::to_value(CoreosFile::from(write_file(&file, gzipped)))?),
         }
     }
     // Units whose files are in `write_files` or in the image.
@@ -43,7 +43,7 @@ pub(super) fn write(
             units.push(Unit::new(name, true, String::new()));
         }
     }
-    // The image contains the engine.
+    // The image contains the container engine, so it only has to be started.
     units.extend(boot.engine.iter().map(|engine| Unit {
         command: Some("start"),
         ..Unit::new(engine.unit, true, String::new())
@@ -97,7 +97,7 @@ struct CoreosFile {
 }
 
 impl From<mesoform_cloudconfig::WriteFile> for CoreosFile {
-    /// Users are created before files here, so `defer` is not needed.
+    /// CoreOS creates users before files, so `defer` is not needed.
     fn from(file: mesoform_cloudconfig::WriteFile) -> Self {
         let mesoform_cloudconfig::WriteFile { path, owner, permissions, encoding, content, .. } =
             file;

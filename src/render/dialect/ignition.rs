@@ -52,7 +52,7 @@ pub(super) fn write(
     for (number, source) in boot.files.iter().enumerate() {
         match (unit_name(source), compressed.get(&number)) {
             (Some(name), None) => units.push(unit(boot, name, Some(source.content.clone()))),
-            (_, packed) => files.push(file(source, packed)),
+            (_, gzipped) => files.push(file(source, gzipped)),
         }
     }
     for name in boot.enabled() {
@@ -146,10 +146,10 @@ fn hostname(name: &str) -> schema::File {
     file(&File { path, ownership, content: format!("{name}\n") }, None)
 }
 
-fn file(file: &File, packed: Option<&Rc<str>>) -> schema::File {
+fn file(file: &File, gzipped: Option<&Rc<str>>) -> schema::File {
     let Ownership { user, group, mode } = &file.ownership;
-    let (source, compression) = match packed {
-        Some(packed) => (format!("data:;base64,{packed}"), Some("gzip")),
+    let (source, compression) = match gzipped {
+        Some(gzipped) => (format!("data:;base64,{gzipped}"), Some("gzip")),
         None => (format!("data:,{}", utf8_percent_encode(&file.content, ESCAPED)), None),
     };
     schema::File {

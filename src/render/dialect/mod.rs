@@ -1,5 +1,5 @@
-//! Writes a boot configuration in one of several formats. All formats have the same result.
-//! Commands replace features that a format does not have.
+//! Writes a boot configuration in one of several formats. All formats set up the machine in the
+//! same way. Commands replace features that a format does not have.
 
 mod cloud_config;
 mod coreos;

@@ -205,7 +205,7 @@ proptest! {
             prop_assert!(warnings.is_empty(), "{:?}", warnings);
             let config: Value = serde_json::from_str(&text).unwrap();
             prop_assert_eq!(&config["ignition"]["version"], "3.3.0");
-            // Fields without a value must be left out. File contents may contain the word itself.
+            // Fields without a value must be left out. File contents may contain the word "null".
             prop_assert!(!text.contains(": null") && !text.contains(":null"));
             prop_assert_eq!(files_of_ignition(&config), expected_files(boot.files.iter()));
             prop_assert_eq!(users(&config["passwd"], "homeDir"), expected_users(&boot));

@@ -45,9 +45,9 @@ fn best_compressible_files_are_compressed_first() {
     }
     let limit = text(Dialect::CloudConfig, &boot_config(), None).len() - 1;
     let limited = yaml(&text(Dialect::CloudConfig, &boot_config(), Some(limit)));
-    let packed = limited["write_files"].as_array().unwrap().iter();
-    let packed: Vec<_> = packed.filter(|file| file.get("encoding").is_some()).collect();
-    assert_eq!(packed[0]["path"], "/etc/repetitive");
+    let gzipped = limited["write_files"].as_array().unwrap().iter();
+    let gzipped: Vec<_> = gzipped.filter(|file| file.get("encoding").is_some()).collect();
+    assert_eq!(gzipped[0]["path"], "/etc/repetitive");
 }
 
 #[test]

@@ -146,7 +146,7 @@ fn unreachable_host_is_a_problem() {
 }
 
 #[test]
-fn hosts_outside_limit_have_no_problems() {
+fn hosts_excluded_by_limit_have_no_problems() {
     let mut reports = healthy_reports();
     reports.remove("m1");
     let health = Health::of(&spec(), &reports);
@@ -155,7 +155,7 @@ fn hosts_outside_limit_have_no_problems() {
 }
 
 #[test]
-fn new_cluster_has_one_message() {
+fn missing_installation_is_reported_once_if_it_affects_all_hosts() {
     let not_installed = |name: &str| (name.to_owned(), Err(RunError::Failed(NOT_INSTALLED.into())));
     let all: Reports = [not_installed("m1"), not_installed("a1.example.org")].into();
     let messages = problems(&all);

@@ -1,6 +1,6 @@
 use super::*;
 
-/// `mesoform restart` would refuse to run, since it cannot restore consensus.
+/// With a majority of the voters unreachable, `mesoform restart` cannot help and refuses to run.
 #[test]
 fn unreachable_voters_need_another_remedy_than_a_restart() {
     let spec = spec_with_masters("m1\nm2\nm3");
@@ -65,7 +65,7 @@ fn voters_are_compared_with_inventory() {
 }
 
 #[test]
-fn leader_without_majority_does_not_count() {
+fn voter_has_no_leader_if_its_leader_has_stepped_down() {
     let former_leader = QuorumView { member_id: 3, leader_id: 0, ..QuorumView::default() };
     let learner = QuorumView { member_id: 1, leader_id: 3, ..QuorumView::default() };
     assert!(!learner.is_led([&former_leader, &learner].into_iter()));

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn stopped_service_has_no_old_status() {
+fn last_status_of_stopped_service_is_not_shown() {
     let reports =
         reports_with("quorum: {active: active", "quorum: {active: inactive, status: leads");
     assert_eq!(
@@ -24,7 +24,7 @@ fn outdated_settings_are_reported_instead_of_missing_leader() {
                 \"m1:5055\"}}";
     let messages = problems(&reports_with(from, &to.replace("quorum", "scheduler")));
     assert_eq!(messages, [expected.replace("quorum", "scheduler")]);
-    // An error response comes from the new address.
+    // An error response shows that the service already listens on its new address.
     let answers = "scheduler: {active: active, error: HTTP 503, unreadable: true, outdated: true}";
     let messages = problems(&reports_with(from, answers)).join("\n");
     assert!(

@@ -7,7 +7,7 @@ use mesoform_identity::{ExternalIdentity, Secret};
 use mesoform_settings::{EtcdClient, EtcdTls};
 use sha2::{Digest, Sha256};
 
-/// Contents of these files. `Debug` does not print the key.
+/// Contents of the certificate files. `Debug` does not print the key.
 #[derive(Debug, Clone)]
 pub struct EtcdFiles {
     pub ca: String,

@@ -1,4 +1,5 @@
-//! An external etcd cluster that replaces the quorum (`mesoform_quorum_endpoints`).
+//! An external etcd cluster (`mesoform_quorum_endpoints`) that replaces the quorum, mesoform's
+//! bundled key-value store.
 
 mod endpoints;
 mod files;
@@ -68,8 +69,8 @@ impl ClusterSpec {
     /// that etcd.
     ///
     /// # Errors
-    /// The quorum is an external etcd.
-    pub(crate) fn require_own_quorum(&self, remedy: &str) -> Result<(), RunError> {
+    /// The cluster uses an external etcd.
+    pub(crate) fn require_bundled_quorum(&self, remedy: &str) -> Result<(), RunError> {
         let Some(etcd) = &self.etcd else { return Ok(()) };
         Err(RunError::Refused(format!(
             "the quorum of the cluster {:?} is an external etcd ({}): {remedy}",

@@ -14,8 +14,8 @@ const KEY: &str = "mesoform_quorum_key_file";
 const PREFIX: &str = "mesoform_quorum_prefix";
 const INSECURE: &str = "mesoform_quorum_insecure";
 
-/// Variables that apply only to the cluster's own quorum.
-const OWN_QUORUM: [&str; 4] = [
+/// Variables that apply only to the quorum (the bundled key-value store).
+const BUNDLED_QUORUM_VARIABLES: [&str; 4] = [
     "mesoform_quorum_client_port",
     "mesoform_quorum_peer_port",
     "mesoform_heartbeat_ms",
@@ -60,7 +60,7 @@ fn check_contradictions(reader: &mut Reader, inventory: &InventoryContext, origi
         let cause = format!("{ENDPOINTS} is set, but the group [quorum] contains voters: {voters}");
         reader.spec_errors.add(origin, cause, "remove one of the two");
     }
-    for name in OWN_QUORUM {
+    for name in BUNDLED_QUORUM_VARIABLES {
         let set = reader.get(name);
         let cause = format!(
             "{name} applies to mesoform's quorum, but {ENDPOINTS} selects an external etcd"

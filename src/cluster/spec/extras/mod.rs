@@ -111,12 +111,12 @@ impl ExtrasReader<'_> {
             self.report_invalid(var, format!("{name}: {cause}"), "use valid names and paths");
             return false;
         }
-        // `down` removes files, but keeps folders.
-        let removed = match step {
+        // Check that `down` could remove the path. It removes only files and keeps folders.
+        let removal = match step {
             Step::File { path, .. } => Some(Step::Absent { path: path.clone(), recursive: false }),
             _ => None,
         };
-        if removed.is_some_and(|step| Plan::new("c", "h", vec![step]).validate().is_err()) {
+        if removal.is_some_and(|step| Plan::new("c", "h", vec![step]).validate().is_err()) {
             let cause = format!("{name} is directly below /, where `down` removes nothing");
             self.report_invalid(var, cause, "put it into a folder, for example /etc");
             return false;
@@ -156,10 +156,10 @@ fn is_reserved(path: &Path) -> bool {
     let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
     let is_mesoform_unit = path.parent() == Some(Path::new(paths::SYSTEMD_UNIT_DIR))
         && name.starts_with(RESERVED_UNIT_PREFIX)
-        // A folder for drop-ins.
+        // The operator may create a folder for drop-ins.
         && !name.ends_with(".d");
     is_mesoform_unit
-        // Docker has only one settings file, which the operator may provide.
+        // Docker's settings file is not reserved: it is the only one, so the operator may need it.
         || ContainerEngine::Podman.settings_file() == Some(path)
         || RESERVED_FOLDERS.iter().any(|folder| path.starts_with(folder))
 }

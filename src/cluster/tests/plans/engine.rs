@@ -201,7 +201,7 @@ fn all_errors_are_reported_with_positions() {
     }
 }
 
-/// A folder with a `config.json`, and an inventory that refers to it.
+/// A folder with a `config.json`, and the inventory variable that refers to it.
 fn config(text: &str, mode: u32) -> (tempfile::TempDir, String) {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("config.json");
@@ -298,7 +298,7 @@ fn app_secrets_are_readable_by_scheduler_only() {
     assert_eq!(shown, [folders.as_slice(), &files].concat());
     assert!(!wanted.join_part().to_json().unwrap().contains("secrets/"), "only `up` sends secrets");
     assert!(!plan(&spec, "a").to_json().unwrap().contains("mesoform/secrets"));
-    // The folder exists without the variable, so that others can add files.
+    // The folder exists without the variable, so that other tools can add files.
     assert!(plan(&load("").unwrap(), "m").to_json().unwrap().contains("/etc/mesoform/secrets\""));
     write_secret("open", 0o644);
     let error = load(&vars).unwrap_err().to_string();
@@ -307,9 +307,9 @@ fn app_secrets_are_readable_by_scheduler_only() {
     assert!(error.contains("/none/such: No such file"), "{error}");
 }
 
-/// The order of files in a folder is random, so there are many of both kinds.
+/// A folder lists its files in arbitrary order, so the test creates many hidden files and secrets.
 #[test]
-fn hidden_files_do_not_displace_secrets() {
+fn hidden_files_do_not_count_towards_the_limit_of_secrets() {
     let dir = tempfile::tempdir().unwrap();
     for number in 0..2000 {
         fs::write(dir.path().join(format!(".hidden{number}")), "").unwrap();

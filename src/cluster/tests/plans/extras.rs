@@ -67,7 +67,7 @@ fn extra_units_follow_dependency_order() {
     insta::assert_debug_snapshot!(shown(&plan(&spec, "a")));
 }
 
-/// Otherwise the unit would still wait for its former dependencies.
+/// If the drop-in stayed, the unit would still wait for its former dependencies.
 #[test]
 fn dependencies_are_removed_with_their_variable() {
     let drop_in = Path::new("/etc/systemd/system/mesoform-quorum.service.d/10-mesoform-needs.conf");

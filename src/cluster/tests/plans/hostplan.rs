@@ -88,7 +88,7 @@ fn certificate_names_match_settings() {
 }
 
 #[test]
-fn hosts_with_ipv6_addresses_can_be_reached() {
+fn services_listen_on_the_address_family_of_their_host() {
     let extra = ExtraVars::parse::<&str>(&[]).unwrap();
     let text = "[masters]\nm ansible_host=fd00::1\n[agents]\na ansible_host=10.0.0.2\n";
     let inventory = Inventory::parse(text, std::path::Path::new("demo.ini"), &extra).unwrap();
@@ -133,8 +133,8 @@ fn users_are_created_and_removed() {
     );
 }
 
-/// A document for the first boot installs this unit. The services would wait until it has
-/// downloaded the binary.
+/// The user data of `mesoform render` installs the download unit. If the unit stayed, the services
+/// would wait until it has downloaded the binary.
 #[test]
 fn up_removes_the_download_unit() {
     let spec = spec("10.0.0.1,");
@@ -150,8 +150,8 @@ fn up_removes_the_download_unit() {
     assert!(binary < at(&up, &fetch) && at(&up, &fetch) < at(&up, &link));
     assert!(at(&up, &link) < unit);
     // A host without this unit needs no change.
-    let bare = mesoform_plan::HostState::default();
-    let changes = mesoform_plan::changes(&up, &bare, jiff::Timestamp::UNIX_EPOCH);
+    let empty_host = mesoform_plan::HostState::default();
+    let changes = mesoform_plan::changes(&up, &empty_host, jiff::Timestamp::UNIX_EPOCH);
     let steps = [at(&up, &fetch), at(&up, &link)];
     assert!(!changes.iter().any(|change| steps.contains(&change.step)), "{changes:#?}");
     for keep_data in [KEEP_DATA, DELETE_DATA] {

@@ -173,7 +173,7 @@ fn new_address_changes_certificates() {
 }
 
 #[test]
-fn host_name_address_changes_certificates() {
+fn change_from_ip_address_to_dns_name_renews_certificates() {
     let moved = changes_after_move(&BEFORE.replace("10.0.0.2", "node-two.example.org"), "h2");
     assert_no_data_is_touched(&moved);
     assert_eq!(subjects(&moved, ChangeKind::Renew).len(), 4);

@@ -102,7 +102,7 @@ fn duplicate_address_is_an_error() {
 }
 
 #[test]
-fn port_does_not_belong_to_the_address() {
+fn address_with_a_port_is_an_error() {
     for address in ["10.0.0.1:2222", "[2001:db8::1]:22", "m1.example:22"] {
         let text = format!("[masters]\na ansible_host={address}\n");
         let error = load(&text).unwrap_err().to_string();
@@ -316,7 +316,7 @@ fn group_names_of_mesoform_have_priority() {
     assert_eq!(former.schedulers, former.voters);
 }
 
-/// The first release ignored `[zookeeper]`, so inventories with any number of hosts there must work.
+/// The first release ignored `[zookeeper]`, so that group may have any number of hosts.
 #[test]
 fn even_group_of_another_playbook_has_an_odd_number_of_voters() {
     let voters = |text: &str| {

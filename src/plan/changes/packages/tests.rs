@@ -1,4 +1,4 @@
-//! Tests of packages and of the container engines in them.
+//! Tests of the steps that install packages and set up a container engine.
 
 use crate::{
     Change, ChangeKind, ContainerEngine, FileKind, HostState, Ownership, PackageManager,
@@ -164,7 +164,7 @@ fn settings_file_of_an_earlier_step_is_extended() {
     let mut plan = plan(&["r:5000"]);
     let (path, ownership) = (DAEMON.into(), Ownership::root(0o644));
     plan.steps.insert(0, Step::File { path, ownership, content: content.into() });
-    // The file on the host may match the first step, and the second one needs its content.
+    // The second step needs the content of the file, even if the file matches the first step.
     let always = PathDetail::Text { wanted: String::new() };
     assert_eq!(state_query(&plan).paths[Path::new(DAEMON)], always);
 
@@ -210,7 +210,7 @@ fn plan_has_oldest_sufficient_format() {
     assert_eq!(
         new.join_part().format,
         1,
-        "the boot document of a joining host installs its engine"
+        "the user data of a joining host installs its engine"
     );
 }
 

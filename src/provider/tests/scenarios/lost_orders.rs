@@ -35,7 +35,8 @@ async fn machines_in_the_queue_of_the_provider_are_not_ordered_again() {
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
 }
 
-/// The API describes the order of another cluster only by its id and its time, which is the same.
+/// The API describes the order of another cluster only by its id and its time. The time matches
+/// this cluster's order, so only the id tells the two apart.
 #[tokio::test]
 async fn orders_of_other_clusters_are_not_waited_for() {
     let metal = Metal::on_loopback();
@@ -77,7 +78,7 @@ async fn queued_order_whose_response_was_lost_is_not_repeated() {
 
 /// Compatible services may neither create nor list batches. The list is only a precaution.
 #[tokio::test]
-async fn services_need_no_batches() {
+async fn machines_are_created_if_the_service_has_no_batches() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     let missing = ApiFault::Error(404, r#"{"errors":["Not found"]}"#);
@@ -129,7 +130,7 @@ async fn error_of_the_last_order_is_reported() {
     assert!(metal.hostnames().is_empty());
 }
 
-/// The error alone would mean that nothing was changed.
+/// From the error ("does not answer") alone, the caller would conclude that nothing was changed.
 #[tokio::test]
 async fn order_counts_as_a_change_if_the_provider_then_does_not_answer() {
     let metal = Metal::on_loopback();

@@ -132,7 +132,7 @@ async fn machines_are_created_despite_temporary_errors() {
 
 /// For other requests, the error says that the provider may have carried them out.
 #[tokio::test]
-async fn unanswered_requests_for_a_list_have_changed_nothing() {
+async fn unanswered_list_request_is_reported_as_unreachable() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     for _ in 0..operator.timing.retries.attempts {
@@ -195,7 +195,7 @@ async fn failed_machine_is_reported_and_replaced() {
     let error = operator.create().await.unwrap_err().to_string();
     assert!(error.ends_with("no running machine (see above): m1"), "{error}");
     assert!(operator.events.contain("`mesoform up --replace-failed` replaces it"));
-    assert!(operator.events.contain(r#"host: "m1", text: "failed""#), "while others are installed");
+    assert!(operator.events.contain(r#"host: "m1", text: "failed""#), "the failure is shown while other machines are being installed");
     assert!(operator.events.contain("Provision failed: no disk"));
 
     let fleet = operator.fleet();
@@ -238,7 +238,7 @@ async fn a_machine_that_the_provider_took_back_counts_as_deleted() {
 }
 
 #[tokio::test]
-async fn a_machine_that_ends_while_the_list_is_read_hides_no_other() {
+async fn deleting_a_machine_between_two_pages_hides_no_other_machine() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     operator.create().await.unwrap();
@@ -249,7 +249,7 @@ async fn a_machine_that_ends_while_the_list_is_read_hides_no_other() {
 
 /// As from `prism mock`, which answers each request with the same example.
 #[tokio::test]
-async fn a_service_without_pages_is_asked_twice() {
+async fn pagination_ends_if_the_service_repeats_a_page() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     let page = r#"{"devices":[{"id":"string","tags":["string"]}],"meta":{"next":{"href":"string"},"total":0}}"#;
@@ -261,7 +261,7 @@ async fn a_service_without_pages_is_asked_twice() {
 }
 
 #[tokio::test]
-async fn machines_of_another_folder_cannot_be_changed() {
+async fn machines_of_another_operator_cannot_be_changed_before_adopt() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     operator.create().await.unwrap();

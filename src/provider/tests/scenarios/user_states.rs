@@ -68,7 +68,7 @@ async fn machine_keeps_its_host_key_if_its_reinstallation_is_refused() {
     assert_eq!(fleet.find().await.unwrap(), found);
 }
 
-/// The other machines are logged in to. The next run needs only the failed one.
+/// The logins to the other machines succeed, so the next run only has to replace the failed one.
 #[tokio::test]
 async fn failure_of_user_data_ends_the_login() {
     let metal = Metal::on_loopback();
@@ -91,7 +91,7 @@ async fn failure_of_user_data_ends_the_login() {
 }
 
 #[tokio::test]
-async fn reinstalled_machine_may_have_failed_before() {
+async fn failures_before_a_reinstallation_are_ignored() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     let found = operator.create().await.unwrap();

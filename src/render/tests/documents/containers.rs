@@ -88,7 +88,7 @@ fn file_tree_has_installation_unit() {
 }
 
 #[test]
-fn installation_unit_ends_if_image_has_an_engine() {
+fn installation_unit_installs_packages_only_if_image_has_no_engine() {
     let cluster = Cluster::of(CONTAINER_ENGINES);
     let unit = cluster.boot(cluster.spec.host("a1").unwrap()).engine.unwrap().install.content;
     let root = tempfile::tempdir().unwrap();
@@ -102,7 +102,7 @@ fn installation_unit_ends_if_image_has_an_engine() {
         fs::write(&program, text).unwrap();
         fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
     }
-    // All programs and files are in the folder.
+    // Redirect all absolute paths in the script to the temporary folder.
     let script = script(&unit).replace(" /", &format!(" {}/", root.path().display()));
     let run = || {
         let output = Command::new("/bin/sh").args(["-c", &script]).output().unwrap();

@@ -92,7 +92,7 @@ fn download_unit_verifies_binary() {
     fs::set_permissions(programs.join("sleep"), fs::Permissions::from_mode(0o755)).unwrap();
     let path = format!("{}:{}", programs.display(), std::env::var("PATH").unwrap());
     let mut shell = Command::new("/bin/sh");
-    // This machine may have a binary.
+    // Use a path that does not exist, since mesoform may be installed on this machine.
     let missing = folder.path().join("bin/mesoform").display().to_string();
     let script = script(&unit(&binary, &url)).replace(BINARY_LINK, &missing);
     shell.args(["-c", &script]).env("PATH", path).env("no_proxy", "*");

@@ -30,7 +30,7 @@ fn documents_match_published_schema() {
     let schema: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
     let validator = jsonschema::draft4::new(&schema).unwrap();
     let unknown = serde_json::json!({ "hostnam": "h" });
-    assert!(!validator.is_valid(&unknown), "the schema accepts unknown keys");
+    assert!(!validator.is_valid(&unknown), "the schema must reject unknown keys");
     for text in clusters().iter().flat_map(|cluster| cluster.documents(Dialect::CloudConfig)) {
         let document: Value = serde_saphyr::from_str(&text).unwrap();
         let errors: Vec<String> = validator
