@@ -3,7 +3,8 @@ use mesoform_tests::Rig;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A program that exceeds this duration is measured only once per host count, unless `FULL` is set.
+/// A program that exceeds this duration is measured only once per host count, unless the
+/// environment variable `FULL` is set.
 const SLOW_THRESHOLD: Duration = Duration::from_secs(10);
 
 /// Runs `site.yml` on the hosts and returns the duration. The string is the destination folder (the variable `dir`).
@@ -43,7 +44,7 @@ pub struct Comparison {
     counts: Vec<usize>,
     /// Additional round-trip times in milliseconds, from the environment variable `DELAYS`.
     delays: Vec<u64>,
-    /// The names of successive runs with the same folder, which does not exist before the first one.
+    /// The labels of successive runs with the same destination folder. The first run creates it.
     passes: &'static [&'static str],
 }
 

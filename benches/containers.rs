@@ -33,7 +33,8 @@ fn main() {
     // Not measured, since the first run pulls the image.
     time_docker(&rig, host, address);
     time_mesoform(&rig, cluster, host, address);
-    // The host's first ARP request for a new container gets lost, too, and the default interval is 1 s.
+    // The host's first ARP request for a new container gets lost, and by default the kernel repeats
+    // the request only after 1 s.
     host.run("echo 10 >/proc/sys/net/ipv4/neigh/docker0/retrans_time_ms").expect_success();
 
     let [mut docker, mut mesoform] = [Sample::default(), Sample::default()];
@@ -83,7 +84,7 @@ fn post_app(rig: &Rig, cluster: &Cluster<'_>, host: &Host) -> SystemTime {
     let credentials = cluster.credentials();
     let ca = std::fs::read(cluster.operator_dir().join("ca.crt")).unwrap();
     let requests = async move {
-        // Fails after the first call, which has installed the provider.
+        // The error is ignored: it means that an earlier call has installed the provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client = Client::builder().tls_certs_only([Certificate::from_pem(&ca).unwrap()]);
         let client = client.no_proxy().timeout(TIMEOUT).build().unwrap();

@@ -16,7 +16,7 @@ const MAX_CHUNKS: usize = 64;
 /// Makes the sshd of each host available at another address, with this additional round-trip time. Each call needs
 /// a different `subnet`.
 pub fn delay_ssh(rig: &Rig, hosts: &[Ipv4Addr], round_trip: Duration, subnet: u8) -> Vec<Ipv4Addr> {
-    // All addresses of this subnet belong to the operator's machine, since it is on the loopback interface.
+    // On the loopback interface, all addresses of the subnet belong to the operator's machine.
     let network = format!("10.78.{subnet}.1/24");
     rig.run("ip", &["address", "add", &network, "dev", "lo"]).expect_success();
     let address = |host: &Ipv4Addr| Ipv4Addr::new(10, 78, subnet, host.octets()[3]);

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant};
 /// Time limit for one run of a program.
 const RUN_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// Runs playbooks with mesoform, ansible-core and Mitogen. The last two are installed before their first use.
+/// Runs playbooks with mesoform, ansible-core and Mitogen. Installs ansible-core and Mitogen before
+/// their first use.
 pub struct Provisioners<'a> {
     rig: &'a Rig,
     /// The folder of the installed programs.
@@ -22,7 +23,7 @@ impl<'a> Provisioners<'a> {
         Self { rig, install_dir: OnceCell::new(), peak_memory: Cell::new(0) }
     }
 
-    /// Runs `site.yml` in the operator's folder. `dir` is the value of the variable `dir`.
+    /// Runs `site.yml` in the operator's folder. `dir` sets the playbook's variable `dir`.
     pub fn mesoform(&self, targets: &Targets, dir: &str) -> Duration {
         let dir = format!("dir={dir}");
         let args = ["play", "site.yml", "-i", &targets.inventory, "-e", &dir];

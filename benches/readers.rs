@@ -108,7 +108,7 @@ fn check(services: [Service; 2]) -> [Sample; 2] {
     samples
 }
 
-/// Returns the number of responses.
+/// Reads the service's state until `stopped` is set. Returns the number of responses.
 fn read_until(stopped: &AtomicBool, service: Service) -> usize {
     let mut reads = 0;
     while !stopped.load(Ordering::Relaxed) {

@@ -44,7 +44,7 @@ fn main() {
     ];
     let inventories = [
         ("5 masters, 995 agents", inventory_text(HOSTS, 5), 1),
-        // The largest documents: all are above the limit if not compressed.
+        // These hosts have the largest documents. Uncompressed, each exceeds `MAX_USER_DATA`.
         ("200 times 5 hosts with all roles", inventory_text(5, 0), HOSTS / 5),
     ];
     let mut table = Table::default();

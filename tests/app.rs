@@ -37,7 +37,7 @@ pub struct Task {
     pub host: String,
     /// Address of the app; port 0 if it has no port on the host.
     pub address: SocketAddrV4,
-    /// When the scheduler decided to start it. All hosts of the rig have the same clock.
+    /// When the scheduler staged the task. All hosts of the rig have the same clock.
     pub staged_at: Timestamp,
 }
 
@@ -118,7 +118,7 @@ impl<'a> App<'a> {
     /// Waits until an instance has failed with a message that contains `cause`, which must be in lower case.
     #[track_caller]
     pub fn expect_failure(&self, cause: &str) {
-        self.expect(&format!("it fails: {cause}"), |app| {
+        self.expect(&format!("an instance fails with: {cause}"), |app| {
             let failure = app.state()["lastTaskFailure"].take();
             let message = failure["message"].as_str().unwrap_or_default().to_lowercase();
             (failure["state"] == "TASK_FAILED" && message.contains(cause)).then_some(())
@@ -179,7 +179,7 @@ impl<'a> App<'a> {
     /// Waits until exactly this number of instances is running, and all answer.
     #[track_caller]
     pub fn expect_responding(&self, instances: usize) -> Vec<Task> {
-        self.expect(&format!("{instances} instances of {} answer", self.id), |app| {
+        self.expect(&format!("{instances} instances of {} respond", self.id), |app| {
             let answering = app.answering();
             (answering.len() == instances && app.tasks() == answering).then_some(answering)
         })
@@ -208,8 +208,9 @@ impl<'a> App<'a> {
         }
     }
 
-    /// Runs `work` while a client sends requests continuously, as a load balancer does: it uses an instance until that
-    /// does not answer, and then those that the API lists. Fails if none of them answers.
+    /// Runs `work` while a client sends requests continuously, as a load balancer does. If none of
+    /// the instances that it knows responds, the client reloads the list from the API. Fails if
+    /// none of the listed instances responds either.
     #[track_caller]
     pub fn expect_no_downtime<T>(&self, work: impl FnOnce() -> T) -> T {
         let (result, answers) = with_background(|stopped| self.send_requests_until(stopped), work);

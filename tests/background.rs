@@ -1,8 +1,8 @@
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Runs `work` while `background` runs in another thread, and returns both results. `background` must return soon after
-/// its argument has become true. This happens when `work` ends, also if it panics.
+/// Runs `work` while `background` runs in another thread, and returns both results. The flag that
+/// `background` receives is set when `work` returns or panics; `background` must then return soon.
 pub fn with_background<T, B: Send>(
     background: impl FnOnce(&AtomicBool) -> B + Send,
     work: impl FnOnce() -> T,

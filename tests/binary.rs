@@ -14,12 +14,13 @@ pub(crate) fn tested() -> PathBuf {
     named.expect("MESOFORM_BIN names the mesoform to test; tests/run sets it").into()
 }
 
-/// Creates a layer for the hosts' disks with the operator's binary where `up` installs it, so that `up` need not upload
-/// it.
+/// Creates an overlayfs layer for the hosts' disks. It contains the tested binary at the path where
+/// `up` installs it, so that `up` skips the upload.
 #[track_caller]
 pub(crate) fn write_layer(layer: &Path) -> PathBuf {
     let binary = tested();
-    // Five times as fast as Debian's `sha256sum`, which does not use the CPU's instructions for SHA-256.
+    // `openssl` is five times as fast as Debian's `sha256sum`, which does not use the CPU's
+    // instructions for SHA-256.
     let mut hash = Command::new("openssl");
     hash.args(["dgst", "-sha256", "-r"]).arg(&binary);
     let sum = run(&mut hash, Duration::from_secs(60)).expect_success();

@@ -1,4 +1,5 @@
-//! Removes a rig, when it is dropped, or in a later run if its process was killed.
+//! Removes a rig (the hosts and the network of a test) when it is dropped, or in a later run if
+//! its process was killed.
 
 use std::fs;
 use std::path::Path;

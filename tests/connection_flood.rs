@@ -14,14 +14,15 @@ use crate::wait::eventually;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time limit until all connections are open.
 const ALL_CONNECTED_TIMEOUT: Duration = Duration::from_secs(240);
-/// Pause between connections after that. The test is about connection limits, not about speed.
+/// Pause between new connections once all are open. The test is about connection limits, not about
+/// speed.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Clients on the operator's address that open connections to a port continuously, send the same
 /// text, and keep the connections open.
 pub struct ConnectionFlood {
     stop: Arc<AtomicBool>,
-    opened: Arc<AtomicUsize>,
+    opened_count: Arc<AtomicUsize>,
     size: usize,
     clients: Option<JoinHandle<()>>,
 }
@@ -36,11 +37,11 @@ impl Rig {
         request: &'static str,
     ) -> ConnectionFlood {
         let address = SocketAddrV4::new(host.address(), port);
-        let (stop, opened) = (Arc::<AtomicBool>::default(), Arc::<AtomicUsize>::default());
-        let (stopped, count) = (Arc::clone(&stop), Arc::clone(&opened));
+        let (stop, opened_count) = (Arc::<AtomicBool>::default(), Arc::<AtomicUsize>::default());
+        let (stopped, count) = (Arc::clone(&stop), Arc::clone(&opened_count));
         let clients =
             self.spawn_inside(move || open_connections(address, size, request, &stopped, &count));
-        ConnectionFlood { stop, opened, size, clients: Some(clients) }
+        ConnectionFlood { stop, opened_count, size, clients: Some(clients) }
     }
 }
 
@@ -49,7 +50,7 @@ impl ConnectionFlood {
     #[track_caller]
     pub fn expect_all_connected(&self) {
         eventually("all connections are open", ALL_CONNECTED_TIMEOUT, || {
-            self.opened.load(Ordering::Relaxed) >= self.size
+            self.opened_count.load(Ordering::Relaxed) >= self.size
         });
     }
 }
@@ -68,7 +69,7 @@ fn open_connections(
     size: usize,
     request: &str,
     stop: &AtomicBool,
-    opened: &AtomicUsize,
+    opened_count: &AtomicUsize,
 ) {
     let mut connections = VecDeque::new();
     while !stop.load(Ordering::Relaxed) {
@@ -82,7 +83,7 @@ fn open_connections(
         if connections.len() > size {
             connections.pop_front();
         }
-        if opened.fetch_add(1, Ordering::Relaxed) > size {
+        if opened_count.fetch_add(1, Ordering::Relaxed) > size {
             std::thread::sleep(PAUSE);
         }
     }

@@ -25,7 +25,8 @@ pub struct Watch {
 }
 
 impl Cluster<'_> {
-    /// Runs `etcdctl` with the operator's certificate and these voters.
+    /// Runs `etcdctl` with the operator's certificate. Its endpoints are `voters`, which are
+    /// servers of the bundled key-value store.
     #[track_caller]
     pub fn etcdctl(&self, voters: &[&Host], args: &[&str]) -> Run {
         run(self.etcdctl_command(voters).args(args), COMMAND_TIMEOUT)

@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom;
 use crate::host::Host;
 use crate::rig::Rig;
 
-/// The services that only masters' hosts run.
+/// The services that run only on master hosts. `quorum` is the key-value store.
 const MASTER_SERVICES: [&str; 3] = ["quorum", "master", "scheduler"];
 const AGENT: &str = "agent";
 
@@ -56,7 +56,7 @@ impl Fault {
         }
     }
 
-    /// Returns when the fault is over. The cluster may not have recovered yet.
+    /// Injects the fault, and returns when it is over. The cluster may not have recovered yet.
     pub fn inject(&self, rig: &Rig) {
         match self {
             // Fails if systemd has not started the service again since the last fault.

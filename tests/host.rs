@@ -162,7 +162,7 @@ impl Host {
         lines[lines.len().saturating_sub(40)..].join("\n")
     }
 
-    /// Prints information about a failed story.
+    /// Prints the host's console and service logs, after a test has failed.
     pub(crate) fn print_diagnostics(&self) {
         eprintln!("--- {} (console)\n{}", self.name(), self.console());
         if self.init().is_some() {

@@ -48,7 +48,7 @@ impl Request {
         self
     }
 
-    /// `user:password`.
+    /// Sets the credentials for basic authentication, as `user:password`.
     pub fn credentials(mut self, credentials: &str) -> Self {
         self.credentials = Some(credentials.trim().to_owned());
         self
@@ -60,7 +60,7 @@ impl Request {
         self
     }
 
-    /// `Name: value`.
+    /// Adds a header, given as `Name: value`.
     pub fn header(mut self, line: &str) -> Self {
         self.headers.push(line.to_owned());
         self

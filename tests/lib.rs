@@ -1,4 +1,4 @@
-//! The test rig: real hosts on one machine, and helpers for readable stories.
+//! The test rig: real hosts on one machine, and helpers for stories (end-to-end tests).
 //!
 //! A host is a Debian system with its own systemd, sshd and address, in a network that no other rig
 //! uses. Stories use a cluster only through the command line and HTTP, like its users. `README.md`

@@ -1,4 +1,4 @@
-//! Clients that send requests to an app and to the API without a pause, and record outages.
+//! Clients that send requests to an app and to the API continuously, and record outages.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -23,8 +23,8 @@ const PAUSE: Duration = Duration::from_millis(100);
 const MAX_RESPONSE_AGE: Duration = Duration::from_secs(1);
 const SCHEDULER_PORT: u16 = 8080;
 
-/// One client for each instance of an app, and one for each scheduler. The cluster's APIs must speak plain HTTP
-/// without passwords, so that requests cost little.
+/// Runs one client for each instance of an app, and one for each scheduler. The cluster's APIs must
+/// use plain HTTP without passwords, so that requests are cheap.
 pub struct Observer {
     shared: Arc<Shared>,
     threads: Vec<JoinHandle<()>>,
@@ -52,7 +52,7 @@ struct State {
 
 struct Instance {
     host: String,
-    /// The API lists it.
+    /// Whether the API lists this instance.
     is_listed: bool,
     has_client: bool,
     last_response: Option<Instant>,

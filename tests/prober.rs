@@ -8,9 +8,10 @@ use std::time::{Duration, Instant};
 use crate::app::Task;
 use crate::rig::Rig;
 
-/// Long, since the machine may be busy. Missing servers refuse connections at once.
+/// Generous, since the machine may be busy. A dead instance is still detected at once, since its
+/// port refuses connections.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// Each request starts a process of the web server.
+/// Pause between requests, since the web server forks a process for each request.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// Sends requests to each instance of an app continuously, and counts the answers.

@@ -22,7 +22,8 @@ use crate::servers::PACKAGES_PORT;
 /// Default timeout of mesoform commands; long, since the machine may be slow.
 const MESOFORM_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A network with hosts and an operator. Dropping it removes everything.
+/// The environment of an end-to-end test (a story): a network with hosts and the operator's
+/// machine. Dropping it removes the hosts, the network and all files.
 pub struct Rig {
     dir: PathBuf,
     base: PathBuf,
@@ -60,9 +61,9 @@ impl Rig {
         Some(rig)
     }
 
-    /// Like [`Rig::new`], for stories that are not about new hosts: their hosts have the tested binary from the
-    /// start, which saves the upload. Not for stories that compare file timestamps: rigs share the binary by hard
-    /// links, and each new link changes its ctime.
+    /// Like [`Rig::new`], but the hosts have the tested binary from the start, which saves the
+    /// upload. Do not use it to test the setup of new hosts, or to compare file timestamps: rigs
+    /// share the binary by hard links, and each new link changes its ctime.
     pub fn with_binary(story: &str) -> Option<Self> {
         let mut rig = Self::new(story)?;
         rig.binary = Some(binary::write_layer(&rig.dir.join("binary-layer")));
@@ -233,7 +234,7 @@ impl Rig {
     }
 
     /// A cluster whose hosts `up` creates: the inventory has no addresses. Writes `token` to the file `token` beside
-    /// it.
+    /// the inventory.
     pub fn cluster_at_provider(&self, token: &str, inventory: &str) -> Cluster<'_> {
         let file = self.dir.join("token");
         fs::write(&file, token).unwrap();

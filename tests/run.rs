@@ -203,8 +203,8 @@ impl Run {
         self
     }
 
-    /// Whether standard output or standard error contains this text. A number at its beginning must be complete: the
-    /// output `10 changes` does not have `0 changes`.
+    /// Whether standard output or standard error contains this text. A number at the start of the
+    /// text must match a whole number: `0 changes` does not match the output `10 changes`.
     pub fn has_output(&self, text: &str) -> bool {
         let is_digit = |c: char| c.is_ascii_digit();
         let has = |output: &str| {

@@ -88,7 +88,7 @@ impl Rig {
         command
     }
 
-    /// A command whose process the kernel kills with the test.
+    /// A command whose process the kernel kills when the test ends.
     fn background_command(&self, program: &Path) -> Command {
         let mut command = self.program("setpriv");
         command.args(["--pdeathsig", "KILL", "--"]).arg(program);
@@ -97,7 +97,7 @@ impl Rig {
 }
 
 impl Server<'_> {
-    /// `10.77.0.1:5000`
+    /// The server's address and port, such as `10.77.0.1:5000`.
     pub fn address(&self) -> String {
         self.socket_address().to_string()
     }

@@ -30,7 +30,7 @@ ln -s /proc/self/fd "$root/dev/fd"
 mount --bind "$MESOFORM_BIN" "$root/run/mesoform"
 exec chroot "$root" env -i LANG=C.UTF-8 PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@""#;
 
-/// Programs that could affect the machine of the tests, and their replacements.
+/// Programs that could affect the machine that runs the tests, and their replacements.
 const STUBS: [(&str, &str); 6] = [
     ("systemctl", ""),
     ("mount", ""),
@@ -53,7 +53,7 @@ while set -- /proc/[0-9]*; [ $# -gt 1 ]; do sleep 0.02; done
 exit $code"#;
 
 impl Host {
-    /// Replaces programs that could affect the machine of the tests.
+    /// Replaces programs that could affect the machine that runs the tests.
     pub fn stub_system_programs(&self) {
         use std::os::unix::fs::PermissionsExt;
         for (name, script) in STUBS {

@@ -1,4 +1,4 @@
-//! A voter whose disk fills up.
+//! Fills the disk of a voter (a server of the quorum, the key-value store).
 
 use crate::host::Host;
 
@@ -10,7 +10,8 @@ const TO_SMALL_DISK: &str = "cd /var/lib/mesoform && systemctl stop mesoform-quo
 /// Fills that file system, except for 8 MiB.
 const FILL: &str = "cd /var/lib/mesoform/quorum && \
     free=$(df --output=avail -k . | tail -1) && head -c $((free - 8192))K /dev/zero > ballast";
-/// Moves the data back. The old copy must not be used: it lacks the votes that the voter has cast since.
+/// Moves the data back. The old copy must not be used: it lacks the votes that the voter has
+/// cast on the small disk.
 const TO_OWN_DISK: &str = "cd /var/lib/mesoform && systemctl stop mesoform-quorum && rm -rf kept && \
     cp -a quorum kept && umount quorum && rmdir quorum && mv kept quorum && \
     systemctl start mesoform-quorum";

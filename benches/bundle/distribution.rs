@@ -34,7 +34,7 @@ fn upload(cluster: &Cluster<'_>, pass_on: &str) -> Duration {
     let pass_on = format!("mesoform_pass_on={pass_on}");
     let up = cluster.run(&["up", "--output", "json", "-e", &pass_on]).expect_success();
     let events = up.events();
-    // `carry` is the name of the phase "Upload the binary".
+    // In JSON events, the phase "Upload the binary" is named `carry`.
     let is_upload =
         |event: &&serde_json::Value| event["event"] == "phase-done" && event["phase"] == "carry";
     let upload = events.iter().find(is_upload).expect("the binary was copied");

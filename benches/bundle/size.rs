@@ -18,7 +18,7 @@ pub fn print() {
 }
 
 /// The release binaries in the folder of `binary`, or only `binary` if there are none.
-/// `mesoform bundle` creates one for each architecture.
+/// `mesoform bundle` creates one release binary for each architecture.
 fn releases(binary: &Path) -> Vec<PathBuf> {
     let files = binary.parent().and_then(|folder| folder.read_dir().ok()).into_iter().flatten();
     let mut found: Vec<PathBuf> = files.flatten().map(|file| file.path()).collect();

@@ -19,7 +19,7 @@ pub struct Cluster {
     operator: PkiPaths,
     pub members: Vec<Member>,
     /// The time from starting the processes until all members respond to linearizable reads.
-    pub start: Duration,
+    pub startup_time: Duration,
 }
 
 impl Cluster {
@@ -46,9 +46,9 @@ impl Cluster {
             .into_iter()
             .map(|(address, data, command)| Member::start(address, data, command));
         let members = members.collect::<Option<Vec<_>>>()?;
-        let mut cluster = Self { kind, operator, members, start: Duration::ZERO };
+        let mut cluster = Self { kind, operator, members, startup_time: Duration::ZERO };
         cluster.wait_until_ready().await;
-        cluster.start = begin.elapsed();
+        cluster.startup_time = begin.elapsed();
         Some(cluster)
     }
 

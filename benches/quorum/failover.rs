@@ -4,8 +4,8 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
-/// The interval between puts. They are sent concurrently, since one that was sent before the failure may wait for a long
-/// time.
+/// The interval between puts. They are sent concurrently, since a put that was sent before the
+/// election of the new leader may wait for a long time.
 const PUT_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Measures the time from killing the leader to the next put that another member acknowledges. Then restarts the killed

@@ -7,7 +7,7 @@ use std::process::Command;
 /// Returns the command for a voter. The other arguments are all voters, its own folder, and its certificate.
 pub type MemberCommand = fn(&Voter, &[Voter], &Path, PkiPaths) -> Command;
 
-/// A member of the quorum, with the published binary.
+/// A member of the quorum (the key-value store), which runs the release binary.
 pub fn mesoform(voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> Command {
     let settings = QuorumSettings {
         format: 1,
@@ -31,7 +31,7 @@ pub fn mesoform(voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> 
     command
 }
 
-/// Debian's etcd with its default timeouts, and TLS like the quorum.
+/// Debian's etcd with its default timeouts. Like the quorum, it requires mutual TLS.
 pub fn etcd(voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> Command {
     let url = |address: &str| format!("https://{address}");
     let all: Vec<String> =

@@ -19,9 +19,9 @@ mod launch;
 mod lease;
 mod load;
 mod member;
-// The `memcpy` of the published binary.
+// The clients use the same `memcpy` as the release binary.
 #[cfg(all(target_arch = "x86_64", target_env = "musl"))]
-#[allow(dead_code, reason = "only its tests use the rest")]
+#[allow(dead_code, reason = "only the module's tests use its other items")]
 #[path = "../../src/mesoform/memory.rs"]
 mod memory;
 mod rows;

@@ -18,7 +18,7 @@ pub const FAILOVERS: usize = 3;
 
 pub async fn measure(mut cluster: Cluster, score: &mut Score) {
     let kind = cluster.kind;
-    score.time("start: three new members, all serve", kind, cluster.start);
+    score.time("start: three new members, all serve", kind, cluster.startup_time);
     measure_loads(&cluster, score).await;
     if is_selected("watch") {
         let result = fan_out(&cluster).await;
@@ -90,7 +90,8 @@ pub fn is_selected(group: &str) -> bool {
     selected.split(',').any(|word| group.contains(word))
 }
 
-/// The key for a request. The factors are primes, so each client uses all keys, but starts at a different key.
+/// The key for request number `count` of a client. The factors are primes, so each client uses all
+/// keys, but starts at a different key.
 pub fn key(client: usize, count: usize) -> String {
     format!("bench/{:08}", (client * 7919 + count * 104_729) % KEYS)
 }

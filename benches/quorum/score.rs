@@ -93,8 +93,8 @@ impl Score {
         );
     }
 
-    /// The result of a server, and how many times better mesoform is (above 1 it is better). Dashes if there is no
-    /// result.
+    /// Returns the result of a server and its ratio to mesoform's result, or dashes if there is no
+    /// result. A ratio above 1 means that mesoform is better.
     fn cell(&self, row: &str, kind: ServerKind) -> (String, String) {
         let unit = self.units[row];
         let (Some(mesoform), Some(value)) =

@@ -103,7 +103,7 @@ pub enum ApplyError {
     },
     /// The session has not taken the lock of the host.
     NoLock,
-    /// The lock expired. `by`: the lock of another session that has taken it since.
+    /// The session's lock expired. `by`: the new lock, if another session has locked the host.
     LockLost {
         by: Option<Lock>,
     },

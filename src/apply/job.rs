@@ -9,7 +9,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// How long a job waits for its run's lock. Other processes take it only briefly, to check whether the job is running.
+/// How long a job waits for its run's lock. Other processes take the lock only briefly, to check
+/// whether the job is running.
 const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Executes the run in the folder `dir`, independent of any connection: `mesoform apply --job`.
@@ -39,21 +40,21 @@ pub fn run_job(
         return Ok(outcome);
     }
     let mut journal = Journal::open(&run.journal_file(), &run.id)?;
-    let attempted = AssertUnwindSafe(|| attempt(machine, documents, &run, &mut journal));
-    let outcome = match catch_unwind(attempted) {
+    let execute = AssertUnwindSafe(|| execute_run(machine, documents, &run, &mut journal));
+    let outcome = match catch_unwind(execute) {
         Ok(Ok(outcome)) => outcome,
         Ok(Err(error)) => failed(error.failure()),
         Err(_) => {
             failed(Failure::new("mesoform", "the job crashed (a bug in mesoform)", "report it"))
         }
     };
-    // Write the outcome before the event, so that a reader of the event finds it.
-    let written = run.write_outcome(&outcome);
+    // Write the outcome before the event, so that a reader of the event finds the outcome file.
+    let write_result = run.write_outcome(&outcome);
     journal.record_end(&outcome);
-    written.map(|()| outcome)
+    write_result.map(|()| outcome)
 }
 
-fn attempt(
+fn execute_run(
     machine: &mut dyn Machine,
     documents: Option<&dyn DocumentExecutor>,
     run: &RunFolder,
@@ -67,7 +68,7 @@ fn attempt(
     let plan = Plan::parse(&read(&run.plan_file())?)?;
     let plan_secrets: PlanSecrets = serde_json::from_str(&read(&run.plan_secrets_file())?)
         .map_err(|error| ApplyError::io("read", run.plan_secrets_file())(error.into()))?;
-    // The secrets are in memory, so a killed job leaves none on the disk.
+    // Delete the file as soon as it was read, so that a killed job leaves no secrets on the disk.
     run.delete_secrets();
     let todo = pending_changes(&plan, &machine.observe(&state_query(&plan))?);
     journal.write(&Event::RunStarted { run_id: run.id.clone(), changes: todo.len() });

@@ -1,6 +1,6 @@
-//! Joins a cluster from a host that a boot document has set up: installs the certificates and
-//! credentials that must not be in user data. Afterwards the host is in the same state as after
-//! `up`.
+//! Joins a cluster from a host that was set up by its user data (the boot document): installs the
+//! certificates and credentials that must not be in user data. Afterwards the host is in the same
+//! state as after `up`.
 
 #[cfg(test)]
 mod tests;
@@ -30,9 +30,9 @@ pub struct JoiningHost {
     host: Host,
     state: StateDir,
     config: JoinConfig,
-    /// Name and address of this machine, if the document has placeholders for them.
+    /// Name and address of this machine, if the user data has placeholders for them.
     name_and_address: Option<(String, IpAddr)>,
-    /// The steps of the join file, after a step for the CA certificate, which the host already has.
+    /// A step for the CA certificate, which the host already has, and the steps of the join file.
     plan: Plan,
     ca_pem: String,
 }
@@ -40,7 +40,7 @@ pub struct JoiningHost {
 impl JoiningHost {
     /// Reads the join file of this machine. Returns `None` if there is none, for example because the
     /// host has joined already. `identify` returns the host's name and the address from which it
-    /// reaches the given servers; it is called if the document has placeholders.
+    /// reaches the given servers; it is called if the user data has placeholders.
     ///
     /// # Errors
     /// The join file is malformed, or does not match the CA certificate on the host.
@@ -71,7 +71,7 @@ impl JoiningHost {
         &self.config.endpoints
     }
 
-    /// Whether the document had no settings files, so that the server has to send them.
+    /// Whether the user data had no settings files, so that the server has to send them.
     pub fn document_lacks_settings(&self) -> bool {
         !self.config.missing_settings.is_empty()
     }
@@ -85,8 +85,8 @@ impl JoiningHost {
         &self.ca_pem
     }
 
-    /// The fingerprint of the root CA in the document, so that the host trusts no other CA: SHA-256
-    /// of the DER-encoded certificate, in hex.
+    /// The fingerprint of the root CA in the user data: SHA-256 of the DER-encoded certificate, in
+    /// hex. The host trusts no other CA.
     pub fn pin(&self) -> &str {
         certificates(&self.plan).next().map_or("", |certificate| certificate.pin)
     }
@@ -138,7 +138,7 @@ impl JoiningHost {
         result.and(released)
     }
 
-    /// Whether this host already has the settings files that the document lacked.
+    /// Whether this host already has the settings files that the user data lacked.
     fn settings_exist(&self) -> Result<bool> {
         let mut query = StateQuery::default();
         self.config.missing_settings.iter().for_each(|path| query.add_path(path, PathDetail::Stat));
@@ -306,8 +306,9 @@ impl Certificate<'_> {
     }
 }
 
-/// Adds a step for the CA certificate, which the host already has, to the plan of the join file. The certificate must
-/// have the fingerprint in this plan (the pin). Also returns the certificate.
+/// Adds a step for the CA certificate, which the host already has, to the plan of the join file.
+/// The certificate must have the fingerprint that this plan pins. Returns the new plan and the CA
+/// certificate.
 fn complete_plan(host: &Host, join_plan: &Plan) -> Result<(Plan, String)> {
     let mut plan = join_plan.clone();
     let Some(Step::Certificate { dir, .. }) =
@@ -322,9 +323,9 @@ fn complete_plan(host: &Host, join_plan: &Plan) -> Result<(Plan, String)> {
     let observed = host.observe(&query)?;
     let content = observed.certificates.get(&path).cloned().unwrap_or_default();
     let found = chains::fingerprint(&content).unwrap_or_default();
-    if let Some(foreign) = certificates(join_plan).find(|certificate| certificate.pin != found) {
+    if let Some(mismatch) = certificates(join_plan).find(|certificate| certificate.pin != found) {
         let cause = format!("{} is not the CA that the join file has pinned", path.display());
-        return Err(ApplyError::InvalidChain { step: foreign.step, cause });
+        return Err(ApplyError::InvalidChain { step: mismatch.step, cause });
     }
     // Keep the owner and mode of the file. The step is only there because certificate steps refer
     // to it.

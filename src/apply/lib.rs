@@ -6,8 +6,9 @@
 //! independent of any connection. [`apply_local`] applies a plan as the current user, for a cluster
 //! that consists of one machine only.
 //!
-//! - `machine`: the trait. `host`: the type that implements it, in `machine_for_host` with `observe`
-//!   (reads the state), `single_change` (makes one change) and `systemd`.
+//! - `machine`: the trait. `host`: the type that implements it. The implementation is in
+//!   `machine_for_host`, and uses `observe` (reads the state), `single_change` (makes one change)
+//!   and `systemd`.
 //! - `plan_changes`: determines and makes all changes of a plan.
 //! - `session`: answers the requests of the operator's side. `lock`: the host's lock. `wave`: decides
 //!   which units to start.

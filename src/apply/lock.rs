@@ -43,10 +43,10 @@ pub fn take(state: &StateDir, owner: &str, run_id: &str, idle_time: Duration) ->
     store(state, with_new_expiry(lock, now_ms, idle_time))
 }
 
-pub fn renew(state: &StateDir, own: &Lock, idle_time: Duration) -> Result<Lock> {
+pub fn renew(state: &StateDir, own_lock: &Lock, idle_time: Duration) -> Result<Lock> {
     let _flock = flock_folder(state)?;
     match read(state)? {
-        Some(lock) if is_same_lock(&lock, own) => {
+        Some(lock) if is_same_lock(&lock, own_lock) => {
             store(state, with_new_expiry(lock, now_ms(), idle_time))
         }
         other => Err(ApplyError::LockLost { by: other }),
@@ -55,12 +55,12 @@ pub fn renew(state: &StateDir, own: &Lock, idle_time: Duration) -> Result<Lock> 
 
 /// Releases the lock. Does nothing if another session holds it, or if uninstalling mesoform has
 /// removed the lock file.
-pub fn release(state: &StateDir, own: &Lock) -> Result<()> {
+pub fn release(state: &StateDir, own_lock: &Lock) -> Result<()> {
     if !state.lock_file().exists() {
         return Ok(());
     }
     let _flock = flock_folder(state)?;
-    if read(state)?.is_some_and(|lock| is_same_lock(&lock, own)) {
+    if read(state)?.is_some_and(|lock| is_same_lock(&lock, own_lock)) {
         std::fs::remove_file(state.lock_file())
             .map_err(ApplyError::io("remove", state.lock_file()))?;
     }
@@ -97,7 +97,7 @@ fn flock_folder(state: &StateDir) -> Result<Flock<File>> {
 
 fn read(state: &StateDir) -> Result<Option<Lock>> {
     match std::fs::read(state.lock_file()) {
-        // A lock damaged by a crash of the host is invalid.
+        // A lock file that a crash of the host has damaged counts as no lock.
         Ok(text) => Ok(serde_json::from_slice(&text).ok()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(ApplyError::io("read", state.lock_file())(error)),

@@ -10,14 +10,14 @@ pub struct CertifiedKey {
     pub chain_pem: String,
 }
 
-/// Secrets that a plan refers to. A job gets them in a file, which it deletes as soon as it has read
-/// it.
+/// Secrets that a plan refers to. A job reads them from a file, and then deletes the file at once.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct PlanSecrets {
     /// The contents of files that contain passwords or tokens ([`mesoform_plan::Step::Credential`]),
     /// by name.
     pub secrets: BTreeMap<String, Secret>,
-    /// The new keys and certificates, by the index of their step in the plan.
+    /// The new keys and certificates, by the index of their step in the plan. `pairs` is the stored
+    /// name.
     #[serde(rename = "pairs")]
     pub keys: BTreeMap<usize, CertifiedKey>,
 }

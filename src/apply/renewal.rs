@@ -1,4 +1,4 @@
-//! Renews the certificates of a host from the host itself.
+//! Renews the certificates of this host, without a session of the operator.
 
 #[cfg(test)]
 mod tests;
@@ -18,9 +18,9 @@ use mesoform_plan::{
 use mesoform_settings::PkiPaths;
 use std::path::{Path, PathBuf};
 
-/// `renew_before_s` of a step that always replaces its certificate: longer than any certificate
-/// lives.
-const ALWAYS_S: u64 = 100 * 365 * 24 * 3600;
+/// `renew_before_s` of a step that always replaces its certificate. It exceeds the lifetime of any
+/// certificate.
+const ALWAYS_RENEW_S: u64 = 100 * 365 * 24 * 3600;
 
 /// Owner of the host's lock during a renewal.
 const OWNER: &str = "the renewal of certificates";
@@ -38,7 +38,7 @@ pub struct RenewedCertificate {
 pub struct RenewalResult {
     /// The certificates that were due, including those that could not be renewed.
     pub renewed: Vec<RenewedCertificate>,
-    /// The next due date among the other certificates.
+    /// The earliest renewal time among the certificates that were not due.
     pub next: Option<(Timestamp, Role)>,
 }
 
@@ -235,7 +235,7 @@ struct InstalledCertificate {
     ca_pem: String,
     ca_ownership: Ownership,
     /// Set if an earlier renewal was interrupted. `true` if it had already replaced the key, in
-    /// which case this is the new certificate.
+    /// which case the other fields describe the new certificate.
     interrupted: Option<bool>,
 }
 
@@ -257,7 +257,7 @@ impl InstalledCertificate {
             dns: info.dns.clone(),
             ips: info.ips.clone(),
             ca_fingerprint: chains::fingerprint(&self.ca_pem).unwrap_or_default(),
-            renew_before_s: ALWAYS_S,
+            renew_before_s: ALWAYS_RENEW_S,
         };
         let steps = vec![ca, certificate];
         Plan::new(cluster, &info.host, steps)

@@ -1,4 +1,5 @@
-//! The folder of each run on this host: its plan or document, secrets, events and outcome.
+//! The folder of each run on this host: its plan or document, secrets, events and outcome. A
+//! document is a `#cloud-config` or a part of an Ansible play.
 
 use crate::journal::{self, Journal};
 use crate::state::{StateDir, make_folder, write_file, write_unflushed};
@@ -72,7 +73,7 @@ impl RunFolder {
             return Err(ApplyError::RunExists { id: id.to_owned() });
         }
         prune(state);
-        // Delete the secrets of an incomplete folder.
+        // On failure, overwrite the secrets and remove the incomplete folder.
         run.create_files(state, fill).inspect_err(|_| {
             run.delete_secrets();
             drop(fs::remove_dir_all(&run.dir));
@@ -91,8 +92,8 @@ impl RunFolder {
         fill(self)?;
         write_unflushed(&self.journal_file(), "", 0o600)?;
         write_unflushed(&self.job_lock_file(), "", 0o600)?;
-        // The content of the files is not flushed: after a crash of the host, no job needs it. But
-        // `resolve_last_run` fails if the files are missing.
+        // The content of the files is not flushed: after a crash of the host, no job needs it. The
+        // folder is flushed, since `resolve_last_run` fails if the files are missing.
         let folder = File::open(&self.dir).and_then(|folder| folder.sync_all());
         folder.map_err(ApplyError::io("flush", &self.dir))?;
         write_file(&state.last_run_file(), &format!("{}\n", self.id), 0o644)
@@ -222,8 +223,8 @@ fn last_run_folder(state: &StateDir) -> Option<RunFolder> {
     RunFolder::of(state, id.trim()).ok().filter(|run| run.dir.exists())
 }
 
-/// Returns the outcome of a run, or `None` if it has not ended. If its job was killed, records this
-/// as the outcome.
+/// Returns the outcome of a run, or `None` if it has not ended. If its job was killed, records
+/// the run as interrupted.
 pub fn resolve_outcome(run: &RunFolder) -> Result<Option<Outcome>> {
     if let Some(outcome) = run.outcome() {
         return Ok(Some(outcome));
@@ -278,7 +279,8 @@ pub fn delete_play_journals(state: &StateDir) {
         .for_each(|run| run.delete_journal());
 }
 
-/// Removes the oldest runs, keeping [`MAX_RUNS`] including the next run. Ignores errors, which only cost disk space.
+/// Removes the oldest runs, so that at most [`MAX_RUNS`] exist once the next run is created.
+/// Ignores errors, which only cost disk space.
 fn prune(state: &StateDir) {
     let Ok(folder) = fs::read_dir(state.runs_folder()) else { return };
     let mut runs: Vec<(SystemTime, PathBuf)> = folder

@@ -4,7 +4,7 @@ use mesoform_plan::UnitState;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Units have `TimeoutStopSec=90s` by default.
+/// Time limit for `systemctl stop`. It exceeds systemd's default `TimeoutStopSec` of 90 s.
 const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Limits for journal output: lines, and characters per line.
 const MAX_LINES: u32 = 1000;

@@ -44,7 +44,7 @@ pub enum UnitProgress {
 }
 
 /// The units of this host that are started together. `up` starts the units of a cluster in several
-/// waves.
+/// such groups (waves), in dependency order.
 #[derive(Debug, Clone, Default)]
 pub struct Wave {
     pub units: Vec<StartingUnit>,
@@ -125,7 +125,7 @@ impl StartingUnit {
         if !matches!(current.result.as_str(), "" | "success") {
             self.last_failure.clone_from(&current.result);
         }
-        // A manual start resets the counter.
+        // A manual start resets systemd's restart counter.
         self.restarts = self.restarts.min(current.restarts);
         self.is_up = current.state.active == "active" && self.has_restarted(current);
         if let Some(cause) = self.failure_reason(current) {

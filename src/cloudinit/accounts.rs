@@ -27,8 +27,8 @@ pub struct Accounts {
     groups: Vec<Group>,
 }
 
-/// The names of users and their password fields. Only root can read them, so they are not a part of [`Accounts`], which
-/// a check by another user needs, too.
+/// The user names and password fields in `/etc/shadow`. Only root can read that file, so they are
+/// separate from [`Accounts`], which a dry run by an unprivileged user also needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Passwords(Vec<(String, Secret)>);
 

@@ -48,7 +48,7 @@ pub struct FileAction {
     pub owner: Owner,
     /// An existing file keeps its mode and owner.
     pub keep_attributes: bool,
-    /// Append the content, unless the [`Record`] has this id.
+    /// If set, the content is appended, unless the [`Record`] lists this id as already appended.
     pub append_id: Option<String>,
 }
 
@@ -75,7 +75,7 @@ pub struct Command {
     pub env: Vec<(String, String)>,
     pub input: Option<Secret>,
     pub timeout: Duration,
-    /// A failure is only a warning, as in cloud-init.
+    /// If set, a failure is only a warning, as in cloud-init.
     pub may_fail: bool,
     /// After a failure, later actions with this flag still run. The module fails at the end.
     pub continue_on_error: bool,
@@ -143,7 +143,8 @@ impl Action {
     /// Whether the action must not be repeated after it has run.
     pub fn runs_once(&self) -> bool {
         match self {
-            // `bootcmd`, `runcmd` and shutdowns. Other commands can be repeated, such as installing packages.
+            // `bootcmd`, `runcmd` and shutdowns run once. Other commands, such as the installation
+            // of packages, can be repeated.
             Self::Run(command) => {
                 command.resource == ResourceKind::Command && !command.only_after_changes
             }
@@ -219,7 +220,7 @@ impl FileAction {
         Ok(Some(change))
     }
 
-    /// Returns `None` if the file is or was not readable for all users.
+    /// Returns `None` unless both the old and the new file are world-readable, small, and UTF-8.
     fn diff(&self, status: Option<&FileStatus>, old: &[u8], new: &[u8]) -> Option<Diff> {
         // Group permissions are not sufficient.
         let readable_by_all = |mode: u32| mode & 0o004 != 0;
@@ -235,7 +236,7 @@ impl FileAction {
     }
 }
 
-/// The content may be secret.
+/// Omits the content, which may be secret.
 impl std::fmt::Debug for FileAction {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let mut debug = f.debug_struct("FileAction");

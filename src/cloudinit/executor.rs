@@ -42,7 +42,7 @@ impl DocumentExecutor for CloudConfigExecutor {
 
 /// Prepares this machine for changes, and locks it against other documents.
 fn lock_for_changes() -> Result<(LocalWriter, Flock<File>)> {
-    // Commands inherit the umask; the caller's may be unusual.
+    // Set the usual umask, since commands would otherwise inherit that of the caller.
     umask(Mode::S_IWGRP | Mode::S_IWOTH);
     let writer = LocalWriter::new()?;
     let folder = Path::new(STATE_DIR);
@@ -54,7 +54,7 @@ fn lock_for_changes() -> Result<(LocalWriter, Flock<File>)> {
     Ok((writer, locked))
 }
 
-/// Refuses all changes, for checks.
+/// The writer of a dry run, which refuses all changes.
 struct ReadOnlyWriter;
 
 impl HostWriter for ReadOnlyWriter {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 /// Records the completed modules and appends on a host, so that they are not repeated.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
+    /// The hash of the last applied document. `document` is the stored name.
     #[serde(rename = "document")]
     document_hash: String,
     /// Names of completed modules.

@@ -23,15 +23,15 @@ pub struct ApplyContext<'a> {
 }
 
 /// Applies all modules that the host's [`Record`] does not list as completed. As in cloud-init, a
-/// failed module does not stop the others. The next call tries it again. If a module failed, the host
+/// failed module does not stop the others. The next call retries it. If a module failed, the host
 /// is neither switched off nor restarted.
 pub fn apply(document: &Document, mut context: ApplyContext<'_>) -> Outcome {
     let mut record = match Record::of(context.reader, &document.id) {
         Ok(record) => record,
         Err(error) => return Outcome::Failed { changed: 0, step: None, failure: error.failure() },
     };
-    // Later boots run the `bootcmd` of the last document until the record is replaced. So the record is saved even
-    // if this document changes nothing or fails.
+    // Later boots run the `bootcmd` of the previous document until the record is replaced. So the
+    // record is saved even if this document changes nothing or fails.
     let is_record_unsaved = record.is_new() && !context.options.check;
     let mut progress = Progress {
         changed: 0,
@@ -108,7 +108,7 @@ impl Progress {
     }
 
     /// Applies the steps of a module. Steps for different resources are independent. The first
-    /// error is the error of the module. Returns the same as [`Self::apply_actions`].
+    /// error is the error of the module. Returns whether the record must be saved at once.
     fn apply_deferred_steps(
         &mut self,
         module_index: usize,
@@ -116,7 +116,7 @@ impl Progress {
         context: &mut ApplyContext<'_>,
         record: &mut Record,
     ) -> Result<bool> {
-        let (mut needs_save, mut failed, mut failed_resources) = (false, None, BTreeSet::new());
+        let (mut needs_save, mut first_error, mut failed_resources) = (false, None, BTreeSet::new());
         for step in module.deferred_steps() {
             if failed_resources.contains(step.resource_name()) {
                 continue;
@@ -128,11 +128,11 @@ impl Progress {
                 Ok(step_needs_save) => needs_save |= step_needs_save,
                 Err(error) => {
                     failed_resources.insert(step.resource_name());
-                    failed = failed.or(Some(error));
+                    first_error = first_error.or(Some(error));
                 }
             }
         }
-        failed.map_or(Ok(needs_save), Err)
+        first_error.map_or(Ok(needs_save), Err)
     }
 
     /// Returns whether the record must be saved at once, since an action that must not be repeated
@@ -144,20 +144,20 @@ impl Progress {
         context: &mut ApplyContext<'_>,
         record: &mut Record,
     ) -> Result<bool> {
-        let (mut has_changed, mut failed) = (false, None);
+        let (mut has_changed, mut first_error) = (false, None);
         for action in actions {
             let lacks_changes = action.runs_only_after_changes() && !has_changed;
-            let is_stopped = failed.is_some() && !action.continues_on_error();
+            let is_stopped = first_error.is_some() && !action.continues_on_error();
             if lacks_changes || is_stopped {
                 continue;
             }
             match self.apply_action(module_index, action, context, record) {
                 Ok(changed) => has_changed |= changed,
-                Err(error) if action.continues_on_error() => failed = failed.or(Some(error)),
+                Err(error) if action.continues_on_error() => first_error = first_error.or(Some(error)),
                 Err(error) => return Err(error),
             }
         }
-        failed.map_or(Ok(has_changed && actions.iter().any(Action::runs_once)), Err)
+        first_error.map_or(Ok(has_changed && actions.iter().any(Action::runs_once)), Err)
     }
 
     /// Same as [`save`], and notes that the record is saved.
@@ -233,7 +233,8 @@ impl Progress {
     }
 }
 
-/// Flushes the changed files first, since the record must not mention lost content. Then writes and flushes the record.
+/// Writes and flushes the record. Flushes the changed files first, so that the record never lists
+/// changes that a crash has lost.
 fn save(context: &mut ApplyContext<'_>, record: &Record) -> Result<()> {
     context.writer.flush()?;
     write_record(context, record)?;

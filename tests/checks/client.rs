@@ -1,4 +1,4 @@
-//! A client for all services of one member.
+//! A client for all gRPC services of one member of an etcd v3 cluster.
 
 use crate::TEST_TIMEOUT;
 use hyper_util::rt::TokioIo;
@@ -62,7 +62,7 @@ impl Client {
         }
     }
 
-    /// Returns the revision.
+    /// Sets a key, and returns the revision of the write.
     pub async fn put(&mut self, key: &str, value: &str) -> Result<i64, Status> {
         self.put_with(PutRequest { key: b(key), value: b(value), ..Default::default() }).await
     }
@@ -130,7 +130,7 @@ impl Client {
         self.maintenance.status(StatusRequest {}).await.unwrap().into_inner()
     }
 
-    /// Retries while there is no leader.
+    /// Lists the members. Retries while there is no leader.
     pub async fn members(&mut self) -> Vec<Member> {
         let members = async {
             loop {
@@ -215,7 +215,7 @@ impl Client {
     }
 }
 
-/// The responses of a stream. etcd opens it only after the first request.
+/// The responses of a gRPC stream. etcd opens the stream only after the first request.
 pub enum Responses<T> {
     Opening(JoinHandle<Result<Response<Streaming<T>>, Status>>),
     Open(Box<Streaming<T>>),

@@ -24,7 +24,8 @@ pub fn is_installed() -> bool {
 pub struct Member<'m> {
     pub name: &'m str,
     pub data: &'m Path,
-    /// `None` for plain HTTP. Members always use plain HTTP among themselves.
+    /// The TLS files for clients; `None` for plain HTTP.
+    /// Members always use plain HTTP among themselves.
     pub keys: Option<&'m PkiPaths>,
     pub client: SocketAddr,
     pub peer: SocketAddr,
@@ -35,7 +36,7 @@ pub struct Member<'m> {
 }
 
 impl Member<'_> {
-    /// The command that starts it, with etcd's default timeouts.
+    /// The command that starts this member, with etcd's default timeouts.
     pub fn command(&self) -> Command {
         let scheme = if self.keys.is_some() { "https" } else { "http" };
         let client = format!("{scheme}://{}", self.client);

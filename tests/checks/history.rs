@@ -24,8 +24,8 @@ pub struct Call {
 pub enum ClientRequest {
     /// `serializable`: from one member's state, which may be stale. `revision`: 0 for the latest.
     Read { keys: Keys, serializable: bool, revision: i64 },
-    /// A transaction with all changes. With a guard, it is only applied if the last change of the guard's key was at
-    /// this revision (0: the key does not exist).
+    /// A transaction with all changes. `guard` is its comparison: a key and the `mod_revision` that
+    /// this key must have (0: the key does not exist).
     Write { guard: Option<(String, i64)>, changes: Vec<Change> },
 }
 
@@ -65,7 +65,7 @@ pub enum ClientResponse {
     Read { revision: i64, found: Vec<FoundKey> },
     /// `deleted`: the number of deleted keys for each deletion.
     Written { revision: i64, deleted: Vec<i64> },
-    /// The guard's condition was false. `found`: the current value of its key.
+    /// The transaction's comparison (its guard) failed. `found`: the compared key, if it exists.
     Refused { revision: i64, found: Option<FoundKey> },
 }
 

@@ -1,4 +1,4 @@
-//! Errors that a test injects into the responses of a fake.
+//! Errors that a test injects into the responses of a fake cloud API.
 
 use super::http::{Reply, Request};
 use std::collections::VecDeque;

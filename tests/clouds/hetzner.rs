@@ -30,7 +30,7 @@ struct State {
     servers: Vec<Server>,
     keys: Vec<Value>,
     actions: Vec<Action>,
-    /// The last id of a server, key or action.
+    /// The last id that was assigned to a server, key or action.
     id: u64,
     /// The next action fails after the API has accepted it.
     fail_next: bool,
@@ -47,16 +47,18 @@ struct Server {
     address: Ipv4Addr,
     /// The body of the request that created it.
     order: Value,
-    /// The number of responses with this server. Its status depends on it.
+    /// The number of responses that contained this server. It is `initializing` in the first two.
     responses: u32,
+    /// Overrides the status that follows from `responses`.
     status: Option<&'static str>,
-    /// The API refuses the next action, once, as while another one is running.
+    /// The API refuses the next action once, as if another action were still running.
     locked: bool,
-    /// The API does not list the server, and still creates it.
+    /// The server is still being created, and the API does not list it yet.
     held: bool,
 }
 
-/// Something that the API does after its response. It has ended when the client asks for it, unless its server is held.
+/// An asynchronous operation of the API. It has already ended when the client polls it, unless its
+/// server is still being created (`Server::held`).
 struct Action {
     id: u64,
     command: String,
@@ -115,7 +117,8 @@ impl Hetzner {
         self.inner.state().fail_next = true;
     }
 
-    /// Lets the API accept orders, and list the servers only after [`Self::release_orders`].
+    /// Lets the API accept requests for new servers (orders), but list these servers only after
+    /// [`Self::release_orders`].
     pub fn hold_orders(&self) {
         self.inner.state().holds_servers = true;
     }
@@ -296,7 +299,7 @@ impl State {
         self.id
     }
 
-    /// Returns an action that is running.
+    /// Starts an action, and returns its JSON with the status `running`.
     fn start_action(&mut self, command: &str, server: u64) -> Value {
         let (id, fails) = (self.next_id(), std::mem::take(&mut self.fail_next));
         let action = Action { id, command: command.to_owned(), server, fails };
@@ -305,7 +308,7 @@ impl State {
         response
     }
 
-    /// Whether a client that asks for the action learns that it has not ended.
+    /// Whether the API reports the action as still running.
     fn is_running(&self, action: &Action) -> bool {
         self.servers.iter().any(|server| server.held && server.id == action.server)
     }

@@ -1,4 +1,4 @@
-//! A minimal HTTP server for the fakes. It closes each connection after one response.
+//! A minimal HTTP server for the fake cloud APIs. It closes each connection after one response.
 
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -15,7 +15,7 @@ pub(super) struct Request {
     pub query: Vec<(String, String)>,
     /// Names in lower case, and values.
     pub headers: Vec<(String, String)>,
-    /// Null if the body is empty or no JSON.
+    /// Null if the body is empty or not JSON.
     pub body: Value,
     pub from: IpAddr,
 }

@@ -1,11 +1,12 @@
-//! The machines of a fake.
+//! The machines that a fake cloud API creates.
 
 use crate::host::Host;
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU8, Ordering};
 
 pub(super) enum Machines {
-    /// Only in responses, with addresses for documentation (RFC 5737), which no host has.
+    /// Machines that exist only in responses. Their addresses are reserved for documentation
+    /// (RFC 5737), so no host has them. The counter is the last octet that was assigned.
     Simulated(AtomicU8),
     /// Hosts of the rig with cloud-init. They are switched off until they are ordered.
     Hosts(Vec<Host>),

@@ -39,13 +39,13 @@ struct Inner {
     /// The host for whose next batch there is no hardware.
     sold_out: Mutex<Option<String>>,
     faults: PlannedFaults,
-    /// Optional fields are null or have a wrong type.
+    /// If set, optional fields in responses are null or have a wrong type.
     nulls: AtomicBool,
     /// The installation of the next machine fails.
     fail_next: AtomicBool,
     /// New machines run without being installed first.
     installs_at_once: AtomicBool,
-    /// Reported by each new machine.
+    /// The SSH host key that each new machine reports.
     host_key: Mutex<Option<String>>,
     /// The host whose machine is deleted after the next page of a list.
     delete_after_next_page: Mutex<Option<String>>,
@@ -139,11 +139,11 @@ impl Metal {
     pub fn release_orders(&self) {
         self.inner.holds_batches.store(false, Ordering::Relaxed);
         for batch in self.inner.batches().iter_mut().filter(|batch| batch.is_queued()) {
-            assert!(self.inner.carry_out(batch).is_ok());
+            assert!(self.inner.provision_batch(batch).is_ok());
         }
     }
 
-    /// Lets the held orders fail, and the API carry out new ones at once.
+    /// Fails the queued batches. The API provisions later batches at once.
     pub fn cancel_orders(&self) {
         self.inner.holds_batches.store(false, Ordering::Relaxed);
         for batch in self.inner.batches().iter_mut().filter(|batch| batch.is_queued()) {
@@ -151,7 +151,7 @@ impl Metal {
         }
     }
 
-    /// Adds a held order of another client of the project.
+    /// Adds a queued batch that another client of the project has ordered.
     pub fn add_order(&self, hostname: &str) {
         let order = json!({ "plan": "c3.small.x86", "hostnames": [hostname], "quantity": 1 });
         self.inner.batches().push(Batch::new(uuid(), &order));
@@ -178,12 +178,13 @@ impl Metal {
         batches.iter().filter(|batch| batch.is_queued()).map(|batch| batch.hostnames().len()).sum()
     }
 
-    /// How often a client has asked for held orders.
+    /// How often a client has requested the list of batches.
     pub fn queue_requests(&self) -> usize {
         self.inner.batch_lists.load(Ordering::Relaxed)
     }
 
-    /// Lets the API accept the next order for several machines, although it has no hardware for this one.
+    /// Lets the API accept the next order for several machines, although it has no hardware for
+    /// `hostname`.
     pub fn sell_out(&self, hostname: &str) {
         *self.inner.sold_out.lock().unwrap() = Some(hostname.to_owned());
     }
@@ -336,7 +337,7 @@ impl Inner {
         let responses: Vec<Value> = batches.iter().map(Batch::response).collect();
         if !self.holds_batches.load(Ordering::Relaxed) {
             for batch in &mut batches {
-                if let Err(errors) = self.carry_out(batch) {
+                if let Err(errors) = self.provision_batch(batch) {
                     return errors;
                 }
             }
@@ -346,7 +347,7 @@ impl Inner {
     }
 
     /// Creates the machines of a batch.
-    fn carry_out(&self, batch: &mut Batch) -> Result<(), Reply> {
+    fn provision_batch(&self, batch: &mut Batch) -> Result<(), Reply> {
         let hostnames = batch.hostnames();
         if self.sold_out.lock().unwrap().take_if(|host| hostnames.contains(host)).is_some() {
             batch.fail("The metro sv has no provisionable c3.small.x86 servers");

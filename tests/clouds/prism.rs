@@ -9,12 +9,13 @@ use crate::rig::Rig;
 use crate::run::Running;
 use crate::wait::eventually;
 
-/// A Prism proxy in front of a fake. It refuses requests and responses that violate a published OpenAPI document.
-/// Without `MESOFORM_PRISM`, which names the program, requests go directly to the fake.
+/// A Prism proxy in front of a fake cloud API. It refuses requests and responses that violate a
+/// published OpenAPI document. Without the environment variable `MESOFORM_PRISM`, which names the
+/// program, requests go directly to the fake.
 pub struct Prism {
     url: String,
     process: Option<Running>,
-    /// On loopback, other processes must not get the port.
+    /// Reserves the loopback port, so that no other process gets it.
     _port: Option<Port>,
 }
 
@@ -65,7 +66,7 @@ impl Prism {
 }
 
 impl Drop for Prism {
-    /// Prints the log of a failed test, which names the refused requests.
+    /// If the test has failed, prints Prism's log, which names the refused requests.
     fn drop(&mut self) {
         if let (Some(process), true) = (&self.process, std::thread::panicking()) {
             println!("{}", process.stdout());

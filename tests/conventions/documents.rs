@@ -4,7 +4,7 @@ use super::markdown::Document;
 use super::repository;
 use std::path::Path;
 
-/// In addition to the pages in `docs/` and `docs/design/`.
+/// The documents that are checked in addition to the pages in `docs/` and `docs/design/`.
 const DOCUMENTS: [&str; 6] = [
     "README.md",
     "ARCHITECTURE.md",
@@ -38,7 +38,7 @@ fn links_are_valid() {
     assert!(broken.is_empty(), "these links are broken:\n{}", broken.join("\n"));
 }
 
-/// Pages link to each other, also in packages.
+/// The deb and rpm packages need all pages, since the pages link to each other.
 #[test]
 fn packages_contain_all_pages() {
     let manifest = std::fs::read_to_string(repository().join("src/mesoform/Cargo.toml")).unwrap();

@@ -17,7 +17,8 @@ mod variables;
 use std::collections::BTreeMap;
 use std::process::Command;
 
-/// From top to bottom: each crate may use the ones after it, and those in `COMMON`.
+/// The provisioning crates, from the highest layer to the lowest. Each crate may use the crates
+/// after it, and those in `COMMON`.
 const PROVISIONING: &[&str] = &[
     "playbook",
     "modules",
@@ -40,7 +41,8 @@ const PROVISIONING: &[&str] = &[
 const SERVICES: &[&str] = &["scheduler", "master", "agent", "quorum"];
 /// Crates that only one service may use, and that service.
 const SERVICE_PRIVATE_CRATES: &[(&str, &str)] = &[("fetch", "agent")];
-/// Crates for both groups, from top to bottom.
+/// Crates that both the provisioning crates and the services may use, from the highest layer to
+/// the lowest.
 const COMMON: &[&str] = &[
     "coordination",
     "http",

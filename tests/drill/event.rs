@@ -14,8 +14,9 @@ const SMALL_DISK_MIB: u32 = 200;
 const POWER_CUT_DURATION: Duration = Duration::from_secs(20);
 /// Kills one instance of the app, if the host has any.
 const KILL_TASK: &str = "kill -KILL $(pgrep -ox busybox) || true";
-/// If an agent is disconnected for less than this time, its tasks are not replaced: by default, the master removes an
-/// agent 12 s after its last response. That can be 4 s before the disconnection, and the agent needs time to reconnect.
+/// If an agent is disconnected for less than this time, its tasks are not replaced. By default, the
+/// master removes an agent 12 s after its last response. That response can be 4 s older than the
+/// disconnection, and the agent needs time to reconnect.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// A fault, or a maintenance operation.
@@ -24,7 +25,8 @@ pub enum Event {
     /// A power cut of the host that `status --output json` names in this field, such as `leading_master`.
     LeaderPowerCut(&'static str),
     TaskKilled(Host),
-    /// The disk of a voter fills up. Meanwhile, a task is killed, so that the cluster has to write to the quorum.
+    /// The disk of a voter fills up. Meanwhile, a task is killed, so that the cluster has to write
+    /// to the quorum (the key-value store).
     DiskFull {
         voter: Host,
         task_host: Host,
@@ -94,7 +96,7 @@ impl Event {
             }
             Self::DiskFull { voter, task_host } => {
                 voter.move_voter_to_small_disk(SMALL_DISK_MIB);
-                eventually("all is well on a small disk", WAIT_TIMEOUT, || {
+                eventually("the cluster is healthy with the small disk", WAIT_TIMEOUT, || {
                     cluster.status().success()
                 });
                 voter.fill_small_disk();

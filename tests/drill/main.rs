@@ -25,10 +25,11 @@ use rand::rngs::StdRng;
 const USAGE: &str = "drill [--minutes N] [--seed N]";
 const APP: &str = "/drill";
 const INSTANCES: usize = 6;
-/// The longest time that the API may be unavailable while the quorum has a majority.
+/// The longest time that the API may be unavailable while the quorum (the key-value store) has a
+/// majority of its voters.
 const MAX_API_GAP: Duration = Duration::from_secs(2);
 /// The longest time that an app may lack instances while the operator restarts services or drains a host. The clients
-/// need some of it to find a new instance.
+/// need part of this time to find a new instance.
 const MAX_SHORTAGE: Duration = Duration::from_secs(2);
 /// The longest time until the instances of a failed host are replaced.
 const MAX_REPLACEMENT: Duration = Duration::from_secs(15);
@@ -105,7 +106,7 @@ impl Drill<'_> {
             failures.push(error);
             Vec::new()
         });
-        eventually("all is well", RECOVERY_TIMEOUT, || self.cluster.status().success());
+        eventually("the cluster is healthy", RECOVERY_TIMEOUT, || self.cluster.status().success());
         let recovery = began.elapsed();
         failures.extend(self.wait_for_expected_tasks().err());
         let outages = self.observer.take_outages();

@@ -37,7 +37,8 @@ pub(super) fn put(root: &Path, path: &str, text: &str, mode: u32) {
     fs::set_permissions(&file, fs::Permissions::from_mode(mode)).unwrap();
 }
 
-/// The operator can log in as root, admin (with sudo) and guarded (with sudo and a password).
+/// Authorizes the operator's key for the users `root`, `admin` (sudo without a password) and
+/// `guarded` (sudo with a password).
 fn authorize(host: &Host, root: &Path) {
     let public = fs::read_to_string(host.inner.key.with_extension("pub")).unwrap();
     put(root, "root/.ssh/authorized_keys", &public, 0o600);

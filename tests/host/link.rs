@@ -1,5 +1,5 @@
-//! Network connections between hosts. Packet filters on the hosts block them, so that neither side
-//! is notified.
+//! Blocks and restores the network connections between hosts. Packet filters on the hosts drop the
+//! packets, so that neither side is notified.
 
 use std::process::Command;
 use std::time::Duration;
@@ -80,7 +80,8 @@ pub(super) fn interface(network: &Network, machine: &str) -> Option<String> {
     words(line).find(|word| word.starts_with("vb-")).map(str::to_owned)
 }
 
-/// The names in a line such as `7: NAME@if2: <UP> ... \    altname NAME`, among other words.
+/// Splits a line such as `7: NAME@if2: <UP> ... \    altname NAME` into words, which include the
+/// interface names.
 fn words(line: &str) -> impl Iterator<Item = &str> {
     line.split([' ', ':', '@', '\\'])
 }

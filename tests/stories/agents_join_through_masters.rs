@@ -1,5 +1,5 @@
-//! A boot document sets up an agent, which joins a running cluster through a master. Another machine
-//! with a copy of the document is refused, and the master logs this.
+//! A boot document (user data) sets up an agent, which joins a running cluster through a master.
+//! Another machine with a copy of the document is refused, and the master logs this.
 
 use std::time::Duration;
 

@@ -84,14 +84,14 @@ fn without_delays(mut check: Value) -> Value {
 fn an_unhealthy_instance_is_replaced(rig: &Rig, app: &App<'_>, id: &str) {
     let first = healthy(app);
     rig.http(&Request::get(&format!("http://{}/cgi-bin/ill", first.address))).expect_status(200);
-    let second = app.expect("another instance replaces it", |app| {
+    let second = app.expect("a new instance replaces the unhealthy one", |app| {
         app.answering().into_iter().find(|task| task.id != first.id)
     });
     assert_eq!(healthy(app), second);
     rig.log(&format!("{id}: an unhealthy instance was replaced"));
 }
 
-/// The container's port 8443 has no port on the host.
+/// The container's port 8443 is not mapped to a port of the host.
 fn https_is_checked_in_the_network_of_a_container(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     host.run(
         "mkdir /srv/tls && cd /srv/tls && \
@@ -129,7 +129,7 @@ fn a_version_that_is_never_healthy_does_not_replace_the_old_one(rig: &Rig, clust
     };
     let first = app.expect("an instance of the new version runs", |app| new(app, &old));
     let known = [old[0].clone(), first];
-    app.expect("another one replaces it", |app| new(app, &known));
+    app.expect("a second instance of the new version replaces the first", |app| new(app, &known));
     prober.expect_all_answered();
     rig.log("a version that is never healthy does not replace the old one");
 }
@@ -183,7 +183,7 @@ fn settings_of_images_apply(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
 }
 
 fn only_the_app_reads_its_secret(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
-    // The image has this variable, too.
+    // The image also defines this variable, and the secret must override it.
     let env = json!({ "FROM_IMAGE": { "secret": "word" } });
     let container = container_with_port_80("example/webapp:v1");
     let app =
@@ -197,7 +197,7 @@ fn only_the_app_reads_its_secret(rig: &Rig, cluster: &Cluster<'_>, host: &Host) 
     rig.log("an app reads its secret, and no API shows it");
 }
 
-/// Serves port 80 of a container.
+/// The definition of a container whose port 80 is mapped to a port of the host.
 fn container_with_port_80(image: &str) -> Value {
     let ports = json!([{ "containerPort": 80 }]);
     let docker = json!({

@@ -32,13 +32,13 @@ fn as_cloud_init_does() {
             ["c", "m"].map(|side| create_host(&rig, &format!("{side}{number}")));
         write_user_data(&cloud_init, &text);
         let output = cloud_init.run_in_root(&["python3", "-c", STAGES]);
-        let applied = apply(&mesoform, &text);
-        let failed = failure(&cloud_init, &name, &applied);
+        let mesoform_run = apply(&mesoform, &text);
+        let failed = failure(&cloud_init, &name, &mesoform_run);
         failures.extend(failed.map(|cause| format!("{name}: {cause}")));
         let found = compare(&cloud_init, &mesoform, &rules);
-        rig.log(&format!("{name}: {:?} and {:?}", output.took, applied.took));
+        rig.log(&format!("{name}: {:?} and {:?}", output.took, mesoform_run.took));
         if !found.is_empty() {
-            failures.push(format!("{name}:\n  {}\n{}", found.join("\n  "), applied.stderr));
+            failures.push(format!("{name}:\n  {}\n{}", found.join("\n  "), mesoform_run.stderr));
         }
         // The stub of `shutdown` records its arguments.
         if name == "power_state_met" {
@@ -46,28 +46,29 @@ fn as_cloud_init_does() {
             assert_eq!(args, "-r +30 Rebooting machine\n");
         }
         let again = mesoform.run_in_root(&APPLY);
-        if applied.success() && !again.has_output("0 changes") {
+        if mesoform_run.success() && !again.has_output("0 changes") {
             failures.push(format!("{name}: the second time: {again}"));
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
-/// Documents that fail for both in this environment, and mesoform's error message.
+/// Documents that fail with both cloud-init and mesoform in this environment, each with
+/// mesoform's error message.
 const EXPECTED_FAILURES: [(&str, &str); 1] = [("locale", "invalid locale settings")];
 
 /// Returns an error message if applying the document failed unexpectedly, or did not fail as expected.
-fn failure(cloud_init: &Host, name: &str, applied: &mesoform_tests::Run) -> Option<String> {
+fn failure(cloud_init: &Host, name: &str, mesoform_run: &mesoform_tests::Run) -> Option<String> {
     let log = fs::read_to_string(cloud_init.root().join("var/log/cloud-init.log")).unwrap();
     if log.contains("Failed loading yaml") {
         return Some("cloud-init cannot parse the document".to_owned());
     }
     let expected_failure = EXPECTED_FAILURES.iter().find(|(document, _)| *document == name);
     let as_expected = match expected_failure {
-        None => applied.success(),
-        Some((_, error)) => !applied.success() && applied.stderr.contains(error),
+        None => mesoform_run.success(),
+        Some((_, error)) => !mesoform_run.success() && mesoform_run.stderr.contains(error),
     };
-    (!as_expected).then(|| format!("code {}: {}{}", applied.code, applied.stdout, applied.stderr))
+    (!as_expected).then(|| format!("code {}: {}{}", mesoform_run.code, mesoform_run.stdout, mesoform_run.stderr))
 }
 
 fn folder() -> PathBuf {
@@ -131,9 +132,9 @@ fn write_user_data(host: &Host, text: &str) {
     // Without a host name in the document, cloud-init uses `local-hostname`, and mesoform keeps the current name
     // (`tree`). A name in the document overrides both.
     let file = host.root().join("var/lib/cloud/seed/nocloud/meta-data");
-    let named = ["hostname:", "fqdn:"].iter().any(|key| text.contains(&format!("\n{key}")));
-    let named = named && !text.contains("preserve_hostname");
-    let name = if named { "external.fqdn.me" } else { "tree" };
+    let sets_hostname = ["hostname:", "fqdn:"].iter().any(|key| text.contains(&format!("\n{key}")));
+    let sets_hostname = sets_hostname && !text.contains("preserve_hostname");
+    let name = if sets_hostname { "external.fqdn.me" } else { "tree" };
     fs::write(file, format!("instance-id: one\nlocal-hostname: {name}\n")).unwrap();
 }
 
@@ -144,7 +145,7 @@ fn apply(host: &Host, text: &str) -> mesoform_tests::Run {
 
 const APPLY: [&str; 4] = ["/run/mesoform", "apply", "--cloud-config", "/document"];
 
-/// A line of `differences.txt`, which describes the values of `comparison`.
+/// A line of `differences.txt`. That file also explains the possible values of `comparison`.
 struct Rule {
     path: PathBuf,
     comparison: String,

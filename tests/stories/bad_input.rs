@@ -71,6 +71,7 @@ fn unreachable_and_unauthorized_hosts_are_refused() {
         .expect_unreachable()
         .expect_output("h1: failed: login as nobody failed")
         .expect_output("authorized_keys");
+    // The user `guarded` needs a password for sudo.
     let guarded = THREE_HOSTS.replace("h1 zoo_id=1", "h1 zoo_id=1 ansible_user=guarded");
     rig.cluster(&guarded)
         .up()
@@ -146,8 +147,8 @@ fn unsuitable_host_is_refused() {
     // An sshd with the environment of a container without an init system.
     let sshd = "mount -t tmpfs none /run/systemd && exec /usr/sbin/sshd -D -p 2222";
     start_server(h3, 2222, "bare", &format!("unshare -m sh -c '{sshd}'"));
-    let contained = THREE_HOSTS.replace("h3 zoo_id=3", "h3 zoo_id=3 ansible_port=2222");
-    rig.cluster(&contained)
+    let without_systemd = THREE_HOSTS.replace("h3 zoo_id=3", "h3 zoo_id=3 ansible_port=2222");
+    rig.cluster(&without_systemd)
         .up()
         .expect_refused()
         .expect_output("h3: failed: systemd is not process 1")
@@ -156,8 +157,8 @@ fn unsuitable_host_is_refused() {
     expect_unchanged(&before, hosts);
 
     // A host of another cluster is refused by all commands.
-    let theirs = rig.cluster_named("theirs.ini", "[masters]\nh1\n\n[agents]\nh1\n");
-    theirs.up().expect_success();
+    let other_cluster = rig.cluster_named("theirs.ini", "[masters]\nh1\n\n[agents]\nh1\n");
+    other_cluster.up().expect_success();
     let expect_other_cluster = |run: Run| {
         run.expect_output("h1: failed: it belongs to the cluster \"theirs\"")
             .expect_output("not to \"cluster\"; if the inventory file was renamed")
@@ -169,14 +170,14 @@ fn unsuitable_host_is_refused() {
     let down = rig.mesoform(&["down", "--yes", "-i", "cluster.ini"]).expect_refused();
     down.expect_output("if the inventory was renamed, set mesoform_cluster_name=theirs");
     expect_unchanged(&before, hosts);
-    theirs.expect_healthy();
+    other_cluster.expect_healthy();
 
     // A second operator, who does not have the first one's folder for the cluster, gets credentials
     // with `mesoform adopt`.
     let operator_dir = rig.dir().join(".mesoform/theirs");
     let first_folder = rig.dir().join("first");
     fs::rename(&operator_dir, &first_folder).unwrap();
-    let run = |args: &[&str]| theirs.run(args);
+    let run = |args: &[&str]| other_cluster.run(args);
     for args in [&["up"][..], &["down", "--yes"], &["restart", "agent"]] {
         run(args).expect_refused().expect_output("`mesoform adopt` gets");
         assert!(!operator_dir.exists(), "a refused run leaves nothing behind");
@@ -184,14 +185,14 @@ fn unsuitable_host_is_refused() {
     expect_unchanged(&before, hosts);
     run(&["adopt"]).expect_success().expect_output("credentials for the cluster \"theirs\"");
     assert!(!operator_dir.join("ca.key").exists() && !operator_dir.join("issuer.key").exists());
-    theirs.expect_healthy();
+    other_cluster.expect_healthy();
     run(&["up"]).expect_success().expect_output("0 changes");
     run(&["restart", "agent"]).expect_success();
     // The second operator can create certificates without the CA's key. The first one's `up` then
     // changes nothing.
     h1.run("rm /etc/mesoform/pki/agent.crt").expect_success();
     run(&["up"]).expect_success().expect_output("create certificate /etc/mesoform/pki/agent.crt");
-    theirs.expect_healthy();
+    other_cluster.expect_healthy();
     fs::rename(&operator_dir, rig.dir().join("second")).unwrap();
     fs::rename(&first_folder, &operator_dir).unwrap();
     run(&["up"]).expect_success().expect_output("0 changes");
@@ -203,11 +204,11 @@ fn unsuitable_host_is_refused() {
     };
     install_certificates(h1, &operator_dir, &["issuer"], 30);
     swap_folders("first", "second");
-    let renew = commands_for(&theirs, "on the machine that has the key").remove(0);
+    let renew = commands_for(&other_cluster, "on the machine that has the key").remove(0);
     swap_folders("second", "first");
-    run_mesoform(&theirs, &renew).expect_success();
+    run_mesoform(&other_cluster, &renew).expect_success();
     swap_folders("first", "second");
-    assert!(!theirs.expect_healthy().has_output("expires on"));
+    assert!(!other_cluster.expect_healthy().has_output("expires on"));
 
     // The key of the CA is lost: backup, `down` and `restore` are the documented way to a new CA.
     let file = rig.dir().join("backup").display().to_string();
@@ -215,7 +216,7 @@ fn unsuitable_host_is_refused() {
     run(&["down", "--yes"]).expect_success();
     fs::rename(&operator_dir, rig.dir().join("second")).unwrap();
     run(&["restore", &file, "--yes"]).expect_success();
-    theirs.expect_healthy();
+    other_cluster.expect_healthy();
     assert!(operator_dir.join("ca.key").exists());
 }
 
@@ -278,10 +279,11 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     assert_eq!(count("cannot store the state"), count("the state is stored again"));
 }
 
-/// The keys of a client fill the disk of the only voter. The commands that `status` suggests free the space again.
+/// The keys of a client fill the disk of the only voter (server of the key-value store). The
+/// commands that `status` suggests free the space again.
 fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     host.move_voter_to_small_disk(96);
-    eventually("all is well on a small disk", TIMEOUT, || cluster.status().success());
+    eventually("the cluster is healthy with the small disk", TIMEOUT, || cluster.status().success());
     cluster.fill_voters(&[host]).expect_output("database space exceeded");
     let commands = commands_for(cluster, "h1: the disk with its voter's data is nearly full");
     let [delete, compact] = &commands[..] else { panic!("{commands:?}") };
@@ -292,17 +294,17 @@ fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     let deleted = run(delete, &["filler/", "--prefix", "--write-out=json"]);
     let deleted: Value = serde_json::from_str(deleted.text()).unwrap();
     run(compact, &[&deleted["header"]["revision"].to_string()]);
-    eventually("all is well", TIMEOUT, || cluster.status().success());
+    eventually("the cluster is healthy again", TIMEOUT, || cluster.status().success());
     cluster.etcdctl(&[host], &["put", "story", "again"]).expect_success();
     host.move_voter_to_own_disk();
-    eventually("all is well on its own disk", TIMEOUT, || cluster.status().success());
+    eventually("the cluster is healthy with the original disk", TIMEOUT, || cluster.status().success());
 }
 
 /// First, another program uses the new port. Then the scheduler runs with the old port, as after an interrupted `up`.
 fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
-    let moved = ["up", "-e", "mesoform_scheduler_port=8090"];
+    let up_with_new_port = ["up", "-e", "mesoform_scheduler_port=8090"];
     start_server(h1, 8090, "taken", "busybox httpd -f -p 8090 -h /tmp");
-    for args in [&moved[..], &[&moved[..], &["--check"]].concat()] {
+    for args in [&up_with_new_port[..], &[&up_with_new_port[..], &["--check"]].concat()] {
         cluster
             .run(args)
             .expect_refused()
@@ -323,7 +325,7 @@ fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
         "the last run from this machine failed at h1: port 8090 of its scheduler is in use",
     )
     .expect_no_output("nobody leads");
-    cluster.run(&moved).expect_success();
+    cluster.run(&up_with_new_port).expect_success();
     cluster.expect_healthy().expect_output("scheduler: h1 leads");
 }
 

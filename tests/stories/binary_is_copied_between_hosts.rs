@@ -40,8 +40,8 @@ fn ten_hosts(rig: &Rig, first: usize) -> [Host; 10] {
     rig.hosts(names.each_ref().map(String::as_str))
 }
 
-/// Three hosts have problems with the download from the first: one has neither curl nor wget, one is disconnected,
-/// and one receives modified data.
+/// Three hosts have problems with the download from the first host: `bare` has neither curl nor
+/// wget, `isolated` is disconnected, and `corrupting` receives modified data.
 #[test]
 fn binary_reaches_hosts_with_download_problems() {
     let Some(rig) = Rig::new("binary_reaches_hosts_with_download_problems") else { return };
@@ -58,7 +58,7 @@ fn binary_reaches_hosts_with_download_problems() {
     rig.slow_uplink(UPLINK);
 
     let mut up = rig.start_mesoform(&["up", "-i", "cluster.ini", "--output", "json"]);
-    eventually("the isolated host has tried", TIMEOUT, || {
+    eventually("the download of the isolated host has failed", TIMEOUT, || {
         !up.is_running() || has_event(&up.stdout(), isolated, "the download from")
     });
     // The agent of this host has to reach the masters.
@@ -122,7 +122,8 @@ fn size(up: &Run) -> u64 {
     up.event("bytes")["total"].as_u64().unwrap()
 }
 
-/// How long it took to copy the binary to all hosts, in milliseconds: the phase `carry`.
+/// How long it took to copy the binary to all hosts, in milliseconds. In JSON events, this phase is
+/// named `carry`.
 fn copy_duration(up: &Run) -> u64 {
     let events = up.events();
     let is_copy = |event: &&Value| event["event"] == "phase-done" && event["phase"] == "carry";

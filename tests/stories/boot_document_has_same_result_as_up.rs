@@ -1,5 +1,5 @@
-//! A host that its boot document has set up is in the same state as after `up`, which then changes
-//! nothing.
+//! A host that its boot document (user data) has set up is in the same state as after `up`, which
+//! then changes nothing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,9 +11,10 @@ use crate::boots_from_user_data::has_joined;
 const TIMEOUT: Duration = Duration::from_secs(400);
 /// Succeeds if systemd has started the units that need no other host. The story would not notice if `up` had to start
 /// them, since it ignores [`START_UNIT`] in the changes.
-const STARTED: &str = "! systemctl show --property ActiveState mesoform-quorum mesoform-agent | \
+const CHECK_UNITS_STARTED: &str = "! systemctl show --property ActiveState mesoform-quorum mesoform-agent | \
     grep -q inactive";
-/// Masters and schedulers start after the quorum has formed, either by systemd or by `up`.
+/// The prefix of the changes that start a unit. Masters and schedulers start after the quorum (the
+/// key-value store) has formed, and either systemd or `up` may start them.
 const START_UNIT: &str = "start unit ";
 /// Lists the files of mesoform with types, modes and owners, without the data of services.
 const FILES: &str = "cd / && find etc/mesoform opt/mesoform var/lib/mesoform etc/systemd/system \
@@ -48,18 +49,18 @@ fn boot_document_has_same_result_as_up() {
     });
     for host in [&h1, &h2] {
         eventually("the host has joined and started its services", TIMEOUT, || {
-            has_joined(host) && host.run(STARTED).success()
+            has_joined(host) && host.run(CHECK_UNITS_STARTED).success()
         });
     }
     rig.log("two hosts have joined");
 
     let changes = cluster.run(&["up", "--output", "json"]).expect_success().changes();
-    let touched: BTreeSet<&str> = changes
+    let changed_hosts: BTreeSet<&str> = changes
         .iter()
         .filter(|(_, changes)| changes.iter().any(|change| !change.starts_with(START_UNIT)))
         .map(|(host, _)| host.as_str())
         .collect();
-    assert_eq!(touched, BTreeSet::from(["h3"]), "{changes:#?}");
+    assert_eq!(changed_hosts, BTreeSet::from(["h3"]), "{changes:#?}");
     let again = cluster.run(&["up", "--output", "json"]).expect_success().changes();
     assert!(again.is_empty(), "{again:#?}");
     for command in [FILES, USERS, UNITS] {

@@ -1,5 +1,5 @@
-//! Machines with boot documents start in any order. They download the binary, join with their
-//! tokens, and form a cluster without any login by the operator.
+//! Machines with boot documents (user data) start in any order. They download the binary, join with
+//! their tokens, and form a cluster without any login by the operator.
 
 use std::time::Duration;
 

@@ -104,7 +104,7 @@ fn certificates_renew_themselves() {
     web.expect_responding(4);
     prober.expect_all_answered();
 
-    // As after a long time without power.
+    // All certificates expire, as if the hosts had been switched off for a long time.
     for host in &hosts {
         host.run("systemctl stop 'mesoform-certificates.*'").expect_success();
         install_certificates(
@@ -169,7 +169,7 @@ pub fn install_certificates(host: &Host, operator_dir: &Path, roles: &[&str], da
     host.run("rm -r /root/ca").expect_success();
 }
 
-/// Runs the timer several times a minute instead of several times a day.
+/// Runs the renewal timer several times a minute instead of several times a day.
 #[track_caller]
 fn run_timer_often(host: &Host) {
     let folder = host.root().join("etc/systemd/system/mesoform-certificates.timer.d");

@@ -84,8 +84,8 @@ fn check_predicts_up() {
     cluster.expect_healthy();
 }
 
-/// Runs `up --check` and `up`, and returns the changes of both and the output of the check. The
-/// check must change nothing, and no output may contain secrets.
+/// Runs `up --check` and `up`, and returns the predicted changes, the applied changes, and the
+/// output of the check. The check must change nothing, and no output may contain secrets.
 fn check_and_up(
     cluster: &Cluster<'_>,
     hosts: &[Host],

@@ -1,4 +1,5 @@
-//! The operator's connections to real hosts: sudo, uploads of the binary, and lost hosts.
+//! The operator's connections to real hosts: sudo, uploads of the binary, and lost hosts. On the
+//! test hosts, the user `admin` can use sudo without a password, and `guarded` only with one.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -106,10 +107,10 @@ fn password_authentication_works() {
         for (password, is_correct) in [("correct horse", true), ("wrong", false)] {
             let mut target = target(&rig, &host, "guarded");
             (target.keys, target.password) = (Vec::new(), Some(Secret::new(password)));
-            let opened = run_in_operator_network(&rig, move || async move {
+            let result = run_in_operator_network(&rig, move || async move {
                 Connection::open(&target, &Auth::default()).await?.exec("id -un", b"").await
             });
-            assert_eq!(opened.is_ok(), is_correct, "{method}: {opened:?}");
+            assert_eq!(result.is_ok(), is_correct, "{method}: {result:?}");
         }
         assert_eq!(count_jump_host_prompts(&rig, &host), 2, "{method}");
     }
@@ -193,7 +194,8 @@ fn failed_host_is_detected() {
     assert!(matches!(lost, Err(TransportError::Lost { .. })), "{lost:?}");
 }
 
-/// With `ansible_ssh_retries`. sshd starts after the first attempt has failed.
+/// Checks the retries that `ansible_ssh_retries` enables. sshd starts after the first attempt has
+/// failed.
 fn refused_connections_are_retried(rig: &Rig, host: &Host) {
     let refusals = |host: &Host| -> u32 {
         // Field 15 is `OutRsts`, the number of TCP resets sent.
@@ -203,7 +205,7 @@ fn refused_connections_are_retried(rig: &Rig, host: &Host) {
     host.run("systemctl stop ssh").expect_success();
     let target = Target { retries: 5, ..target(rig, host, "root") };
     let (host, before) = (host.clone(), refusals(host));
-    let opened = run_in_operator_network(rig, move || async move {
+    let result = run_in_operator_network(rig, move || async move {
         let start = tokio::task::spawn_blocking(move || {
             // Each attempt connects up to five times.
             eventually("the second attempt has begun", Duration::from_secs(60), || {
@@ -211,11 +213,11 @@ fn refused_connections_are_retried(rig: &Rig, host: &Host) {
             });
             host.run("systemctl start ssh").expect_success();
         });
-        let opened = Connection::open(&target, &Auth::default()).await.map(drop);
+        let result = Connection::open(&target, &Auth::default()).await.map(drop);
         start.await.unwrap();
-        opened
+        result
     });
-    assert!(opened.is_ok(), "{opened:?}");
+    assert!(result.is_ok(), "{result:?}");
 }
 
 /// Uses a host on which each call of sudo takes some time.
@@ -239,7 +241,8 @@ fn slow_sudo_is_called_once() {
     if quick.took < Duration::from_secs(5) {
         quick.expect_no_output(expected);
     }
-    // These commands use the installed version only.
+    // These commands use only the version that is installed on the host, so they work without a
+    // binary to upload.
     let binary = std::env::var("MESOFORM_BIN").unwrap();
     for args in [&["status"][..], &["restart", "agent"], &["down", "--yes"]] {
         let call = ["MESOFORM_DIST=/nowhere", &binary].into_iter().chain(args.iter().copied());
@@ -279,7 +282,7 @@ fn run_in_operator_network<T: Send + 'static, F: Future<Output = T>>(
     rig.inside(move || {
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         let runtime = runtime.enable_all().build().unwrap();
-        let limited = async { tokio::time::timeout(Duration::from_secs(240), work()).await };
-        runtime.block_on(limited).unwrap()
+        let with_timeout = async { tokio::time::timeout(Duration::from_secs(240), work()).await };
+        runtime.block_on(with_timeout).unwrap()
     })
 }

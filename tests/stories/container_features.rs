@@ -142,7 +142,8 @@ pub fn output_survives_engine_restart(
 }
 
 /// Checks that `mesoform up` without an inventory finds the engine of its user, runs an image, and leaves no container.
-/// `options` of `systemd-run` set the user and the environment. The engine has the image `debian:12`, or can pull it.
+/// `options` are passed to `systemd-run`, and set the user and the environment. The engine must
+/// have the image `debian:12`, or be able to pull it.
 pub fn images_run_in_a_local_cluster(host: &Host, engine: &str, options: &str) {
     let binary = std::env::var("MESOFORM_BIN").expect("MESOFORM_BIN names the binary to test");
     std::fs::copy(binary, host.root().join("srv/mesoform")).unwrap();

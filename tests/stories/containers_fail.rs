@@ -125,7 +125,7 @@ fn docker_restarts(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     let web = cluster.create_web_in_containers("/web", 2);
     let before = web.expect_responding(2);
     restart_docker(host, "true");
-    web.expect("other instances run", |web| {
+    web.expect("new instances have replaced the old ones", |web| {
         let answering = web.answering();
         (answering.len() == 2 && answering.iter().all(|task| !before.contains(task))).then_some(())
     });

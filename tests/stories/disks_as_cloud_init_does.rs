@@ -52,29 +52,29 @@ fn disks_as_cloud_init_does() {
     for document in documents() {
         let name = document.file_stem().unwrap().to_string_lossy().into_owned();
         let text = fs::read_to_string(&document).unwrap();
-        // For `true`, cloud-init makes sfdisk start at sector 0, which fails. This layout is the
-        // intended one.
+        // For `layout: true`, cloud-init makes sfdisk start at sector 0, which fails. So cloud-init
+        // gets the equivalent `layout: [100]`.
         let intended = text.replace("layout: true", "layout: [100]");
         let [cloud_init, mesoform] = [("c", &intended), ("m", &text)]
             .map(|(side, text)| Machine::new(&rig, &format!("{side}-{name}"), text));
         let output = cloud_init.run(&["python3", "-c", CLOUD_INIT]).expect_success();
         let before = mesoform.disk_state();
-        let checked = mesoform.apply(&["--check"]).expect_success();
+        let check_run = mesoform.apply(&["--check"]).expect_success();
         assert_eq!(before, mesoform.disk_state(), "{name}: a check changes nothing");
-        let applied = mesoform.apply(&[]);
-        let times = format!("{:?} and {:?}", output.took, applied.took);
-        rig.log(&format!("{name}: {times}: {}{}", applied.stdout, applied.stderr));
+        let apply_run = mesoform.apply(&[]);
+        let times = format!("{:?} and {:?}", output.took, apply_run.took);
+        rig.log(&format!("{name}: {times}: {}{}", apply_run.stdout, apply_run.stderr));
         let [expected, found] = [&cloud_init, &mesoform].map(Machine::disk_state);
         if expected != found {
             failures.push(format!(
                 "{name}: cloud-init:\n{expected}\nmesoform:\n{found}\n{}",
-                applied.stderr
+                apply_run.stderr
             ));
         }
         let changes =
             |run: &Run| run.stdout.lines().filter(|line| line.contains("create ")).count();
-        if applied.success() && changes(&checked) != changes(&applied) {
-            failures.push(format!("{name}: the check said {}", checked.stdout));
+        if apply_run.success() && changes(&check_run) != changes(&apply_run) {
+            failures.push(format!("{name}: the check said {}", check_run.stdout));
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
@@ -95,7 +95,8 @@ fn documents() -> Vec<PathBuf> {
 }
 
 impl Machine {
-    /// Prepares the disks with the commands in a comment of the document.
+    /// Creates the host and its disks. Prepares the disks with the commands in the document's
+    /// comment `# before:`, if it has one.
     fn new(rig: &Rig, name: &str, text: &str) -> Self {
         let host = rig.cloud_host(name);
         host.stub_system_programs();

@@ -63,7 +63,7 @@ fn one_host_is_removed(
     let fewer = rig.cluster(&fewer);
     // The command that `status` suggests for a host that has left the inventory.
     let remove = format!("remove it with `mesoform down -l {name}`");
-    eventually("the status names the command", TIMEOUT, || fewer.status().has_output(&remove));
+    eventually("the status suggests `mesoform down -l`", TIMEOUT, || fewer.status().has_output(&remove));
     rig.write_inventory(INVENTORY);
     let running = [one, other].map(services);
     single.expect_no_downtime(|| cluster.run(&["down", "-l", &name, "--yes"]).expect_success());
@@ -78,13 +78,13 @@ fn one_host_is_removed(
 }
 
 fn keep_data_removes_everything_else(cluster: &Cluster<'_>, web: &App<'_>, hosts: &[Host; 3]) {
-    let data = hosts.each_ref().map(keys);
+    let data = hosts.each_ref().map(identity_checksums);
     let down = cluster.run(&["down", "--yes", "--keep-data"]).expect_success();
     down.expect_no_output("/var/lib/mesoform").expect_no_output("/etc/mesoform");
     for (host, data) in hosts.iter().zip(&data) {
         expect_no_traces(host);
         host.run("test ! -e /opt/mesoform && test -d /var/lib/mesoform/quorum").expect_success();
-        assert_eq!(&keys(host), data, "{}", host.name());
+        assert_eq!(&identity_checksums(host), data, "{}", host.name());
     }
     let up = cluster.up().expect_success().expect_no_output("/etc/mesoform/pki");
     up.expect_output("create directory /opt/mesoform");
@@ -126,7 +126,8 @@ fn services(host: &Host) -> String {
     host.run(show).expect_success().stdout
 }
 
-/// The keys that identify the host as the same member.
-fn keys(host: &Host) -> String {
+/// Checksums of the host's cluster file, credentials, keys and certificates, which make up its
+/// identity in the cluster.
+fn identity_checksums(host: &Host) -> String {
     host.run("cd /etc/mesoform && sha256sum cluster *.credentials pki/*").expect_success().stdout
 }

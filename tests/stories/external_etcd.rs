@@ -1,4 +1,5 @@
-//! A cluster on Debian's etcd instead of its own quorum, with failures of members.
+//! A cluster uses Debian's etcd instead of the bundled key-value store (the quorum), and members of
+//! that etcd fail.
 
 use std::fs;
 use std::path::PathBuf;
@@ -34,12 +35,12 @@ fn external_etcd() {
     etcd.hosts
         .iter()
         .for_each(|host| drop(status.clone().expect_output(&host.address().to_string())));
-    check_no_own_quorum(&etcd, &hosts);
+    check_only_etcd_is_used(&etcd, &hosts);
     rig.log("an app answers");
 
     let killed = leading_host(&cluster, &hosts, "leading_master");
     killed.service("master").kill();
-    eventually("another master leads, and all is well", TIMEOUT, || {
+    eventually("another master leads, and the status has no problems", TIMEOUT, || {
         let health = cluster.health();
         let new_leader =
             health["leading_master"].as_str().is_some_and(|name| name != killed.name());
@@ -52,7 +53,7 @@ fn external_etcd() {
     let first = etcd.leader(&cluster);
     etcd.kill(first);
     expect_changes_accepted(&web, 5);
-    eventually("the status is good, with a warning for the member", TIMEOUT, || {
+    eventually("the status is healthy, with a warning about the killed member", TIMEOUT, || {
         let status = cluster.status();
         status.success() && status.has_output("all is well") && status.has_output("does not answer")
     });
@@ -94,7 +95,7 @@ fn external_etcd() {
 const MASTERS_AND_AGENTS: &str = "[mesos_masters]\nh1 zoo_id=1\nh2 zoo_id=2\nh3 zoo_id=3\n\n\
                                   [mesos_slaves]\nh[1:3]\n";
 
-fn check_no_own_quorum(etcd: &Etcd, hosts: &[Host]) {
+fn check_only_etcd_is_used(etcd: &Etcd, hosts: &[Host]) {
     let services = ["master", "scheduler"];
     for host in hosts {
         host.run("id mesoform-quorum || ls /etc/mesoform/quorum.yml").expect_code(2);
@@ -143,7 +144,7 @@ fn certificate_is_replaced(
         };
         println!("{}", run.expect_success());
     }
-    eventually("all is well", TIMEOUT, || cluster.status().success());
+    eventually("the cluster is healthy", TIMEOUT, || cluster.status().success());
 }
 
 /// Changes fail with 503 and an explanation. The first answer may say that it is unknown whether the change was made.

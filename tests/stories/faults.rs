@@ -40,13 +40,13 @@ fn faults() {
             // The next failure may occur before or after the cluster has recovered.
             if rng.random_bool(0.5) {
                 cluster.expect_healthy();
-                rig.log("all is well");
+                rig.log("the cluster is healthy");
             }
         }
     });
     rig.log(&format!("the changes have ended; {} apps were acknowledged", acknowledged.len()));
     cluster.expect_healthy();
-    rig.log("all is well");
+    rig.log("the cluster is healthy");
     // All instances run again.
     web.expect_responding(3);
     for (id, wanted) in &acknowledged {

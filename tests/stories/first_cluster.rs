@@ -79,7 +79,7 @@ fn first_cluster_of_masters_and_separate_agents() {
 }
 
 /// Records all processes on the host with their environments, until the unit `watch` is stopped. The search for secrets
-/// must not run meanwhile, since its own command lines contain them.
+/// must not run meanwhile, since its own command lines contain the secrets.
 fn watch_processes(host: &Host) {
     let record = "while :; do ps axewwo args; sleep 0.1; done >/root/processes";
     host.run(&format!("systemd-run --quiet --unit=watch sh -c '{record}'")).expect_success();
@@ -150,7 +150,7 @@ fn unauthenticated_clients_are_refused(rig: &Rig, cluster: &Cluster<'_>, hosts: 
 fn check_secrets(cluster: &Cluster<'_>, hosts: &[&Host], output: &str) {
     let credentials = cluster.credentials();
     let password = credentials.split_once(':').unwrap().1;
-    assert!(password.len() >= 32, "a password that can be guessed");
+    assert!(password.len() >= 32, "the password is too short");
     assert!(!output.contains(password) && !output.contains("PRIVATE KEY"), "{output}");
     for host in hosts {
         host.run("grep -q 'mesoform apply' /root/processes").expect_success();

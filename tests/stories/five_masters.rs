@@ -1,8 +1,10 @@
-//! With five voters, the cluster survives the loss of two. A part of the story `first_cluster`.
+//! With five voters (servers of the key-value store), the cluster survives the loss of two. A part
+//! of the story `first_cluster`.
 
 use mesoform_tests::{Cluster, Host};
 
-/// The inventory has five masters, which need not run yet. `lost` are two of them without agents. The app `/web` runs.
+/// The inventory must have five masters, which need not run yet, and the app `/web` must run.
+/// `lost` are two masters that have no agents.
 pub fn five_voters_survive_the_loss_of_two(cluster: &Cluster<'_>, lost: [&Host; 2]) {
     cluster.up().expect_success();
     for host in lost {

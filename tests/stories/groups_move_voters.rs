@@ -1,5 +1,6 @@
-//! The inventory of a running cluster gets the group `[zookeeper]` of another playbook. `up` asks before voters
-//! move, also with `--limit`.
+//! The inventory of a running cluster gets the group `[zookeeper]` of another playbook. This group
+//! selects the voters (the servers of the key-value store), so `up` asks for confirmation before it
+//! moves them, also with `--limit`.
 
 use mesoform_tests::Rig;
 

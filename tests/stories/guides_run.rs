@@ -132,9 +132,9 @@ fn a_host_dies(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     let tasks = web.expect_running(3);
     let runs_instance = |host: &&Host| tasks.iter().any(|task| task.host == host.name());
     let mut others = hosts.iter().filter(|host| leading != host.name());
-    let failed = others.find(runs_instance).expect("an instance beside the leader's");
+    let failed = others.find(runs_instance).expect("an instance runs on a host without the leading master");
     failed.kill();
-    web.expect("its instances run elsewhere", |web: &App<'_>| {
+    web.expect("the instances of the failed host run elsewhere", |web: &App<'_>| {
         let answering = web.answering();
         (answering.len() == 3 && answering.iter().all(|task| task.host != failed.name()))
             .then_some(())
@@ -143,7 +143,7 @@ fn a_host_dies(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     failed.boot();
     cluster.expect_healthy();
     // Containers from before the power failure are removed.
-    web.expect("its old containers are gone", |_| {
+    web.expect("the old containers of the failed host are removed", |_| {
         (containers_of(failed, "/web") == 0).then_some(())
     });
     rig.log("the host is back, without old containers");
@@ -164,14 +164,14 @@ fn a_host_reboots(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     });
     let app = cluster.create_app("/bound", &definition);
     let has_logged = |lines: &str| (host.run("cat /srv/log/lines").stdout == lines).then_some(());
-    app.expect("it runs", |_| has_logged("started\n"));
+    app.expect("the app has started", |_| has_logged("started\n"));
 
     host.run("systemctl reboot").expect_success();
     // A reboot ends systemd-nspawn, so the test has to start the host again.
     eventually("the host shuts down", SHUTDOWN_TIMEOUT, || !host.has_power());
     host.boot();
-    app.expect("it has ended in time, and runs again", |_| has_logged("started\nended\nstarted\n"));
-    app.expect("the cluster is well again", |_| cluster.status().success().then_some(()));
+    app.expect("the app has handled SIGTERM, and runs again", |_| has_logged("started\nended\nstarted\n"));
+    app.expect("the cluster is healthy again", |_| cluster.status().success().then_some(()));
     let web = cluster.app("/web");
     web.expect_responding(3);
     expect_containers(&web, hosts, 3);

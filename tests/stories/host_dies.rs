@@ -29,7 +29,7 @@ fn host_dies() {
     bound.expect_running(1);
     rig.log(&format!("three instances answer; {} loses its power", failed.name()));
     let failure = PowerFailure::of(failed);
-    let after = web.expect("its instances run elsewhere", |web| {
+    let after = web.expect("the instances of the failed host run elsewhere", |web| {
         let answering = web.answering();
         (answering.len() == 3 && !has_task_on(&answering, failed.name())).then_some(answering)
     });
@@ -50,7 +50,7 @@ fn host_dies() {
     // Its services start by themselves, and may not run yet.
     cluster.status().expect_no_output("`mesoform up` starts");
     cluster.expect_healthy();
-    rig.log("all is well");
+    rig.log("the cluster is healthy");
     // Instances from before the power failure do not start again.
     assert_eq!(web.expect_responding(3), after);
     let list_processes = "pgrep -x busybox -a || true";
@@ -65,7 +65,7 @@ fn host_dies() {
     let single = cluster.create_app("/single", &App::web_with_check("/single", 1));
     single.expect_healthy(1);
     let host_name = single.expect_running(1)[0].host.clone();
-    rig.log(&format!("ten answer; {host_name} is drained"));
+    rig.log(&format!("ten instances respond; {host_name} is drained"));
     let unaffected: Vec<Task> = more.into_iter().filter(|task| task.host != host_name).collect();
     let prober = web.probe(&unaffected);
     let drained =
@@ -81,16 +81,17 @@ fn host_dies() {
     prober.expect_all_answered();
     let drained = hosts.iter().find(|host| host.name() == host_name).unwrap();
     // The web server forks for each connection, and these children may exit later.
-    eventually("no process of an instance is left there", TIMEOUT, || {
+    eventually("no process of an instance is left on the drained host", TIMEOUT, || {
         drained.run(list_processes).text().is_empty()
     });
     cluster.run(&["undrain", &host_name]).expect_success();
-    rig.log("ten answer elsewhere");
+    rig.log("ten instances respond on the other hosts");
     cluster.up().expect_success().expect_output("0 changes");
     rig.log("the end");
 }
 
-/// A change that would restart the remaining voters is refused before any file is changed.
+/// A change that would restart the remaining voters (servers of the key-value store), so that they
+/// lose their majority, is refused before any file is changed.
 fn change_that_loses_quorum_is_refused(cluster: &Cluster<'_>, hosts: &[Host]) {
     let settings = || {
         let left = hosts.iter().filter(|host| host.has_power());

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 const LIMIT: Duration = Duration::from_secs(100);
 const PORT: u16 = 4010;
 const PRISM_PORT: u16 = 4011;
-/// The host key of no host.
+/// A host key that none of the hosts has.
 const WRONG_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILIG2T/B0l0gaqj3puu510tu9N1OkQ4znY3LYuEm5zCF";
 
@@ -105,7 +105,8 @@ fn expect_keys(rig: &Rig, cluster: &Cluster<'_>, host: &Host, user_data: &Value)
     assert_eq!(authorized, [without_comment(&operator)], "{name}");
 }
 
-/// Only the provider knows the addresses of the hosts. `tasks` are the instances of `web`.
+/// Restarts the quorum (the key-value store), although only the provider knows the addresses of the
+/// hosts. `tasks` are the instances of `web`.
 fn quorum_restarts(cluster: &Cluster<'_>, hosts: &[Host], web: &App<'_>, tasks: &[Task]) {
     let ready_times = || hosts.iter().map(|host| host.service("quorum").ready_at());
     let before: Vec<_> = ready_times().collect();

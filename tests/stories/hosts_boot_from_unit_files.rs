@@ -8,8 +8,8 @@ use std::time::Duration;
 use mesoform_tests::{Host, Rig, eventually};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// Steps that remain for `up`: the parts that documents must not contain, and the units. Running ones are restarted,
-/// since nothing has recorded the files that they were started with.
+/// Steps that remain for `up`: the secrets, which rendered files must not contain, and the starts
+/// of units. Running units are restarted, since the fingerprints of their files were not recorded.
 const UP_STEPS: [&str; 4] =
     ["create certificate ", "create credential ", "start unit ", "restart unit "];
 

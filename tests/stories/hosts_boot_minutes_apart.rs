@@ -1,5 +1,5 @@
 //! After a power failure, all hosts boot one after the other in any order. Each waits for the
-//! others, and no service is ready before there is consensus.
+//! others, and no service is ready before the quorum (the key-value store) has consensus.
 
 use std::time::Duration;
 
@@ -49,7 +49,7 @@ fn hosts_boot_minutes_apart() {
 
     second.boot();
     rig.log(&format!("{} is up", second.name()));
-    eventually("the services of both are ready", TIMEOUT, || ready(first) && ready(second));
+    eventually("the services of both hosts are ready", TIMEOUT, || ready(first) && ready(second));
     rig.log("both hosts are ready");
     web.expect_responding(3);
     rig.log("three instances answer");
@@ -58,7 +58,7 @@ fn hosts_boot_minutes_apart() {
     eventually("the third voter has joined", TIMEOUT, || {
         ready(third) && cluster.status().success()
     });
-    rig.log("all is well");
+    rig.log("the cluster is healthy");
     web.scale(6).expect_status(200);
     let tasks = web.expect_responding(6);
     assert!(tasks.iter().any(|task| task.host == third.name()), "{tasks:?}");

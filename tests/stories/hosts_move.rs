@@ -6,7 +6,7 @@ use mesoform_tests::{Cluster, Host, Rig};
 /// The new address. The host keeps the old one, too, which the operator continues to use.
 const NEW_ADDRESS: &str = "10.77.0.72";
 
-/// The three hosts have all roles, and the app `/web` has three instances.
+/// The three hosts must have all roles, and the app `/web` must have three instances.
 pub fn hosts_move(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     let voters: Vec<&Host> = hosts.iter().collect();
     cluster.etcdctl(&voters, &["put", "story", "kept"]).expect_success();
@@ -15,14 +15,14 @@ pub fn hosts_move(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     h2.run(&format!("ip addr add {NEW_ADDRESS}/24 dev host0")).expect_success();
     // In the new inventory, the address is also the name of the host.
     let by_address = h3.address();
-    let moved = format!(
+    let new_inventory = format!(
         "[masters]\nh1\nh2 mesoform_address={NEW_ADDRESS}\n{by_address}\n\n\
          [agents]\nh1\nh2\n{by_address}\n"
     );
-    let cluster = rig.cluster(&moved);
+    let cluster = rig.cluster(&new_inventory);
     cluster.check().expect_success().expect_output("its names or addresses differ");
     cluster.up().expect_success();
-    rig.log("moved");
+    rig.log("the hosts have their new address and name");
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     cluster.expect_healthy().expect_output("agents: 3 of 3");
     let kept = cluster.etcdctl(&voters, &["get", "story"]).expect_success();

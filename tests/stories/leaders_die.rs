@@ -1,4 +1,5 @@
-//! A voter's disk fills up, then each leader is killed in turn. The app keeps answering.
+//! The disk of a voter (a server of the quorum, the key-value store) fills up. Then the leaders of
+//! the masters, the schedulers and the voters are killed in turn. The app keeps responding.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -64,8 +65,8 @@ fn leaders_die() {
     let failure = PowerFailure::of(dead);
     let after = web.expect("six instances respond on the remaining hosts", |web| {
         let answering = web.answering();
-        let left = answering.iter().all(|task| task.host != dead.name());
-        (answering.len() == 6 && left).then_some(answering)
+        let is_moved = answering.iter().all(|task| task.host != dead.name());
+        (answering.len() == 6 && is_moved).then_some(answering)
     });
     rig.log("six instances respond again");
     failure.expect_replaced_in_time(&rig, &after);
@@ -75,7 +76,7 @@ fn leaders_die() {
     });
     dead.boot();
     cluster.expect_healthy();
-    rig.log("all is well");
+    rig.log("the cluster is healthy");
     web.scale(7).expect_status(200);
     web.expect_responding(7);
     prober.expect_all_answered();
@@ -118,7 +119,7 @@ fn a_disk_fills_up(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'
     assert!(failures.is_empty(), "{failures:#?}");
     full.move_voter_to_own_disk();
     cluster.expect_healthy();
-    rig.log("all is well");
+    rig.log("the cluster is healthy");
 }
 
 /// Sends requests to all schedulers in turn while `work` runs, and returns those that failed.
@@ -170,6 +171,7 @@ fn wait_for_new_leader(cluster: &Cluster<'_>, dead: &Host, leader: &str) -> Dura
         let health = cluster.health();
         let name = health[leader].as_str();
         let has_leader = name.is_some_and(|name| name != dead.name() || leader == "quorum_leader");
+        // `ailments` is the JSON key for the list of problems.
         let is_healthy = health["ailments"].as_array().is_some_and(Vec::is_empty);
         if last != health {
             println!("{health}");

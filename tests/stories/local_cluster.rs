@@ -134,7 +134,7 @@ fn web_pages_are_refused(rig: &Rig) {
 }
 
 fn a_second_cluster_is_refused(user: &User<'_>) {
-    // Tasks start other processes all the time.
+    // Compare only mesoform's processes, since tasks start other processes all the time.
     let services = || {
         let all = user.processes().into_iter();
         all.filter(|command| command.contains("mesoform")).collect::<Vec<String>>()

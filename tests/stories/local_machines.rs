@@ -42,7 +42,7 @@ fn local_machines() {
 
     vagrant(&["up"]).expect_success().expect_output("0 changes on 3 hosts");
     // Other commands find the machines through the generated inventory.
-    eventually("all is well", TIMEOUT, || {
+    eventually("the cluster is healthy", TIMEOUT, || {
         rig.mesoform(&["status", "-i", "vagrant/hosts.ini"]).success()
     });
 
@@ -61,7 +61,7 @@ fn local_machines() {
     vagrant(&["status"]).expect_success().expect_output("`mesoform vagrant up` starts them");
     std::fs::remove_dir_all(rig.dir().join("vagrant/.nspawn/machines/node2")).unwrap();
     vagrant(&["up"]).expect_success();
-    eventually("three instances answer after a new start", TIMEOUT, answers);
+    eventually("three instances respond after all machines were restarted", TIMEOUT, answers);
     rig.log("all machines were off, one lost its disk, and the cluster is back");
 
     vagrant(&["up", "--count", "2"]).expect_refused().expect_output("--count");

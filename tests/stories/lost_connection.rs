@@ -17,7 +17,7 @@ fn lost_connection() {
     let hosts @ [h1, h2, h3] = &rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");
 
-    // Kills `up` as soon as the command succeeds on this host.
+    // Kills `up` as soon as the shell command `trigger` succeeds on `host`.
     for (host, trigger) in [
         (h1, "ls -d /opt/mesoform/versions/*/.arriving.*"),
         (h2, "test -e /var/lib/mesoform/runs/last"),

@@ -1,5 +1,5 @@
-//! Stories, named after what a user does or experiences. `tests/run` runs them. Modules without tests are parts of
-//! other stories, which start a cluster for all of them.
+//! End-to-end tests (stories), named after what a user does or experiences. `tests/run` runs them.
+//! A module without tests is a part of another story, and shares the cluster of that story.
 
 #![allow(
     clippy::unwrap_used,

@@ -14,11 +14,11 @@ fn master_left_behind() {
     let all = cluster_of("h1\nh2\nh3");
     all.up().expect_success();
     let leader = leading_host(&all, &hosts, "leading_master").name();
-    let (removed, left): (Vec<_>, Vec<_>) = hosts.iter().partition(|host| host.name() == leader);
-    let left: Vec<&str> = left.iter().map(|host| host.name()).collect();
+    let (removed, remaining): (Vec<_>, Vec<_>) = hosts.iter().partition(|host| host.name() == leader);
+    let remaining: Vec<&str> = remaining.iter().map(|host| host.name()).collect();
     rig.log(&format!("{leader} leads, and leaves the inventory"));
 
-    let others = cluster_of(&left.join("\n"));
+    let others = cluster_of(&remaining.join("\n"));
     let up = others.run(&["up", "--prune"]).expect_problem();
     assert!(
         up.has_output(&format!("the master on {leader} leads, but it is not in the inventory")),
@@ -35,11 +35,11 @@ fn master_left_behind() {
 
     // The other suggestion: add the host to the inventory again, and remove it with `down`.
     let leader = leading_host(&others, &hosts, "leading_master").name();
-    let standby = left.iter().find(|name| **name != leader).unwrap();
+    let standby = remaining.iter().find(|name| **name != leader).unwrap();
     // An inventory needs an odd number of voters.
     let commands =
         commands_for(&cluster_of(standby), &format!("the master on {leader} leads, but"));
-    let others = cluster_of(&left.join("\n"));
+    let others = cluster_of(&remaining.join("\n"));
     let down = run_mesoform(&others, &commands[1]).expect_success();
     // The output also names a removed host that had no agent.
     down.expect_output(&format!("{leader} was removed from the cluster"));

@@ -1,5 +1,5 @@
-//! A public playbook of 2014 sets up Mesos on Debian without changes. A local apt archive replaces the defunct ones,
-//! and a module of the operator replaces `apt_key`, which would contact a key server.
+//! An unmodified public playbook of 2014 sets up Mesos on Debian. A local apt archive replaces the
+//! defunct archives, and a custom module replaces `apt_key`, which would contact a key server.
 
 use std::fs;
 use std::path::PathBuf;
@@ -77,7 +77,7 @@ fn mesos_playbook_runs_unchanged() {
     fs::write(modules.join("apt_key"), "#!/bin/sh\n# WANT_JSON\necho '{\"changed\": false}'\n")
         .unwrap();
 
-    // Oracle's Java was in an archive for Ubuntu only.
+    // Skip the tag `java`: Oracle's Java was in an archive for Ubuntu only.
     let play = |extra_args: &[&str]| {
         let args = ["play", PLAYBOOK, "-i", "cluster.ini", "-M", "modules", "--skip-tags", "java"];
         let downloads = [

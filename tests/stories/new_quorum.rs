@@ -1,5 +1,5 @@
-//! Backup and restore of the quorum, and a new quorum from the last voter after the majority was
-//! lost.
+//! Backup and restore of the quorum (the key-value store), and a new quorum from its last server
+//! (voter) after the majority was lost.
 
 use std::time::Duration;
 
@@ -68,7 +68,8 @@ fn backup_and_restore() {
     web.expect_responding(3);
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
 
-    // New hosts, and another CA: only the backup is left. `status` suggests this before a CA expires.
+    // Restore the backup on empty hosts, with a new CA. `status` suggests these steps before the CA
+    // expires.
     let commands = commands_before_ca_expires(&rig, &cluster);
     let [backup, down, restore] = &commands[..] else { panic!("{commands:?}") };
     let last = rig.dir().join("last.backup").display().to_string();
@@ -101,9 +102,9 @@ fn majority_lost_for_good() {
         let get = ["get", "kept", "--consistency=s", "--print-value-only"];
         cluster.etcdctl(&[&hosts[2]], &get).text() == "yes"
     });
-    let forced = ["restart", "quorum", "--force-new-cluster", "h3"];
+    let force_args = ["restart", "quorum", "--force-new-cluster", "h3"];
     cluster
-        .run(&[&forced[..], &["--yes"]].concat())
+        .run(&[&force_args[..], &["--yes"]].concat())
         .expect_refused()
         .expect_output("has consensus");
 
@@ -125,7 +126,7 @@ fn majority_lost_for_good() {
     // If its data cannot be prepared, the voter continues with the old data.
     let identity = voter_checksums(&hosts[2]).lines().next().map(str::to_owned);
     let preparation_lock = LockHolder::start(&hosts[2], PREPARATION_LOCK);
-    let failed = cluster.run(&[&forced[..], &["--yes"]].concat()).expect_problem();
+    let failed = cluster.run(&[&force_args[..], &["--yes"]].concat()).expect_problem();
     println!("{}", failed.expect_output("h3: ").expect_output("another process is preparing"));
     preparation_lock.stop();
     assert_eq!(
@@ -133,13 +134,13 @@ fn majority_lost_for_good() {
         identity,
         "the voter keeps its identity"
     );
-    // Without consensus, it does not become `active`.
+    // Without consensus, the service does not become `active`.
     eventually("the quorum service runs again", TIMEOUT, || {
         hosts[2].service("quorum").state() == "activating"
     });
     // Without a terminal, the command prints what it would do and stops.
     cluster
-        .run(&forced)
+        .run(&force_args)
         .expect_refused()
         .expect_output("will be lost")
         .expect_output("h3: quorum ");
@@ -258,7 +259,7 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     let restore = ["restore", &file, "--overwrite", "--yes"];
     let refused = cluster.run(&restore).expect_refused().expect_output("add --without h2,h3");
     println!("{refused}");
-    // One of the two is enough, since the other one alone is no majority.
+    // It is enough to name h2 in `--without`, since h3 alone is no majority.
     cluster.run(&[&restore[..], &["--without", "h2"]].concat()).expect_unreachable();
     rig.log("h1 creates a new quorum, since the operator says that h2 is off");
     assert_eq!(saved(cluster, h1), "yes");
@@ -289,7 +290,7 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     rig.log("one copy of the old data is left");
 }
 
-/// Two voters remain without a connection to each other, and one has more data.
+/// The two remaining voters cannot reach each other, and one of them has more data.
 #[test]
 fn forced_quorum_refuses_older_voter() {
     let Some(rig) = Rig::with_binary("forced_quorum_refuses_older_voter") else { return };
@@ -304,15 +305,15 @@ fn forced_quorum_refuses_older_voter() {
         let status = |host| cluster.etcdctl(&[host], &["endpoint", "status"]).success();
         status(h2) && status(h3) && cluster.status().has_output("no consensus")
     });
-    let forced = ["restart", "quorum", "--force-new-cluster", "h3"];
+    let force_args = ["restart", "quorum", "--force-new-cluster", "h3"];
     for args in [&[][..], &["--yes"]] {
-        let refused = cluster.run(&[&forced[..], args].concat()).expect_refused();
+        let refused = cluster.run(&[&force_args[..], args].concat()).expect_refused();
         println!(
             "{}",
             refused.expect_output("has less data than h2").expect_output("name h2 instead")
         );
     }
-    let warned = cluster.run(&[&forced[..], &["--without", "h2"]].concat()).expect_refused();
+    let warned = cluster.run(&[&force_args[..], &["--without", "h2"]].concat()).expect_refused();
     warned.expect_output("warning: h2 has data that h3 lacks").expect_output("will be lost");
     rig.log("the command reports that h3 has less data");
     rig.connect(h2, h3);
@@ -331,7 +332,7 @@ fn forced_quorum_refuses_older_voter() {
     h2.kill();
     let advice = "`mesoform restart quorum --force-new-cluster h3` starts a new quorum";
     eventually("the status names the remedy", TIMEOUT, || cluster.status().has_output(advice));
-    cluster.run(&[&forced[..], &["--yes"]].concat()).expect_unreachable();
+    cluster.run(&[&force_args[..], &["--yes"]].concat()).expect_unreachable();
     assert_eq!(cluster.etcdctl(&[h3], &get).expect_success().text(), "again");
     rig.log("h2 is off, too, and h3 has started a new quorum");
     old_voters_return(&cluster, &hosts);
@@ -343,7 +344,7 @@ fn forced_quorum_refuses_older_voter() {
 
 /// The hosts of the old quorum boot one after the other. The first voter gets the new data with the command that
 /// `status` suggests, the second one by hand. The agents refuse the masters of the new quorum until the operator confirms
-/// it, so both runs of `up` report a problem.
+/// that quorum, so both runs of `up` report a problem.
 fn old_voters_return(cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     let [first, second, _] = hosts;
     first.boot();

@@ -1,5 +1,5 @@
-//! Old clients without TLS, and some without passwords. The inventory disables only what they cannot use, and `status`
-//! warns about it.
+//! Old clients cannot use TLS, and some cannot use passwords. The inventory disables only the
+//! feature that they lack, and `status` warns about this setting.
 
 use mesoform_tests::{App, Cluster, Host, Request, Rig};
 

@@ -7,7 +7,8 @@ use mesoform_tests::{Rig, eventually};
 
 const BASELINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../playbooks/baseline.yml");
 
-/// Needs files and lookups from the operator's machine. One host fails.
+/// A rolling play that needs files and lookups from the operator's machine. It fails on the host
+/// that the variable `bad` names.
 const ROLLING: &str = "\
 - hosts: web
   serial: 1
@@ -142,7 +143,7 @@ fn plays_run() {
     h2.run("cat /srv/log; test ! -e /tmp/second").expect_success().expect_output("page of first");
 }
 
-/// The host completes its tasks, and the other host is not affected.
+/// The disconnected host completes its tasks, and the other host is not affected.
 #[test]
 fn connection_breaks_during_a_play() {
     let Some(rig) = Rig::with_binary("connection_breaks_during_a_play") else { return };

@@ -1,4 +1,5 @@
-//! Apps run in containers on a host that has Podman instead of Docker, in a cluster and with `mesoform up` alone.
+//! Apps run in containers on a host that has Podman instead of Docker, both in a deployed cluster
+//! and in a local one (`mesoform up` without an inventory).
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -56,7 +57,7 @@ fn podman_runs() {
 /// `mesoform up` without an inventory uses the Podman whose API a user has started, with a socket in a temporary
 /// folder. Podman runs as root: the test hosts lack `newuidmap`, which it needs for other users.
 fn podman_of_a_user_is_found(rig: &Rig, host: &Host, registry: &str) {
-    // The settings for the registry are gone with the cluster.
+    // Pull the image by hand, since `down` has removed the settings for the registry.
     let image = format!("{registry}/library/debian:12");
     host.run(&format!(
         "podman pull --quiet --tls-verify=false {image} && podman tag {image} docker.io/library/debian:12"

@@ -1,5 +1,6 @@
-//! A voter is replaced. Then `up --prune` is killed repeatedly: the quorum keeps working, and the last run completes
-//! the changes. `MESOFORM_SEED` reproduces the times of the kills, which are counted in lines of output.
+//! A voter of the quorum (a server of the key-value store) is replaced. Then `up --prune` is killed
+//! repeatedly: the quorum keeps working, and the last run completes the changes. Each run is killed
+//! after a random number of output lines; `MESOFORM_SEED` reproduces these numbers.
 
 use std::time::Duration;
 
@@ -12,7 +13,8 @@ use crate::quorum_grows_and_shrinks::{expect_voters, voter_replaced};
 const TIMEOUT: Duration = Duration::from_secs(240);
 /// Maximum number of kills.
 const ROUNDS: usize = 6;
-/// Each round widens the range of the kills by this many lines of output: fewer than a run prints after its first change.
+/// Each round widens the range of output lines at which `up` may be killed by this many lines.
+/// A run prints more lines than this after its first change.
 const KILL_WINDOW_LINES: usize = 14;
 /// The voter h4 is removed, and h2 keeps only its agent.
 const PRUNED_INVENTORY: &str = "[quorum]\nh1\n\n[masters]\nh1\n\n[agents]\nh1\nh2\n";
@@ -78,5 +80,5 @@ fn expect_recovery(cluster: &Cluster<'_>, hosts: &[Host], round: usize) {
         hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())
     });
     let put = ["put", "round", &round.to_string()];
-    eventually("the quorum serves", TIMEOUT, || cluster.etcdctl(&[&hosts[0]], &put).success());
+    eventually("the quorum accepts a write", TIMEOUT, || cluster.etcdctl(&[&hosts[0]], &put).success());
 }

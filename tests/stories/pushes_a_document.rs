@@ -88,7 +88,7 @@ fn pushes_a_document() {
     h2.run("cat /root/ran").expect_output("ran\nran\n");
     assert_eq!(h1.run("cat /root/ran").text(), "ran");
 
-    // A failed host does not delay the others. The next run continues there.
+    // A failed host does not delay the others. The next run completes the failed host.
     write("#cloud-config\nruncmd:\n  - test ! -e /root/broken\n");
     h1.run("touch /root/broken").expect_success();
     push(&[]).expect_problem().expect_output("h1: failed: scripts_user: ").expect_output("code 1");

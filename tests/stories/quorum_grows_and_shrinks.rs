@@ -1,5 +1,5 @@
-//! Voters are added to and removed from the inventory, and the running quorum follows. A voter with
-//! an empty disk joins again.
+//! Voters (servers of the key-value store, the quorum) are added to and removed from the inventory,
+//! and `up` changes the members of the running quorum. A voter with an empty disk joins again.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::quorum_lost_and_recovered::{assert_kept, write_during};
 use crate::suggested_commands::{commands_in, run_mesoform};
 
 const TIMEOUT: Duration = Duration::from_secs(180);
-/// The name of old data that a restore has replaced. `up --prune` must keep it.
+/// A folder with old data, as a restore leaves it behind. `up --prune` must keep it.
 const LAST_COPY: &str = "/var/lib/mesoform/quorum/.replaced-story";
 
 fn inventory(voters: &str) -> String {
@@ -26,7 +26,7 @@ fn quorum_grows_and_shrinks() {
     let web = one.create_web("/web", 2);
     let prober = web.probe(&web.expect_responding(2));
 
-    let written = write_during(&one, &hosts[..1], || {
+    let acknowledged = write_during(&one, &hosts[..1], || {
         let three = cluster_with("h[1:3]");
         let output = three.check().expect_success();
         for host in ["h2", "h3"] {
@@ -46,7 +46,7 @@ fn quorum_grows_and_shrinks() {
         expect_voters(&three, &hosts[0], "h1 h2 h3 h4 h5");
         let advice = "h3 is a member of the quorum, but not a voter in the inventory; \
             `mesoform up --prune` removes it";
-        eventually("the status names the command", TIMEOUT, || three.status().has_output(advice));
+        eventually("the status suggests `up --prune`", TIMEOUT, || three.status().has_output(advice));
         hosts[1].run(&format!("mkdir {LAST_COPY}")).expect_success();
         let output = three.run(&["up", "--prune", "--check"]).expect_success();
         for host in ["h2", "h3"] {
@@ -73,13 +73,13 @@ fn quorum_grows_and_shrinks() {
     let three = cluster_with("h1\nh4\nh5");
     three.run(&["up", "--prune"]).expect_success().expect_output("0 changes");
     three.expect_healthy();
-    assert_kept(&three, &hosts[3..], &written);
-    rig.log(&format!("{} writes were acknowledged, and all are there", written.len()));
+    assert_kept(&three, &hosts[3..], &acknowledged);
+    rig.log(&format!("{} writes were acknowledged, and all are there", acknowledged.len()));
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
     remove_master(&rig, &hosts);
 }
 
-/// The host of the leading master remains an agent.
+/// Removes the leading master from the inventory. Its host remains an agent.
 fn remove_master(rig: &Rig, [h1, h2, ..]: &[Host; 5]) {
     let fewer = "[quorum]\nh1\nh4\nh5\n\n[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\nh2\n";
     let fewer = rig.cluster(fewer);
@@ -106,7 +106,8 @@ fn remove_master(rig: &Rig, [h1, h2, ..]: &[Host; 5]) {
     rig.log("h2 is an agent only");
 }
 
-/// Starts a cluster with the app `/web` on h1 and h2. In the end, h4 votes in the place of h3, which has no power.
+/// Starts a cluster with the app `/web` on h1 and h2, and replaces the voter of h3. In the end, h4
+/// is a voter instead of h3, which is switched off.
 pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
     let cluster_with = |voters: &str| rig.cluster(&inventory(voters));
     let cluster = cluster_with("h[1:3]");
@@ -115,7 +116,7 @@ pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
     let prober = web.probe(&web.expect_responding(2));
     let before = ids(&cluster, &hosts[0]);
 
-    let written = write_during(&cluster, &hosts[..1], || {
+    let acknowledged = write_during(&cluster, &hosts[..1], || {
         // The disk is replaced in the same machine.
         hosts[2].run("systemctl stop mesoform-quorum && rm -rf /var/lib/mesoform/quorum/*");
         cluster.up().expect_success();
@@ -139,7 +140,7 @@ pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
         rig.log("h4 votes in the place of h3");
     });
     let other = cluster_with("h1\nh2\nh4");
-    assert_kept(&other, &[hosts[0].clone(), hosts[1].clone(), hosts[3].clone()], &written);
+    assert_kept(&other, &[hosts[0].clone(), hosts[1].clone(), hosts[3].clone()], &acknowledged);
     rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
 }
 
@@ -147,7 +148,7 @@ pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
 #[track_caller]
 pub fn expect_voters(cluster: &Cluster<'_>, voter: &Host, names: &str) {
     let mut output = String::new();
-    eventually(&format!("{names} vote"), TIMEOUT, || {
+    eventually(&format!("the voters are {names}"), TIMEOUT, || {
         output = cluster.etcdctl(&[voter], &["member", "list"]).stdout;
         let mut voters: Vec<&str> = Vec::new();
         for line in output.lines() {

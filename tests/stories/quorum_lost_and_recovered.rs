@@ -1,5 +1,5 @@
-//! Two of three voters are lost: tasks continue, changes are refused, and `restart` restores the
-//! quorum. On a healthy quorum, `restart` loses no writes.
+//! Two of the three voters of the quorum (the key-value store) are lost: tasks continue, changes
+//! are refused, and `restart` restores the quorum. On a healthy quorum, `restart` loses no writes.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,7 +56,7 @@ fn quorum_lost_and_recovered() {
     cluster.restart("zookeeper-equivalent").expect_success();
     rig.log("the quorum is back");
     cluster.expect_healthy();
-    rig.log("all is well");
+    rig.log("the cluster is healthy");
     // Refused changes were not made. A change with an unknown result was made completely or not at
     // all.
     match cluster.call_api("GET", "/v2/apps/late", None).status {
@@ -95,7 +95,7 @@ impl Refusals {
         self.0.push(answer.clone());
     }
 
-    /// A change may only have been made if the leader lost the quorum during the request.
+    /// A change may only have been made if the leader lost its majority during the request.
     #[track_caller]
     fn expect_unknown_outcome(&self) {
         let unknown = self.0.iter().any(|answer| answer.body.contains("unknown whether"));
@@ -107,28 +107,28 @@ impl Refusals {
 fn quorum_restart_keeps_writes() {
     let Some(rig) = Rig::with_binary("quorum_restart_keeps_writes") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
-    let started: Vec<_> = hosts.iter().map(|host| host.service("quorum").pid()).collect();
+    let old_pids: Vec<_> = hosts.iter().map(|host| host.service("quorum").pid()).collect();
 
-    let written = write_during(&cluster, &hosts, || {
+    let acknowledged = write_during(&cluster, &hosts, || {
         cluster.restart("zookeeper-equivalent").expect_success();
         rig.log("restarted");
     });
-    for (host, pid) in hosts.iter().zip(started) {
+    for (host, pid) in hosts.iter().zip(old_pids) {
         assert_ne!(host.service("quorum").pid(), pid, "{} was not restarted", host.name());
     }
-    assert_kept(&cluster, &hosts, &written);
-    rig.log(&format!("{} writes were acknowledged, and all are there", written.len()));
+    assert_kept(&cluster, &hosts, &acknowledged);
+    rig.log(&format!("{} writes were acknowledged, and all are there", acknowledged.len()));
     assert_rolling_restart(&hosts);
     cluster.expect_healthy();
 }
 
 /// Checks that the writes with these numbers exist.
 #[track_caller]
-pub fn assert_kept(cluster: &Cluster<'_>, hosts: &[Host], written: &[usize]) {
+pub fn assert_kept(cluster: &Cluster<'_>, hosts: &[Host], acknowledged: &[usize]) {
     let voters: Vec<&Host> = hosts.iter().collect();
     let kept = cluster.etcdctl(&voters, &["get", "--prefix", "story/"]).expect_success();
     let kept: Vec<&str> = kept.text().lines().collect();
-    for number in written {
+    for number in acknowledged {
         assert!(kept.contains(&format!("story/{number}").as_str()), "{number} was lost: {kept:?}");
     }
 }
@@ -136,27 +136,27 @@ pub fn assert_kept(cluster: &Cluster<'_>, hosts: &[Host], written: &[usize]) {
 /// Returns the numbers of writes that were acknowledged before, during and after `work`.
 pub fn write_during(cluster: &Cluster<'_>, hosts: &[Host], work: impl FnOnce()) -> Vec<usize> {
     let voters: Vec<&Host> = hosts.iter().collect();
-    let written = Mutex::new(Vec::new());
+    let acknowledged = Mutex::new(Vec::new());
     let write = |stopped: &AtomicBool| {
         for number in 0.. {
             let is_last = stopped.load(Ordering::Relaxed);
             let key = format!("story/{number}");
             if cluster.etcdctl(&voters, &["put", &key, "kept"]).success() {
-                written.lock().unwrap().push(number);
+                acknowledged.lock().unwrap().push(number);
             }
             if is_last {
                 return;
             }
         }
     };
-    let count = || written.lock().unwrap().len();
+    let count = || acknowledged.lock().unwrap().len();
     with_background(write, || {
-        eventually("a first write", TIMEOUT, || count() > 0);
+        eventually("the first write is acknowledged", TIMEOUT, || count() > 0);
         let before = count();
         work();
         assert!(count() > before, "no write succeeded meanwhile");
     });
-    written.into_inner().unwrap()
+    acknowledged.into_inner().unwrap()
 }
 
 /// Each voter was ready before the next one stopped.

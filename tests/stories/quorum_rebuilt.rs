@@ -1,6 +1,7 @@
-//! All voters lose their data, and a new quorum starts empty. Agents refuse its masters and explain
-//! why, until the operator accepts the new quorum. Their tasks continue until their framework is
-//! removed. A part of the story `two_operators_at_once`.
+//! All voters of the quorum (the key-value store) lose their data, and a new quorum starts empty.
+//! Agents refuse the masters that use it and explain why, until the operator accepts the new
+//! quorum. The agents' tasks continue until their framework is removed. A part of the story
+//! `two_operators_at_once`.
 
 use std::time::Duration;
 
@@ -109,7 +110,8 @@ pub fn lost_data_is_restored(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], w
     rig.log("the data is restored after an empty quorum had started");
 }
 
-/// Agents and their tasks continue to run.
+/// Stops all schedulers, masters and voters, and deletes the voters' data. Agents and their tasks
+/// continue to run.
 fn lose_all_voters(hosts: &[Host]) {
     for service in SERVICES {
         hosts.iter().for_each(|host| host.service(service).stop());
@@ -119,7 +121,7 @@ fn lose_all_voters(hosts: &[Host]) {
     }
 }
 
-/// Follows the instructions of `status`.
+/// Tears down the framework of the old tasks with the request that `status` suggests.
 #[track_caller]
 fn tear_down_disconnected_framework(cluster: &Cluster<'_>, hosts: &[Host]) {
     let mut advice = String::new();
@@ -130,6 +132,7 @@ fn tear_down_disconnected_framework(cluster: &Cluster<'_>, hosts: &[Host]) {
             text.starts_with("3 tasks of the disconnected framework")
         };
         let mut warnings = health["warnings"].as_array().into_iter().flatten();
+        // `cure` is the JSON key for the suggested fix.
         let found = warnings.find(is_about_framework).and_then(|warning| warning["cure"].as_str());
         advice = found.unwrap_or_default().to_owned();
         found.is_some()

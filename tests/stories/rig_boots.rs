@@ -54,7 +54,7 @@ fn rig_boots() {
     h2.pause();
     assert!(!h2.ssh("root", "true").success());
     h2.resume();
-    eventually("h2 goes on", TIMEOUT, || h2.ssh("root", "true").success());
+    eventually("h2 responds again", TIMEOUT, || h2.ssh("root", "true").success());
 }
 
 /// Images and packages come from the operator's address, without internet access.
@@ -128,6 +128,7 @@ fn is_killed() {
     std::thread::sleep(Duration::from_secs(60));
 }
 
+/// A number at the start of an expected text must not match the end of a longer number.
 #[test]
 fn expected_numbers_are_complete() {
     let run = |stdout: &str| Run {

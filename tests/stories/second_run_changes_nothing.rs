@@ -39,8 +39,8 @@ pub fn second_run_changes_nothing(
     assert_eq!(changed, [""; 0], "the operator's files");
 }
 
-/// All files except for data that a running cluster changes: the quorum's data, the leading master that agents record,
-/// and the state and output of tasks.
+/// All files except for data that a running cluster changes: the data of the key-value store
+/// (`quorum/`), the agent's record of the leading master, and the state and output of tasks.
 fn files(host: &Host) -> FileListing {
     let changing = ["quorum/", "agent/agent.json", "agent/tasks/"];
     let changing = changing.map(|name| format!("/var/lib/mesoform/{name}"));

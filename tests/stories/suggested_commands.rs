@@ -12,8 +12,8 @@ use crate::voters::{leading_host, lose_disks, start_voters, stop_voters};
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Maximum number of suggested commands to run before the test fails.
 const MAX_COMMANDS: usize = 6;
-/// Leaves the host as if its system had been installed again. The agent stops first: while it runs, it can end the unit
-/// of a task before `systemctl` stops it, which is an error.
+/// Leaves the host as if its system had been installed again. The agent stops first: a running
+/// agent can end the unit of a task before `systemctl` stops that unit, and `systemctl` then fails.
 const REINSTALL: &str = "systemctl stop mesoform-agent && systemctl stop 'mesoform-*' && \
     rm -rf /etc/mesoform /opt/mesoform /var/lib/mesoform /run/mesoform* && \
     find /etc/systemd/system -name 'mesoform-*' -delete && systemctl daemon-reload";
@@ -115,8 +115,8 @@ fn create_single_instance_on<'a>(cluster: &'a Cluster<'a>, host: &Host) -> App<'
     app
 }
 
-/// A voter is removed from the quorum, but not from the inventory. Then another one, which also loses its data: it joins
-/// again by itself, but cannot vote.
+/// A voter is removed from the quorum (the key-value store), but not from the inventory. Then a
+/// voter is removed and also loses its data: it joins again by itself, but cannot vote.
 fn a_voter_loses_its_vote(
     cluster: &Cluster<'_>,
     hosts: &[Host],
@@ -155,7 +155,7 @@ pub fn run_suggested_commands(
     let mut status = cluster.status();
     for _ in 0..MAX_COMMANDS {
         // Some problems resolve on their own: `status` suggests no command for them.
-        eventually("the status is well or suggests a command", TIMEOUT, || {
+        eventually("the status is healthy or suggests a command", TIMEOUT, || {
             status = cluster.status();
             is_healthy(&status) || suggested_command(&status).is_some()
         });

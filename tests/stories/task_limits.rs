@@ -34,7 +34,7 @@ fn processes_are_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, containe
     let definition = json!({ "mem": 1536, "cmd": FORK_LOOP, "container": container });
     let app = cluster.create_app("/forks", &definition);
     let tasks = app.expect_running(1);
-    let events = app.expect("it has as many processes as it may", |_| {
+    let events = app.expect("the task has reached its process limit", |_| {
         let events = run_in_cgroup(host, "pids", "mkfifo [p]ipe", "cat pids.max pids.events")?;
         (!events.ends_with("max 0")).then_some(events)
     });
@@ -80,7 +80,8 @@ pub fn memory_runs_out(rig: &Rig, cluster: &Cluster<'_>) {
     let child = "(all=0123456789abcdef; while :; do all=$all$all; done); sleep 1000";
     let apps = [
         ("/container", json!({ "mem": 32, "cmd": child, "container": container })),
-        // It runs for a moment, and the container ends with its only process.
+        // The task runs for a second. Then its only process runs out of memory, which ends the
+        // container.
         ("/alone", json!({ "mem": 32, "cmd": "sleep 1; exec hungry", "container": container })),
         ("/command", json!({ "mem": 32, "cmd": child })),
     ];

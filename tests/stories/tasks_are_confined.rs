@@ -68,7 +68,7 @@ fn an_image_waits_for_an_engine(cluster: &Cluster<'_>) {
     let container = json!({ "type": "DOCKER", "docker": { "image": "nginx" } });
     let app = cluster.create_app("/image", &json!({ "container": container }));
     let reason = "no agent can run container images";
-    app.expect("the queue says why it waits", |_| {
+    app.expect("the queue says why the app waits", |_| {
         cluster.call_api("GET", "/v2/queue", None).body.contains(reason).then_some(())
     });
     cluster.status().expect_output(reason);
@@ -155,7 +155,7 @@ fn create<'a>(cluster: &'a Cluster<'_>, id: &str, cmd: &str, overrides: Value) -
 
 fn an_unknown_user_is_reported(cluster: &Cluster<'_>) {
     let app = create(cluster, "/stranger", "sleep 1000", json!({ "user": "stranger" }));
-    let failure = app.expect("its failure is reported", |app| {
+    let failure = app.expect("the failure of the task is reported", |app| {
         let failure = app.state()["lastTaskFailure"].take();
         failure["message"].is_string().then_some(failure)
     });
@@ -182,7 +182,7 @@ fn root_for_all_tasks_prints_a_warning(rig: &Rig, cluster: &Cluster<'_>) {
     let root = ["-e", "mesoform_task_user=root"];
     let warning = "tasks run as root (mesoform_task_user=root)";
     cluster.run(&[&["up"][..], &root].concat()).expect_success().expect_output(warning);
-    eventually("all is well, with a warning", TIMEOUT, || {
+    eventually("the status is healthy, with a warning", TIMEOUT, || {
         let status = cluster.run(&[&["status"][..], &root].concat());
         status.success() && status.has_output(warning)
     });

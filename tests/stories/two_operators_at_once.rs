@@ -42,7 +42,8 @@ fn two_operators_at_once() {
     let tasks = web.expect_responding(3);
     any_master_gives_credentials(&rig, &cluster, h1);
 
-    // Another run is in progress: it waits for an agent. A paused run would lose its locks after 30 s.
+    // Keep a run in progress by letting it wait for an agent. Pausing its process would not work,
+    // since it would lose its locks after 30 s.
     h1.run(DELAY_AGENT).expect_success();
     let attribute = "[masters]\nh[1:3]\n\n[agents]\nh[1:3] mesoform_attributes='rack:blue'\n";
     let cluster = rig.cluster(attribute);

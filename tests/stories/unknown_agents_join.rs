@@ -1,5 +1,5 @@
-//! One boot document sets up several agents that are not in the inventory. They report their own names. The
-//! server adds them to the inventory, and `up` changes nothing.
+//! One boot document (user data) sets up several agents that are not in the inventory. They report
+//! their own names. `mesoform serve` adds them to the inventory, and `up` changes nothing.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Common helpers of stories about failures of the quorum and of hosts.
+//! Common helpers of stories about failures of hosts and of the quorum (the key-value store, whose
+//! servers are the voters).
 
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use tokio::net::TcpStream;
 use zookeeper_client::{Client, Error};
 
 const MEMBERS: usize = 3;
-/// Debian's path. The manifest contains the class path.
+/// The path of the JAR file on Debian. Its manifest contains the class path.
 const JAR: &str = "/usr/share/java/zookeeper.jar";
 /// Sessions must not expire on a busy machine.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -19,7 +19,7 @@ const SESSION_TIMEOUT: Duration = Duration::from_secs(30);
 pub struct Ensemble {
     pub members: Vec<Member>,
     /// The time from starting the processes until all members respond to synced reads.
-    pub start: Duration,
+    pub startup_time: Duration,
 }
 
 impl Ensemble {
@@ -38,9 +38,9 @@ impl Ensemble {
             Member::start(address, home.join("data"), command)
         });
         let members = members.collect::<Option<Vec<_>>>()?;
-        let mut ensemble = Self { members, start: Duration::ZERO };
+        let mut ensemble = Self { members, startup_time: Duration::ZERO };
         ensemble.wait_until_ready().await;
-        ensemble.start = begin.elapsed();
+        ensemble.startup_time = begin.elapsed();
         Some(ensemble)
     }
 
@@ -79,7 +79,7 @@ pub async fn connect(addresses: &str) -> Result<Client, Error> {
     Client::connector().with_session_timeout(SESSION_TIMEOUT).connect(addresses).await
 }
 
-/// Reads a node, after the session's member has received all that the leader has committed.
+/// Reads a node, after the session's member has received all writes that the leader has committed.
 pub async fn synced_read(client: &Client, path: &str) -> Result<(), Error> {
     // The member processes the requests of a session in the order of these calls.
     let (synced, read) = tokio::join!(client.sync(path), client.get_data(path));

@@ -22,7 +22,7 @@ const NODE: CreateOptions<'static> = CreateMode::Persistent.with_acls(Acls::anyo
 const PARALLEL: usize = 256;
 
 pub async fn measure(mut ensemble: Ensemble, score: &mut Score) {
-    score.time("start: three new members, all serve", KIND, ensemble.start);
+    score.time("start: three new members, all serve", KIND, ensemble.startup_time);
     prepare(&ensemble).await;
     measure_loads(&ensemble, score).await;
     if is_selected("watch") {
@@ -110,8 +110,8 @@ async fn txn(client: Client, number: usize, count: usize) -> Result<(), Error> {
     writer.add_check_version("/leader", 0)?;
     writer.add_set_data(&format!("/{}", key(number, count)), &[7; 256], None)?;
     writer.add_set_data(&format!("/state/{number}"), &[7; 256], None)?;
-    let written = writer.commit().await;
-    written.map(|_| ()).map_err(|error| Error::UnexpectedError(error.to_string()))
+    let result = writer.commit().await;
+    result.map(|_| ()).map_err(|error| Error::UnexpectedError(error.to_string()))
 }
 
 async fn fan_out(ensemble: &Ensemble) -> FanOut {

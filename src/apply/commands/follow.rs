@@ -10,8 +10,9 @@ use std::process::{Child, ExitStatus};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
-/// Lines to keep, and bytes per line.
+/// The result contains at most this number of the last lines.
 const MAX_LINES: usize = 200;
+/// Longer lines are truncated.
 const MAX_LINE_BYTES: u64 = 1000;
 /// Interval at which the last line is reported again if there is no new one, as a sign that the command still runs.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
@@ -35,7 +36,7 @@ pub fn follow(call: &CommandLine, on_output: &mut dyn FnMut(&str)) -> Result<Com
     let lines = lines(reader);
     let deadline = Instant::now() + call.timeout;
     let mut output = Output { last_lines: VecDeque::new(), last_report: Instant::now() };
-    let mut ended: Option<(ExitStatus, Instant)> = None;
+    let mut exit: Option<(ExitStatus, Instant)> = None;
     loop {
         let is_closed = match lines.recv_timeout(POLL_INTERVAL) {
             Ok(line) => {
@@ -48,18 +49,18 @@ pub fn follow(call: &CommandLine, on_output: &mut dyn FnMut(&str)) -> Result<Com
             }
             Err(RecvTimeoutError::Disconnected) => true,
         };
-        if ended.is_none() {
-            ended = child.try_wait().ok().flatten().map(|status| (status, Instant::now()));
+        if exit.is_none() {
+            exit = child.try_wait().ok().flatten().map(|status| (status, Instant::now()));
         }
-        match ended {
+        match exit {
             Some((status, since)) if is_closed || since.elapsed() >= BACKGROUND_OUTPUT_LIMIT => {
                 return Ok(output.into_result(status));
             }
-            // `recv_timeout` returns at once from now on.
+            // Avoid a busy loop: `recv_timeout` returns at once after the pipe was closed.
             None if is_closed => std::thread::sleep(Duration::from_millis(1)),
             _ => {}
         }
-        if ended.is_none() && Instant::now() >= deadline {
+        if exit.is_none() && Instant::now() >= deadline {
             terminate(&mut child);
             return Err(timed_out(call));
         }
@@ -112,8 +113,8 @@ fn lines(output: impl Read + Send + 'static) -> Receiver<String> {
             }
             // Use the last state of a progress bar, which overwrites its line.
             let text = String::from_utf8_lossy(&line);
-            let shown = text.trim_end().rsplit('\r').next().unwrap_or_default().to_owned();
-            if sender.send(shown).is_err() {
+            let last_state = text.trim_end().rsplit('\r').next().unwrap_or_default().to_owned();
+            if sender.send(last_state).is_err() {
                 return;
             }
         }

@@ -42,9 +42,10 @@ pub trait CommandRunner: Send + Sync {
     /// error.
     fn run(&self, call: &CommandLine) -> Result<CommandResult>;
 
-    /// Runs a long command. `on_output` receives each line of stdout and stderr, and the last one
-    /// again every few seconds. In the result, `stdout` has the last lines of both. The default
-    /// implementation is for tests: it reports all lines after the command has exited.
+    /// Runs a long command. `on_output` receives each line of stdout and stderr. While the command
+    /// prints nothing, the last line is repeated every few seconds. In the result, `stdout` has the
+    /// last lines of both streams. The default implementation is for tests: it reports all lines
+    /// after the command has exited.
     ///
     /// # Errors
     /// Same as [`CommandRunner::run`].

@@ -11,10 +11,10 @@ use std::os::unix::fs::PermissionsExt;
 const PKI: &str = "/etc/mesoform/pki";
 const CREDENTIALS: &str = "admin:00:11\n";
 const UNIT: &str = "mesoform-agent.service";
-/// Value for `servers_send_settings`.
+/// The argument `servers_send_settings` of `JoinConfig::new` if the document has the settings.
 const DOCUMENT_HAS_SETTINGS: bool = false;
 
-/// A host that a boot document has set up, and the operator who rendered the document.
+/// A host that was set up by its boot document (user data), and the operator who rendered it.
 struct Fixture {
     test_host: TestHost,
     root: Authority,
@@ -131,9 +131,9 @@ fn host_joins_completely() {
         assert!(!fixture.test_host.at(removed).exists(), "{removed}");
     }
     // systemd starts the unit, and `up` can read the fingerprint of its input files.
-    let left = changes(&host.plan, &host.observe().unwrap(), jiff::Timestamp::now());
-    let left: Vec<ResourceKind> = left.iter().map(|change| change.resource).collect();
-    assert_eq!(left, [ResourceKind::Unit], "only the start of the unit remains");
+    let remaining = changes(&host.plan, &host.observe().unwrap(), jiff::Timestamp::now());
+    let remaining: Vec<ResourceKind> = remaining.iter().map(|change| change.resource).collect();
+    assert_eq!(remaining, [ResourceKind::Unit], "only the start of the unit remains");
     assert!(fixture.test_host.at(inputs_file(UNIT).to_str().unwrap()).exists());
     assert!(fixture.joining_host().is_none());
 }
@@ -201,8 +201,8 @@ fn wrong_join_answers_are_refused() {
     host.install(good).unwrap();
 }
 
-/// The document has placeholders for name and address. Files that depend on them come with the
-/// certificates.
+/// The document has placeholders for the host's name and address. The server sends the files that
+/// depend on these values together with the certificates.
 #[test]
 fn unlisted_host_sends_its_name() {
     const SETTINGS: &str = "/etc/mesoform/agent.yml";
@@ -235,10 +235,10 @@ fn unlisted_host_sends_its_name() {
         expires_at: jiff::Timestamp::now().as_second() + 3600,
     };
     let token = fixture.root.sign_join_token(&join_claims).unwrap();
-    let unknown = plan_of(&fixture, "mesoform-unknown-1");
+    let placeholder_plan = plan_of(&fixture, "mesoform-unknown-1");
     let servers_send_settings = true;
     let config =
-        JoinConfig::new(&unknown, servers_send_settings, token, vec!["https://192.0.2.1:1".into()]);
+        JoinConfig::new(&placeholder_plan, servers_send_settings, token, vec!["https://192.0.2.1:1".into()]);
     fs::write(fixture.test_host.at(paths::JOIN_FILE), config.to_json().unwrap()).unwrap();
     let identify = |endpoints: &[String]| {
         assert_eq!(endpoints.len(), 1);
@@ -272,7 +272,7 @@ fn unlisted_host_sends_its_name() {
     assert_eq!(fixture.test_host.text(SETTINGS), "hostname: a7\n");
     assert!(!fixture.test_host.at(paths::JOIN_FILE).exists());
 
-    // The host restarted between the certificates and the settings.
+    // The host restarted after it installed the certificates, but before it wrote the settings.
     fs::write(fixture.test_host.at(paths::JOIN_FILE), config.to_json().unwrap()).unwrap();
     fs::remove_file(fixture.test_host.at(SETTINGS)).unwrap();
     assert!(joining_host_of(&fixture).request().unwrap().is_some());

@@ -46,7 +46,7 @@ impl Fixture {
         })
     }
 
-    /// Returns the roles, with an error text for each failure.
+    /// Returns the role of each certificate that was due, with an error text (empty on success).
     fn renew_with(
         &self,
         sign: impl FnMut(&SigningRequest, &PkiPaths) -> std::result::Result<String, String>,
@@ -175,12 +175,12 @@ fn interrupted_renewal_is_undone_or_completed() {
         let fixture = Fixture::new();
         let paths = fixture.install_certificate(Role::Agent, NOT_DUE);
         let old = read_pair(&paths);
-        let unfinished = fixture.test_host.at(PKI).join("agent.crt.new");
+        let staged_path = fixture.test_host.at(PKI).join("agent.crt.new");
         let new = fixture.install_certificate(Role::Agent, 85 * DAY);
         let new = read_pair(&new);
         // An interrupted renewal leaves the new certificate in `agent.crt.new` and the old one in
         // `agent.crt`.
-        fs::write(&unfinished, &new.0).unwrap();
+        fs::write(&staged_path, &new.0).unwrap();
         fs::write(&paths.cert, &old.0).unwrap();
         let key = if key_is_new { &new.1 } else { &old.1 };
         write_secret(&paths.key, key.as_bytes()).unwrap();
@@ -204,7 +204,7 @@ fn renewal_fails_while_operator_holds_lock() {
     assert_eq!(fixture.renew(), [(Role::Agent, String::new())]);
 }
 
-/// A long job can outlive its session, and then also the lock.
+/// A long job can still be active after its session has ended and the host's lock has expired.
 #[test]
 fn renewal_fails_while_a_job_is_active() {
     let fixture = Fixture::new();

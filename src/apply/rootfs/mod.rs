@@ -31,7 +31,7 @@ pub type Fault = Box<dyn Fn(&'static str, &Path) -> std::io::Result<()> + Send +
 pub struct RootFs {
     root: OwnedFd,
     /// Whether this is the file system of this machine. Under any other root folder, symlinks are
-    /// never followed, since they could escape it.
+    /// never followed, since they could lead out of that folder.
     is_real: bool,
     #[cfg(test)]
     pub fault: Option<Fault>,

@@ -20,8 +20,8 @@ impl RootFs {
     pub fn write(&self, path: &Path, bytes: &[u8], mode: u32, owner: OwnerIds) -> Result<()> {
         let location = self.open_existing_parent(path)?;
         let temp_name = location.temp_name();
-        let written = self.write_temp_file(&location, &temp_name, bytes, mode, owner);
-        written
+        let temp_file = self.write_temp_file(&location, &temp_name, bytes, mode, owner);
+        temp_file
             .and_then(|file| file.sync_all())
             .and_then(|()| self.inject_fault("rename", path))
             .and_then(|()| location.install(&temp_name))
@@ -29,8 +29,8 @@ impl RootFs {
             .map_err(ApplyError::io("write", path))
     }
 
-    /// Same as [`RootFs::write`], but does not flush. To survive a crash, callers flush all their
-    /// files at once with [`RootFs::flush`], which is much faster.
+    /// Same as [`RootFs::write`], but does not flush. If the files must survive a crash, the
+    /// caller flushes them all at once with [`RootFs::flush`], which is much faster.
     pub fn write_unflushed(
         &self,
         path: &Path,
@@ -40,8 +40,8 @@ impl RootFs {
     ) -> Result<()> {
         let location = self.open_existing_parent(path)?;
         let temp_name = location.temp_name();
-        let written = self.write_temp_file(&location, &temp_name, bytes, mode, owner);
-        written
+        let temp_file = self.write_temp_file(&location, &temp_name, bytes, mode, owner);
+        temp_file
             .and_then(|_| Ok(location.replace(&temp_name)?))
             .inspect_err(|_| location.discard(&temp_name))
             .map_err(ApplyError::io("write", path))

@@ -25,7 +25,7 @@ impl Session {
         let mut current_change = None;
         let mut last_event = Instant::now();
         loop {
-            // Check the job before reading, so that its last events are read after its end.
+            // Check for the end of the job before reading, so that its last events are not missed.
             let has_ended = has_started && !is_job_running(&job_lock_file)?;
             let events_before = reader.events_read;
             if let Some(outcome) = self.forward_events(&mut reader, skip, &mut current_change)? {
@@ -42,8 +42,8 @@ impl Session {
             if self.input.is_closed() {
                 return Err(ApplyError::Closed);
             }
-            // The job was killed, or could not write its journal. If there is no outcome, another process holds
-            // the job lock to check the job.
+            // The job has ended without a final event: it was killed, or could not write its
+            // journal. There is no outcome while another process holds the job lock to check on it.
             if has_ended && let Some(outcome) = runs::resolve_outcome(run)? {
                 return Ok(Reply::Applied { run_id: run.id.clone(), outcome });
             }

@@ -14,7 +14,7 @@ const RENEWAL_INTERVAL: Duration = Duration::from_millis(Lock::RENEWAL_MS.unsign
 pub struct HeldLock {
     state: StateDir,
     heartbeat: Arc<OperatorHeartbeat>,
-    /// The lock, or the error of the renewal that lost it.
+    /// The lock or, once it is lost, the error of the failed renewal.
     held: Arc<Mutex<Result<Lock>>>,
     /// Dropping the sender ends the thread.
     stop: Option<Sender<()>>,
@@ -42,8 +42,8 @@ impl HeldLock {
         Ok(Self { state, heartbeat, held, stop: Some(stop), thread: Some(thread) })
     }
 
-    /// Same as [`Self::take`], for changes that the host makes by itself. Fails while a job is active, which can outlive
-    /// the lock of its session.
+    /// Same as [`Self::take`], for changes that the host makes by itself. Fails while a job is
+    /// active, since a job can outlive the lock of its session.
     pub fn take_without_operator(state: &StateDir, owner: &str, run_id: &str) -> Result<Self> {
         let held_lock = Self::take(state, owner, run_id, &OperatorHeartbeat::real())?;
         match runs::resolve_last_run(state) {

@@ -60,7 +60,7 @@ impl Input {
         }
     }
 
-    /// Whether the connection has ended. Used while waiting for something else.
+    /// Whether the connection has ended. Does not block.
     pub fn is_closed(&self) -> bool {
         self.closed.load(Ordering::Acquire) || self.heartbeat.is_lost()
     }

@@ -50,7 +50,7 @@ pub trait JobLauncher {
 }
 
 /// systemd keeps a unit until all its processes are gone, so several attempts may be needed to
-/// remove it.
+/// remove the unit.
 const MAX_STOP_ATTEMPTS: u32 = 10;
 const STOP_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -78,7 +78,7 @@ impl JobLauncher for DetachedJobs {
             if attempt > 1 {
                 std::thread::sleep(STOP_INTERVAL);
             }
-            // An unloaded unit cannot be stopped.
+            // `systemctl stop` fails once systemd has unloaded the unit.
             if SystemCommands.run(&stop).map_or(true, |done| done.code != Some(0)) {
                 break;
             }

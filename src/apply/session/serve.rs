@@ -11,7 +11,7 @@ use mesoform_plan::{
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// A session waits this long for its job before it ends.
+/// After the connection has ended, a session waits at most this long for its job.
 const JOB_TIMEOUT: Duration = Duration::from_secs(600);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -62,11 +62,12 @@ impl Session {
 
     /// Answers requests until the connection ends.
     pub fn serve(mut self) -> Result<()> {
-        let served = self.answer_all();
+        let result = self.answer_all();
         self.release_lock();
-        // After the release of the lock, since systemd may take a while, and the next run should not have to wait.
+        // Remove the units after the lock is released: systemd may take a while, and the next run
+        // should not have to wait.
         self.ended_runs.iter().for_each(|run| self.launcher.remove_unit(run));
-        served
+        result
     }
 
     fn answer_all(&mut self) -> Result<()> {
@@ -163,7 +164,8 @@ impl Session {
 
     fn unlock(&mut self) -> Result<Reply> {
         if let Some(held_lock) = self.held_lock.take() {
-            // Sessions that lost their operator leave journals behind. Only the holder of the lock deletes them.
+            // Sessions that lost their operator leave the journals of plays behind. Only the holder
+            // of the lock deletes these journals.
             if held_lock.renew().is_ok() {
                 runs::delete_play_journals(&self.state);
             }
@@ -172,7 +174,8 @@ impl Session {
         Ok(Reply::Released)
     }
 
-    /// Keeps the journal of a play while its last reply may get lost: the operator then reads it in another session.
+    /// Keeps the journal of a play until the next request. If the last reply gets lost, the
+    /// operator reads the journal in another session.
     pub(super) fn keep_journal_until_next_request(&mut self, run: RunFolder) {
         self.answered_play = Some(run).filter(RunFolder::is_play);
     }
@@ -193,7 +196,7 @@ impl Session {
         self.held_lock.as_ref().ok_or(ApplyError::NoLock)?.renew()
     }
 
-    /// Sends an error as the reply. Returns it only if the connection was closed.
+    /// Sends an error as the reply. Fails only if the connection was closed.
     fn refuse(&mut self, error: ApplyError) -> Result<()> {
         let reply = match error {
             ApplyError::Closed => return Err(ApplyError::Closed),
@@ -225,7 +228,7 @@ impl Session {
         }
     }
 
-    /// Whether the job of the last run is active. If it was killed, records this as its outcome.
+    /// Whether the job of the last run is active. Records a killed job as interrupted.
     fn is_job_running(&self) -> bool {
         runs::resolve_last_run(&self.state)
             .is_ok_and(|run| run.is_some_and(|run| run.outcome.is_none()))

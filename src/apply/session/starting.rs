@@ -46,7 +46,8 @@ impl Session {
         let is_running = |status: &UnitStatus| {
             !matches!(status.state.active.as_str(), "inactive" | "failed" | "")
         };
-        // Inactive units may be about to start again. `systemctl stop` fails for units that are not loaded.
+        // Stop inactive units as well, since they may be about to start again. Skip units that are
+        // not loaded, since `systemctl stop` fails for them.
         let loaded_units: Vec<String> = loaded(&self.machine.units(&units)?);
         if !loaded_units.is_empty() {
             self.machine.control_units(UnitCommand::Stop, &loaded_units)?;

@@ -4,7 +4,8 @@ use mesoform_plan::Step;
 use std::path::Path;
 
 /// Recovers from a crash during the replacement of a key and its certificate. If the key was
-/// already replaced (`key_is_new`), installs the new certificate, too. Otherwise deletes it.
+/// already replaced (`key_is_new`), installs the new certificate, too. Otherwise deletes the new
+/// certificate.
 pub fn finish_replacement(host: &mut Host, dir: &Path, role: &str, key_is_new: bool) -> Result<()> {
     let [_, certificate, staged_cert] = Step::certificate_paths(dir, role);
     match key_is_new {
@@ -30,12 +31,12 @@ pub fn install(
     if let Some(pair) = new_pair {
         let old_hash = host.tree.sha256(&key).ok();
         host.tree.write(&staged_cert, pair.chain_pem.as_bytes(), 0o644, owner)?;
-        let written = host.tree.write(&key, pair.key_pem.expose().as_bytes(), 0o600, owner);
-        if written.is_err() && host.tree.sha256(&key).ok() == old_hash {
+        let write_result = host.tree.write(&key, pair.key_pem.expose().as_bytes(), 0o600, owner);
+        if write_result.is_err() && host.tree.sha256(&key).ok() == old_hash {
             // The old pair is still complete.
             drop(host.tree.remove(&staged_cert));
         }
-        written?;
+        write_result?;
         return host.tree.rename(&staged_cert, &certificate);
     }
     host.tree.set_mode_and_owner(&key, 0o600, owner)?;

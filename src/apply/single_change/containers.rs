@@ -2,8 +2,8 @@ use crate::commands::{CommandLine, run_checked};
 use crate::{ApplyError, Host, Result};
 use std::time::Duration;
 
-/// The systemd slice of all tasks. Containers run outside of it, so they continue when it is
-/// stopped.
+/// The systemd slice of all tasks. Containers run outside of it, so they keep running when the
+/// slice is stopped.
 pub const SLICE: &str = "mesoform-tasks.slice";
 /// Label with the name of the cluster, on all containers that agents start.
 const LABEL: &str = "mesoform.cluster";

@@ -10,7 +10,7 @@ use mesoform_plan::{
 use std::path::Path;
 use std::time::Duration;
 
-/// Docker loads images and networks before it is ready.
+/// Time limit for the engine's start. Docker loads images and networks before it is ready.
 const START_TIMEOUT: Duration = Duration::from_secs(170);
 /// Journal lines that an error shows.
 const JOURNAL_LINES: u32 = 30;

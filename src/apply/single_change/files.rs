@@ -35,7 +35,7 @@ pub fn remove(host: &mut Host, path: &Path, recursive: bool) -> Result<()> {
     }
 }
 
-/// Removes the folder of a version. Ignores paths outside of `dir`, whatever the change says.
+/// Removes the folder of a version. Does nothing if `path` is not a version folder in `dir`.
 pub fn remove_version(host: &mut Host, dir: &Path, path: &Path) -> Result<()> {
     let name = path.file_name().and_then(|name| name.to_str());
     match (path.parent(), name) {
@@ -63,7 +63,7 @@ fn hash(host: &Host, path: &Path) -> Result<Option<String>> {
     Ok(if is_file { host.tree.sha256(path).ok() } else { None })
 }
 
-/// systemd has to reload a changed unit file.
+/// Requests a `daemon-reload` if `path` is in a folder with unit files.
 fn schedule_unit_reload(host: &mut Host, path: &Path) {
     host.needs_reload |= UNIT_FOLDERS.iter().any(|folder| path.starts_with(folder));
 }

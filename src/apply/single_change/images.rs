@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-/// The agent's data. It lists the images that mesoform has pulled: in `images.json`, and in `pulled.json` of each task
-/// whose image is not in that list yet.
+/// The agent's data folder. Its file `images.json` lists the images that mesoform has pulled. An
+/// image that is not in that list yet is recorded in the `pulled.json` of its task.
 const AGENT_DIR: &str = "/var/lib/mesoform/agent";
 /// Maximum size of a list, in bytes.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
@@ -27,7 +27,7 @@ struct ListedImage {
     other_names: BTreeSet<String>,
 }
 
-/// `pulled.json`
+/// `pulled.json`, which records the image that was pulled for a task.
 #[derive(Deserialize)]
 struct PulledImage {
     name: String,
@@ -36,8 +36,8 @@ struct PulledImage {
     is_new: bool,
 }
 
-/// Removes the images that mesoform has pulled, if their list is in `folder`, which the caller removes next. Images
-/// that others have pulled stay, and so do images that containers use.
+/// Removes the images that mesoform has pulled, if `folder` contains the agent's data. The caller
+/// removes `folder` next. Keeps images that mesoform did not pull, and images that containers use.
 pub fn remove_pulled(host: &Host, folder: &Path) -> Result<()> {
     if !Path::new(AGENT_DIR).starts_with(folder) {
         return Ok(());

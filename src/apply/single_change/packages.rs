@@ -57,30 +57,30 @@ impl Installer<'_> {
     fn install(&mut self, packages: &[String]) -> Result<()> {
         // The installation may succeed with old package lists. If it does not, the failure of the
         // update explains why.
-        let updated = self.call(self.manager.program(), self.manager.update_arguments())?;
+        let update_result = self.call(self.manager.program(), self.manager.update_arguments())?;
         let arguments = self.manager.install_arguments(packages);
-        let mut installed = self.call(self.manager.program(), arguments.clone())?;
-        if installed.code != Some(0)
-            && PackageError::from_output(&installed.stdout) == Some(PackageError::Interrupted)
+        let mut install_result = self.call(self.manager.program(), arguments.clone())?;
+        if install_result.code != Some(0)
+            && PackageError::from_output(&install_result.stdout) == Some(PackageError::Interrupted)
         {
             // Repair the packages of an installation that was killed.
-            let configured = self
+            let repair_result = self
                 .call("dpkg", vec!["--force-confold".into(), "--configure".into(), "-a".into()])?;
-            installed = match configured.code {
+            install_result = match repair_result.code {
                 Some(0) => self.call(self.manager.program(), arguments.clone())?,
-                _ => configured,
+                _ => repair_result,
             };
         }
-        if installed.code == Some(0) {
-            if updated.code != Some(0) {
-                let cause = last_error(&updated.stdout).unwrap_or("the cause is unknown");
+        if install_result.code == Some(0) {
+            if update_result.code != Some(0) {
+                let cause = last_error(&update_result.stdout).unwrap_or("the cause is unknown");
                 let text = format!("the package lists could not be updated: {cause}");
                 (self.on_event)(Event::Note { text });
             }
             return Ok(());
         }
         let command = format!("{} install {}", self.manager.program(), packages.join(" "));
-        Err(ApplyError::Step { failure: failure(command, &updated, &installed) })
+        Err(ApplyError::Step { failure: failure(command, &update_result, &install_result) })
     }
 
     /// Runs a command, and retries while another package manager holds the lock. In the result, `stdout`
@@ -212,25 +212,25 @@ fn last_error(output: &str) -> Option<&str> {
     error_lines(output).next_back().or_else(|| output.lines().next_back())
 }
 
-fn failure(command: String, updated: &CommandResult, installed: &CommandResult) -> Failure {
-    let exit_reason = match installed.code {
+fn failure(command: String, update_result: &CommandResult, install_result: &CommandResult) -> Failure {
+    let exit_reason = match install_result.code {
         Some(code) => format!("exited with code {code}"),
         None => "was killed".to_owned(),
     };
-    let cause = last_error(&installed.stdout)
+    let cause = last_error(&install_result.stdout)
         .map_or(exit_reason.clone(), |line| format!("{exit_reason}: {line}"));
     // If no mirror can be reached, `apt-get update` succeeds and prints warnings only.
     let all_output = format!(
         "{}{}",
-        error_lines(&updated.stdout).collect::<Vec<_>>().join("\n"),
-        installed.stdout
+        error_lines(&update_result.stdout).collect::<Vec<_>>().join("\n"),
+        install_result.stdout
     );
     let remedy = PackageError::from_output(&all_output)
         .map_or("run the command by hand to see more", PackageError::remedy);
-    let mut lines: Vec<&str> = error_lines(&updated.stdout).collect();
-    lines.extend(error_lines(&installed.stdout));
+    let mut lines: Vec<&str> = error_lines(&update_result.stdout).collect();
+    lines.extend(error_lines(&install_result.stdout));
     if lines.is_empty() {
-        lines.extend(installed.stdout.lines());
+        lines.extend(install_result.stdout.lines());
     }
     let skipped = lines.len().saturating_sub(MAX_SHOWN_LINES);
     let lines = lines.into_iter().skip(skipped).map(str::to_owned).collect();

@@ -177,11 +177,11 @@ fn users_are_managed_with_busybox() {
         test_host.text("/etc/passwd").contains("mesoform:")
             && test_host.text("/etc/group").contains("mesoform:")
     );
-    let removed = plan(vec![Step::UserAbsent { name: "mesoform".into() }]);
-    assert_eq!(test_host.apply(&removed), Outcome::Done { changed: 1 });
+    let removal_plan = plan(vec![Step::UserAbsent { name: "mesoform".into() }]);
+    assert_eq!(test_host.apply(&removal_plan), Outcome::Done { changed: 1 });
     assert_eq!(test_host.text("/etc/passwd"), "root:x:0:0::/root:/bin/sh\n");
     assert_eq!(test_host.text("/etc/group"), "root:x:0:\n");
-    assert_eq!(test_host.pending_changes(&removed), [""; 0]);
+    assert_eq!(test_host.pending_changes(&removal_plan), [""; 0]);
 }
 
 #[test]
@@ -236,15 +236,15 @@ fn removed_unit_leaves_no_files() {
     fs::create_dir_all(test_host.at("/var/lib/mesoform/units")).unwrap();
     fs::write(test_host.at("/var/lib/mesoform/units/a.service.inputs"), "00").unwrap();
     test_host.fake.take_changing_calls();
-    let removed = plan(vec![Step::UnitAbsent { name: "a.service".into() }]);
-    assert_eq!(test_host.apply(&removed), Outcome::Done { changed: 1 });
+    let removal_plan = plan(vec![Step::UnitAbsent { name: "a.service".into() }]);
+    assert_eq!(test_host.apply(&removal_plan), Outcome::Done { changed: 1 });
     assert_eq!(
         test_host.fake.take_changing_calls(),
         ["systemctl disable --no-reload --quiet -- a.service", "systemctl daemon-reload"]
     );
     assert!(!test_host.at("/etc/systemd/system/a.service").exists());
     assert!(!test_host.at("/var/lib/mesoform/units/a.service.inputs").exists());
-    assert_eq!(test_host.pending_changes(&removed), [""; 0]);
+    assert_eq!(test_host.pending_changes(&removal_plan), [""; 0]);
 }
 
 #[test]

@@ -47,7 +47,7 @@ impl FakeCommands {
         self.state.lock().unwrap().missing.push(program.into());
     }
 
-    /// Returns the command lines since the last call.
+    /// Returns and clears the recorded command lines.
     pub fn take_calls(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().unwrap().calls)
     }
@@ -165,7 +165,7 @@ impl CommandRunner for FakeCommands {
             "addgroup" => self.add_line("etc/group", format!("{name}:x:990:")),
             "userdel" | "deluser" => self.remove_line("etc/passwd", name),
             "groupdel" | "delgroup" => self.remove_line("etc/group", name),
-            // The engine is not installed unless a script replaces it.
+            // The engine counts as not installed, unless the test provides a stub script.
             "docker" | "podman" => {
                 return Err(ApplyError::NoCommand { program: call.program.clone() });
             }

@@ -1,4 +1,4 @@
-//! Jobs that run as processes, so that tests can kill them, or disconnect the session meanwhile.
+//! Jobs that run as processes, so that tests can kill them, or disconnect while they run.
 
 use super::test_host::{TestHost, failure, file, names, plan, user};
 use crate::runs::RunFolder;

@@ -51,7 +51,7 @@ fn outcome_of_started_job_is_kept() {
 }
 
 #[test]
-fn job_that_starts_at_the_time_limit_either_runs_or_is_reported() {
+fn job_that_races_with_the_time_limit_runs_only_if_not_prevented() {
     let test_host = TestHost::new();
     for number in 0..20 {
         let id = format!("r{number}");

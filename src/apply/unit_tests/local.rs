@@ -41,10 +41,10 @@ fn local_cluster_is_applied() {
     let dir = dir.path().canonicalize().unwrap();
     let ca = Authority::create("prod").unwrap();
     let secrets = [("admin".to_owned(), Secret::new("hunter2"))].into();
-    let mut signed = 0;
+    let mut signature_count = 0;
     let mut apply = || {
         apply_local(&local_plan(&dir, &ca), &secrets, |request: &SigningRequest| {
-            signed += 1;
+            signature_count += 1;
             let role: Role = request.role.parse()?;
             let mut grant = Grant::new(role, &request.host);
             (grant.dns, grant.ips) = (request.dns.clone(), request.ips.clone());
@@ -53,7 +53,7 @@ fn local_cluster_is_applied() {
     };
     assert_eq!(apply().unwrap().len(), 5);
     assert_eq!(apply().unwrap(), []);
-    assert_eq!(signed, 1);
+    assert_eq!(signature_count, 1);
     let identity = Identity::load(&PkiPaths::in_dir(&dir.join("pki"), "quorum")).unwrap();
     assert_eq!((identity.role(), identity.host()), (Role::Quorum, "localhost"));
 }

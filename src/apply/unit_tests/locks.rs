@@ -70,7 +70,7 @@ fn lock_expires_30_s_after_its_last_renewal() {
     assert_eq!(renewed.last_message_ms, Some(renewed.expires_ms - 30_000));
     let end = renewed.expires_ms;
     assert!(renewed.is_valid_at(end - 1) && !renewed.is_valid_at(end));
-    // Written before the clock was set back by an hour.
+    // The lock is not valid if the clock was set back by an hour after it was written.
     assert!(!renewed.is_valid_at(renewed.expires_ms - 3_600_000));
     lock::release(&test_host.state(), &renewed).unwrap();
     assert!(lock::renew(&test_host.state(), &renewed, Duration::ZERO).is_err());

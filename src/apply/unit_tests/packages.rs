@@ -102,7 +102,7 @@ const OPTIONS: &str = "--option=Dpkg::Options::=--force-confold \
     --option=Dpkg::Options::=--force-unsafe-io --option=DPkg::Lock::Timeout=300 --assume-yes --quiet";
 
 #[test]
-fn engine_settings_precede_installation() {
+fn engine_settings_are_written_before_installation() {
     let test_host = debian_host(APT);
     let todo = [
         "create directory /etc/docker",

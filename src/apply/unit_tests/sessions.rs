@@ -80,7 +80,7 @@ fn result_of_play_remains_until_the_next_request() {
 }
 
 #[test]
-fn unlocking_deletes_results_of_lost_plays() {
+fn unlocking_deletes_play_journals_of_disconnected_sessions() {
     let test_host = TestHost::new();
     for run_id in ["r1", "r2"] {
         let mut lost = test_host.session();
@@ -179,7 +179,7 @@ fn invalid_request_does_not_end_session() {
 }
 
 #[test]
-fn removal_of_everything_reports_result() {
+fn run_that_removes_the_state_folder_reports_its_outcome() {
     let test_host = TestHost::new();
     let mut operator = test_host.session();
     operator.lock("ann");

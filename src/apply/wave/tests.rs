@@ -1,7 +1,7 @@
 use super::*;
 use mesoform_plan::UnitState;
 
-/// Values for `restart`.
+/// Values for the argument `restart` of `Wave::new`: which running units restart.
 const ALL_UNITS: bool = true;
 const CHANGED_UNITS: bool = false;
 /// No input files were recorded at the last start.
@@ -73,8 +73,8 @@ fn restart_is_complete_when_new_process_is_active() {
         assert_eq!(failure_cause(&wave.update(&statuses(status(active, "1")))), None);
         assert!(wave.first_waiting().is_some(), "{active}, but still the old process");
     }
-    let between = UnitStatus { pending: true, ..status("inactive", "1") };
-    assert_eq!(failure_cause(&wave.update(&statuses(between))), None);
+    let restart_pending = UnitStatus { pending: true, ..status("inactive", "1") };
+    assert_eq!(failure_cause(&wave.update(&statuses(restart_pending))), None);
     wave.update(&statuses(status("active", "2")));
     assert!(wave.first_waiting().is_none());
 }
@@ -82,9 +82,9 @@ fn restart_is_complete_when_new_process_is_active() {
 #[test]
 fn each_status_is_reported_once() {
     let mut wave = wave(status("inactive", ""), NOT_RECORDED, CHANGED_UNITS);
-    let waits = UnitStatus { status: "waiting for 2 of 3".into(), ..status("activating", "1") };
-    assert_eq!(wave.update(&statuses(waits.clone())).len(), 1);
-    assert_eq!(wave.update(&statuses(waits)).len(), 0);
+    let activating = UnitStatus { status: "waiting for 2 of 3".into(), ..status("activating", "1") };
+    assert_eq!(wave.update(&statuses(activating.clone())).len(), 1);
+    assert_eq!(wave.update(&statuses(activating)).len(), 0);
     assert_eq!(wave.update(&statuses(status("active", "1"))).len(), 1);
 }
 

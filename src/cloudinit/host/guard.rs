@@ -28,7 +28,7 @@ impl CommandGuard {
         self.send("\n");
     }
 
-    /// Ignore errors: the command can run without this protection.
+    /// Ignores errors: the command can run without this protection.
     fn send(&mut self, line: &str) {
         if let Some(pipe) = &mut self.0.stdin {
             drop(pipe.write_all(line.as_bytes()));
@@ -60,7 +60,7 @@ mod tests {
         guard.command_started(ended.id());
         guard.command_ended();
         guard.command_started(running.id());
-        // Same as the end of this process.
+        // Dropping the guard closes the shell's stdin, as the end of this process would.
         drop(guard);
         assert_eq!(running.wait().unwrap().signal(), Some(15));
         assert_eq!(ended.try_wait().unwrap(), None, "a background process continues to run");

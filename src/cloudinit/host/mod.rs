@@ -85,7 +85,7 @@ pub trait HostReader {
 mod tests {
     use super::*;
 
-    /// Only files that are replaced get their mode and owner, which secrets in `/dev/shm` need.
+    /// Secrets in `/dev/shm` need their mode and owner, which are not set on kernel files.
     #[test]
     fn shared_memory_has_ordinary_files() {
         for (path, expected) in [

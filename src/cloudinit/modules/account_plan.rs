@@ -83,7 +83,8 @@ impl<'a> AccountPlan<'a> {
         }
         let changes_password = self.set_passwords(name, user);
         let is_unlocked = self.present.user(name).is_some() && !self.passwords.is_locked(name);
-        // `useradd` creates users with a locked password, so new ones need this only if their password was set.
+        // `useradd` creates users with a locked password, so a new user has to be locked only if
+        // a password was set.
         if user.lock_passwd && (changes_password || is_unlocked) {
             let command = Command::new(ChangeKind::Update, ResourceKind::Password, name)
                 .with_reason("locked");

@@ -27,8 +27,8 @@ impl Bootcmd {
         mesoform_plan::sha256_hex(&self.script)[..16].to_owned()
     }
 
-    /// Runs the commands at later boots, as cloud-init does. The condition checks that the last
-    /// applied document has a `bootcmd`.
+    /// Returns the systemd unit that runs the commands at later boots, as cloud-init does. Its
+    /// `ExecCondition` checks that the last applied document has a `bootcmd`.
     fn unit(&self, path: &str) -> String {
         let (id, search_path) = (self.id(), cloud_init_per::search_path(&self.script));
         format!(

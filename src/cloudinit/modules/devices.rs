@@ -103,8 +103,8 @@ fn find_partition(reader: &dyn HostReader, device: &str, number: &str) -> Option
 /// Whether the kernel has this disk, and this partition on it.
 fn is_block_device(reader: &dyn HostReader, device: &str, partition: Option<&str>) -> bool {
     let kernel_name = |path: &str| {
-        let real = reader.canonicalize(Path::new(path)).unwrap_or_else(|| path.into());
-        real.file_name().map(|name| name.to_owned()).unwrap_or_default()
+        let canonical_path = reader.canonicalize(Path::new(path)).unwrap_or_else(|| path.into());
+        canonical_path.file_name().map(|name| name.to_owned()).unwrap_or_default()
     };
     let disk = Path::new("/sys/block").join(kernel_name(device));
     let folder = match partition {

@@ -22,7 +22,7 @@ pub struct Signature {
     pub label: String,
 }
 
-/// `ext4 (data)`
+/// Formats the type and label, for example `ext4 (data)`.
 impl std::fmt::Display for Signature {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(if self.kind.is_empty() { "a file system" } else { &self.kind })?;
@@ -84,7 +84,7 @@ pub fn is_blank(reader: &dyn HostReader, disk: &str) -> bool {
     reader.query("wipefs", &[disk]).is_some_and(|signatures| signatures.trim().is_empty())
 }
 
-/// Checks the result of [`devices`].
+/// Checks that none of the devices that [`devices`] returned is in use.
 ///
 /// # Errors
 /// One of the devices is in use. Its data would be lost.

@@ -26,8 +26,8 @@ enum Location {
     /// The disk without partitions.
     WholeDisk,
     Partition(u32),
-    /// The first unused partition, unless a file system of this type (and label, if that matters)
-    /// exists.
+    /// The first unused partition, unless a file system of this type exists. With `by_label`, the
+    /// label of the existing file system must match as well.
     FreePartition {
         by_label: bool,
     },
@@ -78,8 +78,9 @@ impl FileSystem {
         }
     }
 
-    /// Returns a named device unless it already has the wanted file system. cloud-init overwrites its
-    /// content; this implementation only does so if the document allows it.
+    /// Returns `device`, which the document names explicitly, unless it already has the wanted file
+    /// system. cloud-init overwrites other content; this implementation only does so if the
+    /// document allows it.
     fn device_to_format(&self, device: Device) -> Result<Option<Device>> {
         match &device.signature {
             Some(existing) if *existing == self.wanted && !self.overwrite => Ok(None),
@@ -92,14 +93,16 @@ impl FileSystem {
         }
     }
 
-    /// Whether the document allows replacing a file system of this type. `None` means any type.
+    /// Whether the document allows replacing a file system of this type. With `None`: whether it
+    /// allows replacing the content regardless of its type.
     fn may_replace(&self, kind: Option<&str>) -> bool {
         let is_table_replaced = self.table.as_ref().is_some_and(|table| table.overwrite);
         let is_kind_allowed = kind.is_some() && self.replace.as_deref() == kind;
         self.overwrite || is_table_replaced || is_kind_allowed
     }
 
-    /// Searches like cloud-init. Returns the same as [`Self::target`].
+    /// Searches for an unused device like cloud-init. The result has the same meaning as that of
+    /// [`Self::target`].
     fn find_free_device(&self, all: Vec<Device>, by_label: bool) -> Result<Option<Device>, String> {
         let mut is_used = false;
         let mut disk = None;
@@ -130,7 +133,7 @@ impl DeferredStep for FileSystem {
     }
 
     fn actions(&self, reader: &dyn HostReader, is_check: bool) -> Result<Vec<Action>> {
-        // During a check, the new partition table does not exist yet.
+        // During a dry run, the new partition table does not exist yet.
         if is_check && self.table.as_ref().map_or(Ok(false), |table| table.needs_changes(reader))? {
             let name = match self.location {
                 Location::Partition(number) => disk::partition_path(&self.disk, number),

@@ -11,7 +11,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 /// Grows partitions to fill their disks. cloud-init does this by default; this implementation only
 /// if the document requests it.
 struct Growpart {
-    /// A missing `growpart` is an error instead of a note.
+    /// If set, a missing `growpart` program is an error instead of a note.
     is_required: bool,
     devices: Vec<String>,
     /// Ignore `/etc/growroot-disabled`.
@@ -61,11 +61,11 @@ impl Module for Growpart {
                 )),
             };
         }
-        let grown = |device: &String| match partition(reader, device) {
+        let action_for = |device: &String| match partition(reader, device) {
             Err(cause) => Some(Action::Note(format!("growpart: {device} is skipped: {cause}"))),
             Ok(location) => has_space(reader, &location).then(|| grow(&location)),
         };
-        Ok(self.devices.iter().filter_map(grown).collect())
+        Ok(self.devices.iter().filter_map(action_for).collect())
     }
 }
 
@@ -100,10 +100,10 @@ fn partition(reader: &dyn HostReader, device: &str) -> Result<(String, String), 
             output.ok_or("nothing is mounted there")?.trim().to_owned()
         }
     };
-    let real = reader
+    let canonical_path = reader
         .canonicalize(Path::new(&device))
         .ok_or_else(|| format!("{device} does not exist"))?;
-    let name = real.file_name().unwrap_or_default().to_owned();
+    let name = canonical_path.file_name().unwrap_or_default().to_owned();
     let block = Path::new("/sys/class/block").join(name);
     let number = reader.text(&block.join("partition")).ok().flatten();
     let number = number.ok_or_else(|| format!("{device} is not a partition"))?.trim().to_owned();

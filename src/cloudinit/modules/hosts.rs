@@ -111,8 +111,8 @@ fn with_line(text: Option<&str>, ip: &str, full: &str, short: &str) -> String {
     new_text
 }
 
-/// Formats the fields of `line` with tabs between them, and its comment. Like cloud-init, without a space before the
-/// comment.
+/// Joins the fields of `line` with tabs, and appends its comment. Like cloud-init, puts no space
+/// before the comment.
 fn with_tabs(line: &str, fields: &[String]) -> String {
     let comment = line.find('#').map_or("", |at| &line[at..]);
     format!("{}{comment}", fields.join("\t"))

@@ -111,7 +111,7 @@ pub fn actions(
     Ok(vec![folder, Action::File(file)])
 }
 
-/// The first path in sshd's configuration that depends on the user.
+/// Returns the first per-user path in sshd's `AuthorizedKeysFile`, or sshd's default path.
 fn authorized_keys_file(config: &str, user: &str, home: &str) -> PathBuf {
     let lines = config.lines().map(|line| line.trim().replacen('=', " ", 1));
     // Lines after a `Match` apply to some users only.

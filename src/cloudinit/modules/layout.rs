@@ -21,7 +21,7 @@ pub enum Layout {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Partition {
     percent: f64,
-    /// Two digits for MBR, or four for GPT.
+    /// The partition type code: two digits for MBR, or four for GPT.
     kind: Option<String>,
 }
 
@@ -125,7 +125,7 @@ impl fmt::Display for TableKind {
     }
 }
 
-/// `33 % of type 82, the rest`
+/// Formats the layout, for example `33 % of type 82, the rest`.
 impl fmt::Display for Layout {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = match self {

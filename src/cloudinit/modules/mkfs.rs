@@ -6,7 +6,7 @@ use crate::{CloudInitError, Command, Result};
 use mesoform_plan::{ChangeKind, ResourceKind};
 use std::time::Duration;
 
-/// Large disks take some time.
+/// Time limit for `mkfs`, which is slow on large disks.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Settings for creating a file system.

@@ -76,7 +76,7 @@ pub trait DeferredStep {
     /// Identifies the resource. If a step fails, later steps for the same resource are skipped.
     fn resource_name(&self) -> &str;
 
-    /// The actions of this step. During a check, previous steps have changed nothing.
+    /// The actions of this step. During a dry run, previous steps have changed nothing.
     ///
     /// # Errors
     /// The state of the host cannot be read, or the host does not support the request.
@@ -94,9 +94,9 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
     let accounts = users::read(fields);
     all.extend(bootcmd::read(fields));
     all.extend(files.early);
-    let grown = growpart::read(fields);
-    let resized = resizefs::read(fields, grown.is_some());
-    all.extend(grown.into_iter().chain(resized));
+    let grow_partitions = growpart::read(fields);
+    let resize_file_system = resizefs::read(fields, grow_partitions.is_some());
+    all.extend(grow_partitions.into_iter().chain(resize_file_system));
     all.extend(disk_setup::read(fields));
     all.extend(mounts::read(fields));
     let names = hostname::Names::read(fields);
@@ -109,8 +109,8 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
     all.extend(ntp::read(fields));
     all.extend(timezone::read(fields));
     all.extend(write_script);
-    let (installed, reboot) = packages::read(fields).unzip();
-    all.extend(installed);
+    let (install_packages, reboot) = packages::read(fields).unzip();
+    all.extend(install_packages);
     all.extend(files.deferred);
     all.extend(run_script);
     // Only one module may restart the host; `power_state` has priority.

@@ -12,7 +12,7 @@ use std::time::Duration;
 const FSTAB: &str = "/etc/fstab";
 /// Marks the fstab lines that a document has added. The next document replaces them.
 const MARKER: &str = "comment=cloudconfig";
-/// Checking a file system may take some time.
+/// Time limit for `mount` and related commands. A file system check may be slow.
 const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The fields of a line in fstab: device, folder, type, options, dump and pass. Missing fields get defaults.

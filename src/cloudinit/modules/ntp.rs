@@ -150,8 +150,9 @@ impl Module for Ntp {
         };
         let mut actions = Vec::new();
         let old = reader.text(&client.confpath)?;
-        let backup = original_path(&client.confpath);
-        // Keep one backup of the distribution's file, and none of files from earlier documents.
+        let backup = backup_path(&client.confpath);
+        // Back up the distribution's file once. Files that earlier documents wrote do not replace
+        // this backup.
         if old.is_some_and(|old| old != text) && !reader.exists(&backup) {
             actions.push(Action::Rename { from: client.confpath.clone(), to: backup });
         }
@@ -177,7 +178,7 @@ impl Module for Ntp {
     }
 }
 
-fn original_path(path: &Path) -> PathBuf {
+fn backup_path(path: &Path) -> PathBuf {
     let mut original = path.as_os_str().to_owned();
     original.push(".dist");
     original.into()
@@ -188,7 +189,7 @@ fn known_client(client: &str, distro: &Distro) -> Client {
     let is_debian = distro.family == Family::Debian;
     let is_alpine = distro.family == Family::Alpine;
     let service = |name: &'static str| if is_debian { name.to_owned() } else { format!("{name}d") };
-    let make =
+    let new_client =
         |path: &str, exe: &str, packages: &[&str], service: String, template: String| Client {
             confpath: path.into(),
             check_exe: exe.to_owned(),
@@ -208,7 +209,7 @@ fn known_client(client: &str, distro: &Distro) -> Client {
         }
     };
     match client {
-        "systemd-timesyncd" => make(
+        "systemd-timesyncd" => new_client(
             "/etc/systemd/timesyncd.conf.d/cloud-init.conf",
             "/lib/systemd/systemd-timesyncd",
             &[],
@@ -217,15 +218,15 @@ fn known_client(client: &str, distro: &Distro) -> Client {
         ),
         "ntp" => {
             let packages: &[&str] = if is_alpine { &[] } else { &["ntp"] };
-            make("/etc/ntp.conf", "ntpd", packages, service("ntp"), template("ntp.conf"))
+            new_client("/etc/ntp.conf", "ntpd", packages, service("ntp"), template("ntp.conf"))
         }
         "ntpdate" => {
-            make("/etc/ntp.conf", "ntpdate", &["ntpdate"], "ntpdate".into(), template("ntp.conf"))
+            new_client("/etc/ntp.conf", "ntpdate", &["ntpdate"], "ntpdate".into(), template("ntp.conf"))
         }
         _ => {
             let path =
                 if is_debian || is_alpine { "/etc/chrony/chrony.conf" } else { "/etc/chrony.conf" };
-            make(path, "chronyd", &["chrony"], service("chrony"), template("chrony.conf"))
+            new_client(path, "chronyd", &["chrony"], service("chrony"), template("chrony.conf"))
         }
     }
 }

@@ -3,7 +3,7 @@ use crate::{Action, Command};
 use mesoform_plan::{ChangeKind, PackageManager, PackageState, ResourceKind};
 use std::time::Duration;
 
-/// Time limit for slow networks and disks.
+/// Time limit for each command. Networks and disks may be slow.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// A package with an optional version.

@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 #[derive(Debug, Clone, PartialEq)]
 pub struct Table {
     pub disk: String,
-    /// Existing data may be lost.
+    /// Whether the document allows replacing existing data on the disk.
     pub overwrite: bool,
     kind: TableKind,
     layout: Layout,

@@ -16,12 +16,12 @@ const HASH_METHODS: [&str; 5] = ["1", "2a", "2y", "5", "6"];
 
 struct SetPasswords {
     passwords: Vec<NewPassword>,
-    /// The password of the default user, if there are no others.
+    /// The password of the default user. It is used only if `passwords` is empty.
     default_password: Option<Secret>,
     accounts: RequestedAccounts,
     /// Users must change their password at the next login. Does not apply to hashed passwords.
     expire: bool,
-    /// `None`: sshd keeps its setting.
+    /// Whether sshd accepts passwords. `None`: sshd keeps its setting.
     accepts_passwords: Option<bool>,
 }
 
@@ -81,7 +81,7 @@ fn default_password(fields: &mut Fields<'_>, accounts: &RequestedAccounts) -> Op
     Some(Secret::new(password))
 }
 
-/// `chpasswd` would read a second line as another user.
+/// Refuses line breaks, since `chpasswd` would read a second line as another user.
 fn check_password(password: &str, line: usize, location: &str, errors: &ErrorCollector) {
     if password.contains('\n') {
         errors.add(line, format!("{location} contains a line break"), "remove it");
@@ -119,7 +119,7 @@ fn report_random(line: usize, location: &str, errors: &ErrorCollector) {
 }
 
 impl NewPassword {
-    /// As cloud-init, detects a hashed password by its format.
+    /// Like cloud-init, detects a hashed password by its format.
     fn of(user: &str, password: &str) -> Self {
         let is_hashed = is_hash(password);
         Self { user: user.to_owned(), password: Secret::new(password), is_hashed }
@@ -173,7 +173,8 @@ impl NewPassword {
     }
 }
 
-/// Sets the day of the last change to 0. BusyBox has no `chage`, and no option of `passwd` for this.
+/// Expires the password by setting the day of its last change to 0.
+/// BusyBox has no `chage`, and no option of `passwd` for this.
 fn expire_password(command: Command, reader: &dyn HostReader, user: &str) -> Command {
     if reader.which("chage").is_some() {
         return command.program("chage", &["-d", "0", user]);
@@ -199,7 +200,8 @@ impl Module for SetPasswords {
     }
 
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
-        // sshd is restarted if an earlier action has changed something. So its setting comes before the passwords.
+        // The restart of sshd runs if any earlier action has changed something. So sshd's actions
+        // come first, and a changed password causes no restart.
         let mut actions = match self.accepts_passwords {
             Some(accepts) => sshd::actions(reader, accepts)?,
             None => Vec::new(),

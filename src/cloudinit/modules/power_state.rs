@@ -53,7 +53,7 @@ fn delay(fields: &mut Fields<'_>) -> Option<Option<u32>> {
     }
 }
 
-/// Whether the condition can be true, and the command that decides.
+/// Returns whether the shutdown is enabled, and the shell command that must succeed first, if any.
 fn condition(fields: &mut Fields<'_>) -> (bool, Option<String>) {
     let Some(node) = fields.node("condition") else { return (true, None) };
     match &node.value {

@@ -10,12 +10,12 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// Grows the root file system to fill its partition.
 struct Resizefs {
-    /// Whether an earlier module grows partitions. Check mode still sees their old sizes.
+    /// Whether an earlier module grows partitions. A dry run still sees their old sizes.
     partitions_grow: bool,
 }
 
-/// cloud-init does this by default. This implementation only does it if partitions grow, or if the
-/// document requests it.
+/// cloud-init resizes the root file system by default. This implementation only does so if
+/// partitions grow, or if the document requests it.
 pub fn read(fields: &mut Fields<'_>, partitions_grow: bool) -> Option<Box<dyn Module>> {
     let wanted = match fields.node("resize_rootfs") {
         None => partitions_grow,

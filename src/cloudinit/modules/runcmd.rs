@@ -14,7 +14,7 @@ struct Runcmd {
     script: String,
 }
 
-/// Runs the script.
+/// Runs the script. `scripts_user` is the name of this module in cloud-init.
 struct ScriptsUser {
     script: String,
 }

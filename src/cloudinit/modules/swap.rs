@@ -7,7 +7,7 @@ use mesoform_plan::{ChangeKind, ResourceKind};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Writing gigabytes takes a while on a slow disk.
+/// Time limit for creating the file. Writing gigabytes takes a while on a slow disk.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
@@ -85,7 +85,8 @@ impl Swap {
     }
 }
 
-/// cloud-init's suggestion for this size of the memory, limited by the free space and the document.
+/// The swap size that cloud-init suggests for `memory` bytes of RAM, limited by the free disk space
+/// and `max_size`.
 fn suggested_size(memory: u64, free: Option<u64>, max_size: Option<u64>) -> u64 {
     let free = free.unwrap_or(u64::MAX);
     let limit = match max_size {

@@ -22,13 +22,13 @@ pub struct User {
     pub homedir: Option<String>,
     pub create_groups: bool,
     pub no_home: bool,
-    /// Only for new users.
+    /// A password hash that is set only for new users.
     pub passwd: Option<Secret>,
-    /// Also for existing users.
+    /// A password hash that is also set for existing users.
     pub hashed_passwd: Option<Secret>,
     pub plain_text_passwd: Option<Secret>,
     pub lock_passwd: bool,
-    /// Also for existing users.
+    /// The sudo rules, which also apply to existing users.
     pub sudo: Option<Vec<String>>,
     pub keys: Vec<String>,
 }

@@ -28,7 +28,7 @@ pub struct WriteFilesModules {
 
 pub fn read(fields: &mut Fields<'_>) -> WriteFilesModules {
     let (mut early, mut deferred) = (Vec::new(), Vec::new());
-    let mut state = ReadState { bytes_left: MAX_UNPACKED, appended: BTreeMap::new() };
+    let mut state = ReadState { bytes_left: MAX_UNPACKED, append_counts: BTreeMap::new() };
     if let Some(node) = fields.node("write_files") {
         for (number, item) in items(node, "write_files", fields.errors).iter().enumerate() {
             let location = format!("write_files[{number}]");
@@ -51,14 +51,14 @@ struct ReadState {
     /// Remaining bytes for unpacked contents.
     bytes_left: u64,
     /// How often the same content is appended to the same file.
-    appended: BTreeMap<String, usize>,
+    append_counts: BTreeMap<String, usize>,
 }
 
 impl ReadState {
     /// Identifies appended content in `record.json`, independent of its position in the document.
     fn append_id(&mut self, path: &str, content: &[u8]) -> String {
         let name = format!("{path} {}", hash(content));
-        let count = self.appended.entry(name.clone()).or_default();
+        let count = self.append_counts.entry(name.clone()).or_default();
         *count += 1;
         format!("{name} {count}")
     }
@@ -95,7 +95,8 @@ fn read_file(
     ))
 }
 
-/// Hashes the base64 form of the content. Hosts already have such hashes in their `record.json`.
+/// Hashes the base64 form of the content. This must not change, since hosts have such hashes in
+/// their `record.json`.
 fn hash(bytes: &[u8]) -> String {
     mesoform_plan::sha256_hex(STANDARD.encode(bytes))
 }
@@ -122,7 +123,8 @@ fn parse_owner(owner: &str) -> Owner {
     Owner::Names { user: name(user), group: name(group) }
 }
 
-/// Parses an octal mode. YAML converts 0644 to 420, which is right, but 644 is not octal.
+/// Parses an octal mode. YAML reads `0644` as an octal number, but `644` as a decimal one, which is
+/// refused.
 fn read_mode(node: &Node, location: &str, errors: &ErrorCollector) -> Option<u32> {
     let mode = match &node.value {
         Value::Int(number, raw) if raw.starts_with('0') => u32::try_from(*number).ok(),

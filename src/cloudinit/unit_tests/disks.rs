@@ -4,12 +4,12 @@ use mesoform_plan::Outcome;
 
 const LSBLK: &str = "lsblk --json --list --paths --output NAME,TYPE,MOUNTPOINT";
 
-/// A host with a disk `/dev/sdb` that has one partition, which is mounted on the folder `mounted`.
-fn host(blkid_output: &str, mounted: Option<&str>) -> FakeHost {
+/// A host with a disk `/dev/sdb` that has one partition, which is mounted at `mount_point`.
+fn host(blkid_output: &str, mount_point: Option<&str>) -> FakeHost {
     let host = FakeHost::new();
-    let mounted = serde_json::json!(mounted);
+    let mount_point = serde_json::json!(mount_point);
     let part =
-        format!("{{\"name\": \"/dev/sdb1\", \"type\": \"part\", \"mountpoint\": {mounted}}}");
+        format!("{{\"name\": \"/dev/sdb1\", \"type\": \"part\", \"mountpoint\": {mount_point}}}");
     let disk = "{\"name\": \"/dev/sdb\", \"type\": \"disk\", \"mountpoint\": null}";
     host.set_output(
         &format!("{LSBLK} /dev/sdb"),
@@ -58,7 +58,7 @@ fn devices_in_use_are_not_changed() {
 }
 
 #[test]
-fn check_includes_file_systems_on_new_partitions() {
+fn dry_run_includes_file_systems_on_new_partitions() {
     let text = "#cloud-config\ndisk_setup: {sdb: {layout: [50, 50], overwrite: true}}\n\
                 fs_setup: [{device: sdb.2, filesystem: ext4}]\n";
     let host = host("TYPE=ext4\n", None);

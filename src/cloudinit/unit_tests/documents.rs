@@ -71,7 +71,7 @@ fn changed_document_applies_differences() {
 }
 
 #[test]
-fn check_reports_same_changes() {
+fn dry_run_reports_same_changes_as_real_run() {
     let host = FakeHost::new();
     let (planned, outcome) = host.apply_as(DOCUMENT, ApplyOptions { check: true, diff: true });
     assert_eq!(host.take_commands(), [""; 0]);
@@ -101,7 +101,7 @@ fn failed_module_is_retried() {
 }
 
 #[test]
-fn foreign_fstab_lines_are_kept() {
+fn fstab_lines_without_the_marker_are_kept() {
     let host = FakeHost::new();
     host.put(
         "/etc/fstab",

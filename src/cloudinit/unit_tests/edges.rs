@@ -19,7 +19,7 @@ fn restricted_files_have_no_diff() {
 }
 
 #[test]
-fn users_can_check_documents_with_files() {
+fn dry_run_of_write_files_needs_no_access_to_shadow() {
     let host = FakeHost::new();
     host.forbid_reading("/etc/shadow");
     host.put("/etc/a", "old");
@@ -55,7 +55,7 @@ fn dry_run_predicts_missing_owners() {
 }
 
 #[test]
-fn links_of_users_are_not_read() {
+fn symlinks_not_owned_by_root_are_not_followed() {
     let text = "#cloud-config\nusers: [{name: admin, ssh_authorized_keys: [ssh-rsa AAAA]}]\n";
     for (link, target) in
         [("/home/admin/.ssh/authorized_keys", "/etc/secret"), ("/home/admin/.ssh", "/etc")]
@@ -126,7 +126,7 @@ fn the_record_of_appended_content_is_flushed_at_once() {
     let (options, report) = (ApplyOptions::default(), &mut on_event);
     let context = ApplyContext { reader: &host, writer: &mut host.clone(), options, report };
     assert_eq!(apply(&document, context), Outcome::Done { changed: 2 });
-    assert_eq!(unflushed, [0, 1], "files after each change");
+    assert_eq!(unflushed, [0, 1], "number of unflushed files after each change");
 }
 
 #[test]
@@ -138,23 +138,23 @@ fn power_state_condition_is_run_by_the_shell() {
     host.set_broken("systemd-run", true);
     let (_, outcome) = host.apply(&text);
     assert!(failure_text(&outcome).contains("it fails"));
-    let ran = host.take_commands().join("\n");
-    assert!(ran.contains("[ \"$${x}\" = 1 ]") && ran.ends_with("-r now $$HOME"), "{ran}");
+    let commands = host.take_commands().join("\n");
+    assert!(commands.contains("[ \"$${x}\" = 1 ]") && commands.ends_with("-r now $$HOME"), "{commands}");
     host.set_broken("systemd-run", false);
-    // The next call starts the service, once.
+    // The next run schedules the reboot, and the run after it does not repeat that.
     assert_eq!(host.apply(&text).1, Outcome::Done { changed: 1 });
     assert_eq!(host.apply(&text).1, Outcome::Done { changed: 0 });
 }
 
 #[test]
-fn packages_install_without_updated_lists() {
+fn installation_is_attempted_after_failed_list_update() {
     let host = FakeHost::new();
     host.set_broken("apt-get", true);
     let text = "#cloud-config\npackage_reboot_if_required: true\npackages: [a]\n";
     assert!(failure_text(&host.apply(text).1).contains("apt-get (lists)"));
-    let ran = host.take_commands();
-    let ends = |end: &str| ran.iter().filter(|line| line.ends_with(end)).count();
-    assert_eq!((ran.len(), ends(" update"), ends(" install a")), (2, 1, 1), "{ran:#?}");
+    let commands = host.take_commands();
+    let ends = |end: &str| commands.iter().filter(|line| line.ends_with(end)).count();
+    assert_eq!((commands.len(), ends(" update"), ends(" install a")), (2, 1, 1), "{commands:#?}");
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn failed_password_is_set_in_next_run() {
 }
 
 #[test]
-fn missing_swap_file_is_not_mounted() {
+fn swap_file_that_is_not_created_gets_no_fstab_entry() {
     let host = FakeHost::new();
     let (changes, _) = host.apply("#cloud-config\nswap: {size: 1000}\n");
     assert_eq!(changes, ["note: no swap file is created, since there is not enough space"]);

@@ -34,7 +34,7 @@ struct State {
     broken: BTreeSet<String>,
     /// The stdout of read-only commands, by command line.
     outputs: BTreeMap<String, String>,
-    /// Files that only root can read, for a check by another user.
+    /// Files that only root can read, for a dry run by an unprivileged user.
     unreadable: BTreeSet<PathBuf>,
 }
 
@@ -114,7 +114,7 @@ impl FakeHost {
         self.0.borrow().unflushed
     }
 
-    /// Commands since the last call.
+    /// Returns and clears the recorded command lines.
     pub fn take_commands(&self) -> Vec<String> {
         std::mem::take(&mut self.0.borrow_mut().commands)
     }

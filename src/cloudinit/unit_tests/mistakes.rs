@@ -59,7 +59,7 @@ fn only_plain_passwords_can_contain_a_colon() {
 }
 
 #[test]
-fn other_documents_are_refused() {
+fn other_formats_and_invalid_yaml_are_refused() {
     let first = |text| errors(text).remove(0);
     assert!(first("#!/bin/sh\n").contains("this is a script"));
     assert!(first("hostname: x\n").contains("start the first line with #cloud-config"));
@@ -112,7 +112,7 @@ fn modules_run_in_cloud_init_order() {
 }
 
 #[test]
-fn wrong_passwords_are_refused() {
+fn invalid_password_settings_are_refused() {
     let text = "#cloud-config\nusers: [{name: web}]\npassword: x\nchpasswd:\n  list: [web, 'web:R']\n  users:\n    \
                 - {name: web, type: sha, password: x}\n    - {name: web}\ncoreos: {}\n";
     let wanted = [

@@ -5,25 +5,25 @@ use super::timeline::{KeyEvent, Timeline};
 use super::violation::{Rule, Violation};
 use std::collections::BTreeMap;
 
-/// Checks that each value of the keys with the prefix `written` was written by the leader at that revision. The keys of
-/// the candidates have the prefix `election`, and `fence` reads the fencing token from a value. Returns the number of
-/// checked values.
+/// Checks that each value of the keys with `fenced_prefix` was written by the leader at that
+/// revision. The keys of the candidates have `election_prefix`, and `fence` reads the fencing token
+/// from a value. Returns the number of checked values.
 ///
 /// # Errors
 /// Another candidate or an earlier leader wrote a value.
 pub fn check_fence(
     timeline: &Timeline,
-    election: &str,
-    written: &str,
+    election_prefix: &str,
+    fenced_prefix: &str,
     fence: impl Fn(&str) -> Option<i64>,
 ) -> Result<usize, Violation> {
     let mut candidates: BTreeMap<&str, i64> = BTreeMap::new();
     let (mut checked, mut newest) = (0, 0);
     for key_event in timeline.all() {
-        if key_event.key.starts_with(election) {
+        if key_event.key.starts_with(election_prefix) {
             update_candidates(&mut candidates, key_event);
         }
-        let Some(state) = key_event.state.as_ref().filter(|_| key_event.key.starts_with(written))
+        let Some(state) = key_event.state.as_ref().filter(|_| key_event.key.starts_with(fenced_prefix))
         else {
             continue;
         };

@@ -7,7 +7,7 @@ use crate::history::{Call, Change, ClientRequest, ClientResponse, FoundKey, Outc
 use std::collections::{BTreeSet, HashMap};
 use std::fmt::Write;
 
-/// Far more than the search needs if there is an order.
+/// Step limit of the search. A linearizable history needs far fewer steps.
 const MAX_STEPS: u64 = 20_000_000;
 
 /// Checks each key. Keys with leases are skipped, since they are deleted without a request.
@@ -15,17 +15,17 @@ const MAX_STEPS: u64 = 20_000_000;
 /// # Errors
 /// There is no order of the requests that explains all responses for a key.
 pub fn check_keys(calls: &[Call]) -> Result<(), Violation> {
-    let observed = observed(calls);
-    keys(calls).into_iter().try_for_each(|key| check_key(calls, &key, &observed))
+    let keys_by_value = keys_by_value(calls);
+    keys(calls).into_iter().try_for_each(|key| check_key(calls, &key, &keys_by_value))
 }
 
 fn check_key(
     calls: &[Call],
     key: &str,
-    observed: &HashMap<&str, &FoundKey>,
+    keys_by_value: &HashMap<&str, &FoundKey>,
 ) -> Result<(), Violation> {
     let operations: Vec<Operation<Action>> =
-        calls.iter().filter_map(|call| project(call, key, observed)).collect();
+        calls.iter().filter_map(|call| project(call, key, keys_by_value)).collect();
     match linearize(&Key, &operations, MAX_STEPS) {
         Verdict::Linearizable(_) => Ok(()),
         Verdict::Undecided => Err(Violation::new(
@@ -64,15 +64,16 @@ fn keys(calls: &[Call]) -> BTreeSet<String> {
     keys.difference(&leased).cloned().collect()
 }
 
-/// The keys in all responses by their value, which is unique. They show the revision of writes whose result is unknown.
-fn observed(calls: &[Call]) -> HashMap<&str, &FoundKey> {
+/// Maps each value to the key-value pair that a response returned. Each write uses a unique value,
+/// so this gives the revision of a write that got no response.
+fn keys_by_value(calls: &[Call]) -> HashMap<&str, &FoundKey> {
     let responses = calls.iter().filter_map(|call| call.response());
     let found = responses.flat_map(|(_, response)| response.found());
     found.map(|found| (found.value.as_str(), found)).collect()
 }
 
-/// The part of a call that concerns one key. With a `guard`, a write is only applied if the last change of the key
-/// was at this revision.
+/// The part of a call that concerns one key. A `guard` is the `mod_revision` that a transaction
+/// compares: the write is only applied if the last change of the key was at this revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Action {
     /// The key had this value at this revision.
@@ -81,15 +82,16 @@ enum Action {
     Put { revision: Option<i64>, guard: Option<i64>, value: String, lease: i64 },
     /// `found`: whether the key existed, if known.
     Delete { revision: Option<i64>, guard: Option<i64>, found: Option<bool> },
-    /// The guard's condition was false, and the response contains no key. A response with a key counts as a read.
-    Refused { revision: i64, guard: i64 },
+    /// The transaction's comparison failed, and the response contains no key. A response with a key
+    /// counts as a read.
+    CompareFailed { revision: i64, guard: i64 },
 }
 
 /// Converts the part of a call that concerns `key`, if any.
 fn project(
     call: &Call,
     key: &str,
-    observed: &HashMap<&str, &FoundKey>,
+    keys_by_value: &HashMap<&str, &FoundKey>,
 ) -> Option<Operation<Action>> {
     let returned = call.response().map(|(at, _)| at);
     let action = match (&call.request, &call.outcome) {
@@ -106,7 +108,7 @@ fn project(
             let change = changes.iter().find(|change| change.key() == key)?;
             let guard = guard.as_ref().filter(|(guarded, _)| guarded == key).map(|(_, at)| *at);
             let (revision, found) = (None, None);
-            Some(change_action(change, guard, revision, found, observed))
+            Some(change_action(change, guard, revision, found, keys_by_value))
         }
         (ClientRequest::Write { guard, changes }, Outcome::Done { response, .. }) => {
             let guard = guard.as_ref().filter(|(guarded, _)| guarded == key).map(|(_, at)| *at);
@@ -115,13 +117,13 @@ fn project(
                     (Some(_), Some(found)) => {
                         Some(Action::Read { revision: *revision, found: Some(found.clone()) })
                     }
-                    (Some(guard), None) => Some(Action::Refused { revision: *revision, guard }),
+                    (Some(guard), None) => Some(Action::CompareFailed { revision: *revision, guard }),
                     (None, _) => None,
                 },
                 ClientResponse::Written { revision, deleted } => {
                     let change = changes.iter().find(|change| change.key() == key)?;
                     let found = was_deleted(changes, deleted, key);
-                    Some(change_action(change, guard, Some(*revision), found, observed))
+                    Some(change_action(change, guard, Some(*revision), found, keys_by_value))
                 }
                 ClientResponse::Read { .. } => None,
             }
@@ -142,11 +144,11 @@ fn change_action(
     guard: Option<i64>,
     revision: Option<i64>,
     found: Option<bool>,
-    observed: &HashMap<&str, &FoundKey>,
+    keys_by_value: &HashMap<&str, &FoundKey>,
 ) -> Action {
     match change {
         Change::Put { value, lease, .. } => {
-            let observed_revision = || observed.get(value.as_str()).map(|found| found.modified);
+            let observed_revision = || keys_by_value.get(value.as_str()).map(|found| found.modified);
             let (revision, value) = (revision.or_else(observed_revision), value.clone());
             Action::Put { revision, guard, value, lease: *lease }
         }
@@ -167,9 +169,10 @@ struct State {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct Current {
     value: String,
-    /// None if unknown.
+    /// The create revision; `None` if unknown.
     created: Option<i64>,
-    /// None if the result of the write is unknown and no response contains its value.
+    /// The revision of the last write; `None` if the result of that write is unknown and no
+    /// response contains its value.
     modified: Option<i64>,
     version: i64,
     lease: i64,
@@ -198,9 +201,9 @@ impl Model for Key {
                 Some(next.with_value(value.clone(), *revision, *lease))
             }
             Action::Delete { revision, guard, found } => state.delete(*revision, *guard, *found),
-            Action::Refused { revision, guard } => {
-                let refused = state.modified() != Some(*guard);
-                (refused && *revision >= state.revision).then(|| state.at(*revision))
+            Action::CompareFailed { revision, guard } => {
+                let differs = state.modified() != Some(*guard);
+                (differs && *revision >= state.revision).then(|| state.at(*revision))
             }
         }
     }
@@ -218,9 +221,9 @@ impl State {
 
     /// The state for a write at this revision, or `None` if the write is impossible.
     fn write(&self, revision: Option<i64>, guard: Option<i64>) -> Option<Self> {
-        let guarded = guard.is_none_or(|guard| self.modified() == Some(guard));
+        let guard_holds = guard.is_none_or(|guard| self.modified() == Some(guard));
         match revision {
-            _ if !guarded => None,
+            _ if !guard_holds => None,
             Some(revision) => (revision > self.revision).then(|| self.at(revision)),
             // The actual revision is unknown, but higher.
             None => Some(self.at(self.revision + 1)),
@@ -248,10 +251,10 @@ impl State {
         if self.current.is_some() {
             return Some(Self { current: None, ..self.write(revision, guard)? });
         }
-        // Without the key nothing is changed, as in a read.
-        let guarded = guard.is_none_or(|guard| guard == 0);
+        // Deleting a missing key changes nothing, so it behaves like a read.
+        let guard_holds = guard.is_none_or(|guard| guard == 0);
         let revision = revision.unwrap_or(self.revision);
-        (guarded && revision >= self.revision).then(|| self.at(revision))
+        (guard_holds && revision >= self.revision).then(|| self.at(revision))
     }
 }
 

@@ -1,7 +1,7 @@
 use super::violation::{Rule, Violation};
 use std::time::Duration;
 
-/// The observed life of a lease. All times are durations since the start of the test.
+/// What a test observed about one lease. All times are durations since the start of the test.
 #[derive(Debug, Clone)]
 pub struct LeaseHistory {
     pub id: i64,
@@ -26,8 +26,8 @@ pub struct Renewal {
     pub renewed: bool,
 }
 
-/// Checks that a lease did not expire before its time to live since the last confirmed renewal, nor more than `grace`
-/// after it.
+/// Checks that a lease lasted for its time to live after the last confirmed renewal, and expired at
+/// most `grace` later than its time to live after the last attempted renewal.
 ///
 /// # Errors
 /// The lease expired early, late or never.

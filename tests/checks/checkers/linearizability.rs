@@ -63,7 +63,8 @@ struct Search<'a, M: Model> {
     order: Vec<(usize, M::State)>,
     /// The operations in `order`, as a bit set.
     done: Box<[u64]>,
-    /// Operations that were tried as the beginning of the order, with the state after them.
+    /// The cache of visited states: each set of operations that was tried as a prefix of the order,
+    /// with the state after it.
     tried: HashSet<(Box<[u64]>, M::State)>,
     /// The longest order so far, and the operation that could not follow it.
     best: Vec<usize>,

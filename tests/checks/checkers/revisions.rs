@@ -1,5 +1,5 @@
-//! Checks all keys together: the history must consist of the clients' requests, match their responses, and its
-//! revisions must increase with time.
+//! Checks all keys together. The history must consist of the clients' requests and match their
+//! responses, and its revisions must increase with time.
 
 use super::timeline::{KeyEvent, Timeline};
 use super::violation::{Rule, Violation};
@@ -107,9 +107,9 @@ fn is_effect(key_event: &KeyEvent, change: &Change) -> bool {
     }
 }
 
-/// The calls by which changes in the history can have been requested.
+/// An index of the calls, for finding the call that requested a change in the history.
 struct Requests<'c> {
-    /// By the written value, which is unique.
+    /// Puts, by their value, which is unique.
     puts: HashMap<&'c str, &'c Call>,
     /// Acknowledged deletions, by revision and key.
     deletions: HashMap<(i64, &'c str), &'c Call>,

@@ -4,7 +4,7 @@ use super::timeline::{KeyEvent, Timeline};
 use super::violation::{Rule, Violation};
 use crate::history::{FoundKey, Keys};
 
-/// All that a watcher received, over several connections.
+/// The responses that a watcher received, over several connections.
 #[derive(Debug, Clone)]
 pub struct Watch {
     pub keys: Keys,
@@ -13,7 +13,7 @@ pub struct Watch {
     pub sessions: Vec<Session>,
 }
 
-/// All that a watcher received over one connection.
+/// The responses that a watcher received over one connection.
 #[derive(Debug, Clone)]
 pub struct Session {
     /// The requested first revision. 0 for only new events.
@@ -51,14 +51,14 @@ pub fn check_watch(watch: &Watch, timeline: &Timeline, upto: i64) -> Result<(), 
 /// Checks that events are ordered, unique and atomic, and that none follows a newer progress notification.
 fn check_order(session: &Session) -> Result<(), Violation> {
     let wrong = |rule, details: String| Err(Violation::new(rule, details));
-    // The last completely received revision, and the events after it from responses that are continued.
+    // The last completely received revision, and the later events that have arrived in fragments.
     let mut complete = session.from - 1;
-    let mut open: Vec<&KeyEvent> = Vec::new();
+    let mut pending_events: Vec<&KeyEvent> = Vec::new();
     // The revision of the last progress notification.
     let mut progress = 0;
     for received in &session.received {
         for (event, _) in &received.events {
-            let newest = open.last().map_or(complete, |event| event.revision.max(complete));
+            let newest = pending_events.last().map_or(complete, |event| event.revision.max(complete));
             if event.revision <= progress {
                 return wrong(Rule::WatchProgress, format!("{event:?} after progress {progress}"));
             }
@@ -70,14 +70,14 @@ fn check_order(session: &Session) -> Result<(), Violation> {
                 };
                 return wrong(rule, format!("{event:?} came after all up to {newest}"));
             }
-            if open.iter().any(|other| other.revision == event.revision && other.key == event.key) {
+            if pending_events.iter().any(|other| other.revision == event.revision && other.key == event.key) {
                 return wrong(Rule::WatchUnique, format!("{event:?} came twice"));
             }
-            open.push(event);
+            pending_events.push(event);
         }
         if !received.fragment {
-            complete = open.last().map_or(complete, |event| event.revision.max(complete));
-            open.clear();
+            complete = pending_events.last().map_or(complete, |event| event.revision.max(complete));
+            pending_events.clear();
             if received.events.is_empty() {
                 progress = progress.max(received.revision);
             }
@@ -115,8 +115,9 @@ fn check_events(watch: &Watch, session: &Session, timeline: &Timeline) -> Result
     Ok(())
 }
 
-/// Checks that no event is missing between the start of the session and its last event. `received_upto` is the last
-/// revision that earlier sessions received completely; returns that of all sessions up to this one.
+/// Checks that no event is missing between the start of the session and its last event.
+/// `received_upto` is the last revision that earlier sessions received completely. Returns its new
+/// value, which includes this session.
 fn check_complete(
     watch: &Watch,
     session: &Session,
@@ -136,8 +137,8 @@ fn check_complete(
     let received =
         session.received.iter().flat_map(|received| &received.events).map(|(event, _)| event);
     // The last response may contain only a part of a revision.
-    let cut = session.received.last().is_some_and(|received| received.fragment);
-    let bound = if cut { upto - 1 } else { upto };
+    let ends_with_fragment = session.received.last().is_some_and(|received| received.fragment);
+    let bound = if ends_with_fragment { upto - 1 } else { upto };
     let expected = expected_events(watch, timeline, from, bound);
     let received: Vec<&KeyEvent> = received.filter(|event| event.revision <= bound).collect();
     if let Some(lost) = expected.iter().find(|event| !received.contains(event)) {

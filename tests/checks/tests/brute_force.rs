@@ -33,12 +33,12 @@ impl Model for Register {
 
 /// Whether the other operations can follow those in `done`, which have led to `state`.
 fn brute_force(operations: &[Operation<Action>], done: &mut Vec<usize>, state: u8) -> bool {
-    let left: Vec<usize> = (0..operations.len()).filter(|at| !done.contains(at)).collect();
-    if left.iter().all(|at| operations[*at].returned.is_none()) {
+    let remaining: Vec<usize> = (0..operations.len()).filter(|at| !done.contains(at)).collect();
+    if remaining.iter().all(|at| operations[*at].returned.is_none()) {
         return true;
     }
-    let earliest = left.iter().filter_map(|at| operations[*at].returned).min().unwrap_or(u64::MAX);
-    left.iter().any(|at| {
+    let earliest = remaining.iter().filter_map(|at| operations[*at].returned).min().unwrap_or(u64::MAX);
+    remaining.iter().any(|at| {
         if operations[*at].called > earliest {
             return false;
         }
@@ -62,9 +62,9 @@ fn operations() -> impl Strategy<Value = Vec<Operation<Action>>> {
     let one = (0_u64..12, proptest::option::weighted(0.8, 0_u64..6), action());
     proptest::collection::vec(one, 0..8).prop_map(|all| {
         all.into_iter()
-            .map(|(called, lasts, action)| Operation {
+            .map(|(called, duration, action)| Operation {
                 called,
-                returned: lasts.map(|lasts| called + lasts),
+                returned: duration.map(|duration| called + duration),
                 action,
             })
             .collect()
@@ -72,7 +72,7 @@ fn operations() -> impl Strategy<Value = Vec<Operation<Action>>> {
 }
 
 /// Whether this order is possible and explains all results.
-fn holds(operations: &[Operation<Action>], order: &[usize]) -> bool {
+fn is_valid_order(operations: &[Operation<Action>], order: &[usize]) -> bool {
     let mut state = Register.start();
     for (position, at) in order.iter().enumerate() {
         let Some(after) = Register.step(&state, &operations[*at].action) else { return false };
@@ -96,7 +96,7 @@ proptest! {
         match linearize(&Register, &operations, 1_000_000) {
             Verdict::Linearizable(order) => {
                 prop_assert!(possible);
-                prop_assert!(holds(&operations, &order), "{order:?}");
+                prop_assert!(is_valid_order(&operations, &order), "{order:?}");
             }
             Verdict::Impossible { .. } => prop_assert!(!possible),
             Verdict::Undecided => prop_assert!(false, "the limit is too low"),

@@ -11,7 +11,8 @@ struct Step {
     /// Selects the request in [`request`].
     kind: u8,
     key: u8,
-    /// The revision for the guard: one of those that earlier responses had for the key, counted from the latest.
+    /// Selects the revision that a transaction compares, among the revisions of the key in earlier
+    /// responses. 0 is the latest one.
     guard_age: usize,
     /// Ticks between sending the request and its execution.
     before: u64,

@@ -89,7 +89,7 @@ fn each_watch_violation_is_detected() {
 }
 
 #[test]
-fn revision_is_delivered_in_one_response() {
+fn revision_may_be_split_only_into_fragments() {
     let split = |fragment: bool| {
         move |watch: &mut Watch| {
             let last = watch.sessions[1].received[1].events.split_off(1);

@@ -57,10 +57,10 @@ pub async fn client(
     }
 }
 
-/// The entry in `revisions` for the latest revision. It is not a key.
+/// The entry of `revisions` that holds the latest revision. No key of the service has this name.
 const NEWEST: &str = "";
 
-/// Records the revisions of the keys' last changes, for guards.
+/// Records the revisions of the keys' last changes, which later transactions compare.
 fn record_revisions(
     revisions: &mut HashMap<String, i64>,
     request: &ClientRequest,
@@ -116,8 +116,8 @@ fn random_request(
         _ => {
             let guarded = key(index);
             let modified = revisions.get(&guarded).copied().unwrap_or(0);
-            let also = put(key((index + 1) % KEY_COUNT));
-            let changes = vec![put(guarded.clone()), also];
+            let second_put = put(key((index + 1) % KEY_COUNT));
+            let changes = vec![put(guarded.clone()), second_put];
             ClientRequest::Write { guard: Some((guarded, modified)), changes }
         }
     }

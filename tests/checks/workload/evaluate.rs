@@ -79,7 +79,8 @@ pub async fn check(
     watchers: JoinSet<Watch>,
     lease_histories: Vec<LeaseHistory>,
 ) -> Result<RunSummary, Failure> {
-    // Watchers end when they receive the last key, and must receive the deletions of all leased keys before.
+    // Watchers end when they receive `LAST_KEY`. Before that, they must receive the deletions of
+    // all leased keys.
     wait_for_lease_expiry(&grpc_channels[0]).await?;
     let last = put_last(test_run, &grpc_channels[0]).await?;
     let watches = timeout(TEST_TIMEOUT, watchers.join_all()).await;

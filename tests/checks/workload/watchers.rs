@@ -30,12 +30,12 @@ pub async fn watcher(
         let mut session = Session { from, created: None, received: Vec::new() };
         let until = Instant::now() + rng.millis(150, 3000);
         let requests_progress = requests_progress && rng.percent(40);
-        let ended =
+        let has_last_key =
             watch_once(&test_run, grpc_channel, &watch, &mut session, until, requests_progress)
                 .await;
         from = next_revision(&session);
         watch.sessions.push(session);
-        if ended {
+        if has_last_key {
             return watch;
         }
         sleep(rng.millis(1, 50)).await;
@@ -73,8 +73,8 @@ async fn watch_once(
     let send = |union| requests.try_send(WatchRequest { request_union: Some(union) });
     let _ = send(RequestUnion::CreateRequest(create));
     let mut client = WatchClient::new(grpc_channel.clone());
-    let opened = timeout(CREATION_TIMEOUT, client.watch(ReceiverStream::new(stream))).await;
-    let Ok(Ok(responses)) = opened else { return false };
+    let watch_call = timeout(CREATION_TIMEOUT, client.watch(ReceiverStream::new(stream))).await;
+    let Ok(Ok(responses)) = watch_call else { return false };
     let mut responses = responses.into_inner();
     let Ok(Ok(Some(created))) = timeout(CREATION_TIMEOUT, responses.message()).await else {
         return false;
@@ -99,7 +99,7 @@ async fn receive(
             () = sleep_until(until) => return false,
         };
         let Ok(Some(response)) = response else { return false };
-        assert!(!response.canceled, "nothing was compacted: {response:?}");
+        assert!(!response.canceled, "the watch was cancelled without a compaction: {response:?}");
         let revision = response.header.map_or(0, |header| header.revision);
         let events = response.events.into_iter().map(key_event).collect();
         let received = ReceivedResponse { revision, events, fragment: response.fragment };

@@ -27,7 +27,7 @@ pub(super) fn server(id: u64, order: &Value, status: &str, address: Ipv4Addr) ->
     })
 }
 
-/// Something that the API does to a server. `status` is `running`, `success` or `error`.
+/// An asynchronous operation on a server. `status` is `running`, `success` or `error`.
 pub(super) fn action(id: u64, command: &str, server: u64, status: &str) -> Value {
     let (progress, finished) = match status {
         "running" => (0, None),

@@ -10,8 +10,10 @@ pub(super) struct Device {
     /// The body of the request that created it.
     pub order: Value,
     pub hostname: String,
-    /// Number of responses with this device since its installation began. Its state depends on it.
+    /// Number of responses that contained this device since its installation began. As the number
+    /// grows, the state changes from `queued` to `provisioning` and `active`.
     pub responses: u32,
+    /// Overrides the state that follows from `responses`.
     pub state: Option<&'static str>,
     pub events: Vec<Value>,
 }
