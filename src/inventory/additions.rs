@@ -28,7 +28,8 @@ pub struct Addition {
 }
 
 impl Inventory {
-    /// Adds a host to groups, and sets variables as if they were on the host's line. Creates whatever is missing.
+    /// Adds a host to groups, and sets variables as if an inventory file had set them for the host.
+    /// Creates the host and the groups if they are missing.
     ///
     /// # Errors
     /// All errors in the variable files of the host and the groups. The inventory stays as it is.
@@ -50,16 +51,16 @@ impl Inventory {
             let group = self.group_id(group);
             is_new |= self.add_member(group, host);
         }
-        let mut line = self.hosts[host].vars.line().clone();
+        let mut inventory_vars = self.hosts[host].vars.inventory_vars().clone();
         for (name, value) in vars {
             let name: Arc<str> = name.as_str().into();
             let var = Arc::new(Var::new(value.clone(), Origin::option("add_host")));
-            let before = line.get(&name).cloned();
-            self.sources.hash_behaviour.set(&mut line, &name, &var);
-            is_new |= before.is_none_or(|before| before.value != line[&name].value);
+            let before = inventory_vars.get(&name).cloned();
+            self.sources.hash_behaviour.set(&mut inventory_vars, &name, &var);
+            is_new |= before.is_none_or(|before| before.value != inventory_vars[&name].value);
         }
         self.apply_group_rules(host, first_new_group);
-        self.merge_vars(host, line);
+        self.merge_vars(host, inventory_vars);
         Ok(Addition { is_new, notices })
     }
 
@@ -67,7 +68,8 @@ impl Inventory {
     /// be `localhost`.
     ///
     /// # Errors
-    /// All errors in the variable files of the groups, or a group would contain itself. The inventory stays as it is.
+    /// The variable files of the groups have errors, or a group would contain itself. The inventory
+    /// stays as it is.
     pub fn add_to_group(
         &mut self,
         host: &str,
@@ -96,8 +98,8 @@ impl Inventory {
         }
         self.apply_group_rules(host, first_new_group);
         for host in changed {
-            let line = self.hosts[host].vars.line().clone();
-            self.merge_vars(host, line);
+            let inventory_vars = self.hosts[host].vars.inventory_vars().clone();
+            self.merge_vars(host, inventory_vars);
         }
         Ok(Addition { is_new, notices })
     }
@@ -213,12 +215,12 @@ impl Inventory {
             }
             (depth, level) = (depth + 1, below);
         }
-        self.merged.clear();
+        self.group_vars_cache.clear();
         true
     }
 
-    /// As in Ansible, `all` contains new groups without a parent, and `ungrouped` the host if it is in no other group. An
-    /// implicit host is not added.
+    /// Applies Ansible's rules: adds new groups without a parent to `all`, and keeps the host in
+    /// `ungrouped` only if it is in no other group. An implicit host is not added to `ungrouped`.
     fn apply_group_rules(&mut self, host: HostId, first_new_group: GroupId) {
         for id in first_new_group..self.groups.len() {
             if !self.groups.values().any(|group| group.children.contains(&id)) {
@@ -238,23 +240,25 @@ impl Inventory {
         self.order = OnceLock::new();
     }
 
-    /// Merges the variables of a host again. `line` holds the host variables from inventories and playbooks.
-    fn merge_vars(&mut self, id: HostId, line: Vars) {
+    /// Merges the variables of a host again. `inventory_vars` holds the variables that inventory
+    /// files and `add_host` have set for the host itself.
+    fn merge_vars(&mut self, id: HostId, inventory_vars: Vars) {
         let host = &self.hosts[id];
-        let shared = match self.merged.get(&host.own_groups) {
+        let shared = match self.group_vars_cache.get(&host.own_groups) {
             Some(shared) => shared.clone(),
             None => {
                 let parents = merge::parents(&self.groups);
                 let mut shared =
                     merge::from_groups(&host.own_groups, &self.groups, &parents, &self.sources);
                 decrypt_vars(Arc::make_mut(&mut shared.vars), &self.vault);
-                self.merged.insert(Arc::clone(&shared.own_groups), shared.clone());
+                self.group_vars_cache.insert(Arc::clone(&shared.own_groups), shared.clone());
                 shared
             }
         };
-        let vars = merge::host_vars(&host.name, line.clone(), shared.vars, &self.sources);
-        // Later additions are compared with `line`. In `vars.own`, `host_vars` files may have overridden its values.
-        let mut vars = vars.with_line(line);
+        let vars = merge::host_vars(&host.name, inventory_vars.clone(), shared.vars, &self.sources);
+        // Keep `inventory_vars` to compare later additions with. `vars.own` cannot be used for
+        // that, since `host_vars` files may have overridden its values.
+        let mut vars = vars.with_inventory_vars(inventory_vars);
         decrypt_vars(&mut vars.own, &self.vault);
         let host = &mut self.hosts[id];
         host.vars = vars;

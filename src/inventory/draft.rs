@@ -27,7 +27,7 @@ pub(crate) struct HostDraft {
     pub origin: Origin,
     pub vars: Vars,
     pub groups: Vec<GroupId>,
-    /// The variable with the host's address, to detect a second one.
+    /// The first variable that sets the host's address. Used to detect a conflicting address.
     address: Option<Arc<Var>>,
     /// The port after the name in the first line of the host.
     port: Option<u16>,
@@ -41,7 +41,7 @@ pub(crate) struct GroupDraft {
     pub children: IndexMap<GroupId, Option<Origin>>,
     pub hosts: Vec<HostId>,
     pub priority: Option<i64>,
-    /// Same as `hosts`, to find duplicates.
+    /// The same hosts as `hosts`, as a set for finding duplicates.
     members: HashSet<HostId>,
 }
 
@@ -154,7 +154,7 @@ impl Draft {
     }
 }
 
-/// Truncates fractions like Python's `int()`.
+/// Parses the value of `ansible_group_priority`. Truncates fractions like Python's `int()`.
 fn priority(var: &Var) -> Option<i64> {
     match &var.value {
         Value::Number(n) => n.as_i64().or_else(|| n.as_f64().map(|f| f as i64)),

@@ -10,7 +10,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub struct ExtraVars {
     vars: Vars,
-    /// The variables of each option.
+    /// The unmerged variables of each `-e` option, in order.
     options: Vec<Vars>,
 }
 
@@ -40,7 +40,7 @@ impl ExtraVars {
         Ok(Self { vars, options })
     }
 
-    /// The same options, merged with this behaviour.
+    /// Merges the `-e` options again, according to `hash_behaviour`.
     pub(crate) fn with_hash_behaviour(&self, hash_behaviour: HashBehaviour) -> Self {
         Self { vars: hash_behaviour.combined(&self.options), options: self.options.clone() }
     }

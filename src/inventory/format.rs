@@ -171,8 +171,8 @@ impl InventoryReader<'_> {
         if !has_extension && !may_be_dictionary(text) {
             return self.read_ini(text, origin);
         }
-        if let Some(groups) = saved_list(text) {
-            script::add_saved(groups, origin, self.draft, self.diagnostics);
+        if let Some(groups) = parse_list_output(text) {
+            script::add_saved_output(groups, origin, self.draft, self.diagnostics);
             return None;
         }
         let (position, error_kind) = match yaml::document(text) {
@@ -219,7 +219,7 @@ impl InventoryReader<'_> {
         }
         if groups.iter().any(|group| group.key == "_meta") {
             let groups = groups.into_iter().map(|group| (group.key, group.node.into_value()));
-            return script::add_saved(groups.collect(), origin, self.draft, self.diagnostics);
+            return script::add_saved_output(groups.collect(), origin, self.draft, self.diagnostics);
         }
         GroupTree { origin, draft: self.draft, diagnostics: self.diagnostics }.read(groups);
     }
@@ -256,9 +256,9 @@ fn may_be_dictionary(text: &str) -> bool {
         || (first.contains(':') && !first.starts_with('['))
 }
 
-/// Parses the JSON that `ansible-inventory --list` and scripts print. It can be large, and the YAML parser is many
-/// times slower than the JSON parser.
-fn saved_list(text: &str) -> Option<Map<String, Value>> {
+/// Parses the JSON that `ansible-inventory --list` and scripts print. Returns `None` for other
+/// text. Such files can be large, and the YAML parser is many times slower than the JSON parser.
+fn parse_list_output(text: &str) -> Option<Map<String, Value>> {
     let is_candidate = text.trim_start().starts_with('{') && text.contains("\"_meta\"");
     let groups: Map<String, Value> =
         is_candidate.then(|| serde_json::from_str(text).ok()).flatten()?;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 const SECTIONS: [&str; 3] = ["hosts", "vars", "children"];
 
 pub(crate) struct GroupTree<'a> {
-    /// The file.
+    /// The inventory file.
     pub origin: &'a Origin,
     pub draft: &'a mut Draft,
     pub diagnostics: &'a mut Diagnostics,
@@ -104,7 +104,7 @@ impl GroupTree<'_> {
         variable(entry, self.origin)
     }
 
-    /// A dictionary of groups, or, as in TOML, a list of names.
+    /// Reads `children`: a dictionary of groups, or, as in TOML, a list of names.
     fn add_children(&mut self, parent: GroupId, section: Entry) {
         let children = match section.node.data {
             Data::List(names) => {

@@ -40,17 +40,17 @@ impl HashBehaviour {
         vars.insert(Arc::clone(name), var);
     }
 
-    /// Overrides `vars` with the variables in `over`.
-    pub fn override_vars(self, vars: &mut Vars, over: &Vars) {
+    /// Overrides `vars` with the variables in `overrides`.
+    pub fn override_vars(self, vars: &mut Vars, overrides: &Vars) {
         // Cloning the whole map avoids rehashing the keys.
         if vars.is_empty() {
-            return vars.clone_from(over);
+            return vars.clone_from(overrides);
         }
         match self {
             Self::Replace => {
-                vars.extend(over.iter().map(|(name, var)| (Arc::clone(name), Arc::clone(var))));
+                vars.extend(overrides.iter().map(|(name, var)| (Arc::clone(name), Arc::clone(var))));
             }
-            Self::Merge => over.iter().for_each(|(name, var)| self.set(vars, name, var)),
+            Self::Merge => overrides.iter().for_each(|(name, var)| self.set(vars, name, var)),
         }
     }
 
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_except_replace_and_merge_are_errors() {
+    fn values_other_than_replace_and_merge_are_errors() {
         let error = load("Merge", &[]).unwrap_err();
         let wanted = "ANSIBLE_HASH_BEHAVIOUR: the variable 'hash_behaviour' must be replace or merge, not 'Merge'";
         assert_eq!(error, wanted);

@@ -10,8 +10,9 @@ pub(crate) struct HostVars {
     pub shared: Arc<Vars>,
     /// Names of shared variables that this host does not have.
     hidden: Vec<Arc<str>>,
-    /// The unmerged variables from the host's inventory line. Kept only if they are needed to recompute `own`.
-    line: Option<Box<Vars>>,
+    /// The unmerged variables that the inventory sets for the host itself. Kept only if they are
+    /// needed to recompute `own`.
+    inventory_vars: Option<Box<Vars>>,
 }
 
 impl HostVars {
@@ -20,14 +21,15 @@ impl HostVars {
         Self { own, shared, ..Self::default() }
     }
 
-    /// Keeps the variables of the host's line, from which `own` was merged.
-    pub fn with_line(self, line: Vars) -> Self {
-        Self { line: Some(Box::new(line)), ..self }
+    /// Keeps the host's variables from the inventory, from which `own` was merged.
+    pub fn with_inventory_vars(self, inventory_vars: Vars) -> Self {
+        Self { inventory_vars: Some(Box::new(inventory_vars)), ..self }
     }
 
-    /// The variables to merge with those of the host's files and groups when `own` is recomputed.
-    pub fn line(&self) -> &Vars {
-        self.line.as_deref().unwrap_or(&self.own)
+    /// The variables that the inventory sets for the host itself. To recompute `own`, they are
+    /// merged with the variables of the host's files and groups.
+    pub fn inventory_vars(&self) -> &Vars {
+        self.inventory_vars.as_deref().unwrap_or(&self.own)
     }
 
     pub fn get(&self, name: &str) -> Option<&Arc<Var>> {

@@ -27,7 +27,7 @@ pub struct Inventory {
     pub(crate) defaults: Vars,
     pub(crate) sources: VarSources,
     /// Cache of merged group variables for hosts that a playbook has changed, keyed by the host's direct groups.
-    pub(crate) merged: HashMap<Arc<[GroupId]>, FromGroups>,
+    pub(crate) group_vars_cache: HashMap<Arc<[GroupId]>, FromGroups>,
     pub(crate) vault: VaultPasswords,
 }
 

@@ -18,8 +18,8 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-/// An inventory; or its errors, and an incomplete inventory if the errors leave its list of hosts
-/// complete.
+/// The inventory, or its errors. If the errors do not affect the list of hosts, the partly loaded
+/// inventory is returned with them.
 pub type LoadResult = Result<Inventory, (InventoryErrors, Option<Box<Inventory>>)>;
 
 /// The sources and settings of an inventory.
@@ -35,7 +35,8 @@ pub struct LoadOptions {
     pub playbook_dir: Option<PathBuf>,
     pub settings: AnsibleSettings,
     pub vault: VaultPasswords,
-    /// Evaluates the expressions of `constructed` inventories. Without it, these are errors.
+    /// Evaluates the expressions of `constructed` inventories. With `None`, such inventories are
+    /// errors.
     pub run_expressions: Option<RunExpressions>,
 }
 
@@ -134,7 +135,7 @@ impl LoadOptions {
             notices,
             defaults: self.settings.defaults.clone(),
             sources,
-            merged: HashMap::new(),
+            group_vars_cache: HashMap::new(),
             vault: self.vault.clone(),
         };
         match errors {
@@ -172,9 +173,9 @@ impl Inventory {
         Self::load_with_lines(source, "", extra).map_err(|(errors, _)| errors)
     }
 
-    /// Same as [`Inventory::load`], with additional INI lines at the end. Also returns an incomplete
-    /// inventory if the errors leave its list of hosts complete. Callers can then report further
-    /// errors.
+    /// Same as [`Inventory::load`], with additional INI lines at the end. If the errors do not
+    /// affect the list of hosts, also returns the partly loaded inventory, so that callers can
+    /// report further errors.
     ///
     /// # Errors
     /// All errors in the inventory and in `additional_lines`.

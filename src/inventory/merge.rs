@@ -19,8 +19,9 @@ pub(crate) struct VarSources {
     pub extra: ExtraVars,
 }
 
-/// Creates the hosts, by their names. Precedence of their variables, from the lowest: `all` in the inventory, other
-/// groups, `group_vars/all`, `group_vars` of other groups, the host's line, its `host_vars`, `-e`.
+/// Creates the hosts, by their names. Precedence of their variables, from the lowest: `all` in the
+/// inventory, other groups, `group_vars/all`, `group_vars` of other groups, the host's own
+/// variables in the inventory, its `host_vars`, `-e`.
 pub(crate) fn hosts(
     drafts: IndexMap<String, HostDraft>,
     groups: &Groups,
@@ -29,15 +30,15 @@ pub(crate) fn hosts(
     let parents = parents(groups);
     // Hosts with the same groups share the merged variables.
     let mut by_groups: HashMap<Vec<GroupId>, FromGroups> = HashMap::new();
-    let make = |(name, host): (String, HostDraft)| {
-        let HostDraft { origin, vars: line, groups: own_groups, .. } = host;
+    let create_host = |(name, host): (String, HostDraft)| {
+        let HostDraft { origin, vars: inventory_vars, groups: own_groups, .. } = host;
         let shared = by_groups.get(own_groups.as_slice()).cloned().unwrap_or_else(|| {
             let shared = from_groups(&own_groups, groups, &parents, sources);
             by_groups.insert(own_groups, shared.clone());
             shared
         });
         let host = Host {
-            vars: host_vars(&name, line, shared.vars, sources),
+            vars: host_vars(&name, inventory_vars, shared.vars, sources),
             name,
             origin,
             own_groups: shared.own_groups,
@@ -47,7 +48,7 @@ pub(crate) fn hosts(
         };
         (host.name.clone(), host)
     };
-    drafts.into_iter().map(make).collect()
+    drafts.into_iter().map(create_host).collect()
 }
 
 /// The variables of `all` and `-e`, which apply to every host.
@@ -60,44 +61,44 @@ pub(crate) fn common(groups: &Groups, sources: &VarSources) -> Vars {
     sources.hash_behaviour.combined(all_vars.chain([sources.extra.vars()]))
 }
 
-/// Merges the variables of a host. `line` holds the variables that inventories set for the host itself, and `shared`
-/// the variables of its groups.
+/// Merges the variables of a host. `inventory_vars` holds the variables that inventories set for
+/// the host itself, and `shared` holds the variables of its groups.
 pub(crate) fn host_vars(
     name: &str,
-    line: Vars,
+    inventory_vars: Vars,
     shared: Arc<Vars>,
     sources: &VarSources,
 ) -> HostVars {
     let from_files = sources.files.iter().filter_map(|files| files.of_host(name));
     let extra = sources.extra.vars();
     match sources.hash_behaviour {
-        HashBehaviour::Replace => HostVars::new(own_vars(line, from_files, extra), shared),
+        HashBehaviour::Replace => HostVars::new(own_vars(inventory_vars, from_files, extra), shared),
         HashBehaviour::Merge => {
-            let own = merged_own_vars(&line, from_files, extra, &shared);
-            HostVars::new(own, shared).with_line(line)
+            let own = merged_own_vars(&inventory_vars, from_files, extra, &shared);
+            HostVars::new(own, shared).with_inventory_vars(inventory_vars)
         }
     }
 }
 
-/// The variables of a host's line and its files that `-e` does not override.
-fn own_vars<'a>(mut line: Vars, files: impl Iterator<Item = &'a Vars>, extra: &Vars) -> Vars {
-    files.for_each(|vars| HashBehaviour::Replace.override_vars(&mut line, vars));
+/// The host's variables from the inventory and from `host_vars` files that `-e` does not override.
+fn own_vars<'a>(mut inventory_vars: Vars, files: impl Iterator<Item = &'a Vars>, extra: &Vars) -> Vars {
+    files.for_each(|vars| HashBehaviour::Replace.override_vars(&mut inventory_vars, vars));
     if !extra.is_empty() {
-        line.retain(|name, _| !extra.contains_key(name));
+        inventory_vars.retain(|name, _| !extra.contains_key(name));
     }
-    line
+    inventory_vars
 }
 
 /// Same as [`own_vars`] for `hash_behaviour = merge`: dictionaries also have the entries of the host's groups
 /// (`shared`) and of `-e`.
 fn merged_own_vars<'a>(
-    line: &'a Vars,
+    inventory_vars: &'a Vars,
     files: impl Iterator<Item = &'a Vars>,
     extra: &Vars,
     shared: &Vars,
 ) -> Vars {
     let mut own = Vars::new();
-    for (name, var) in std::iter::once(line).chain(files).flatten() {
+    for (name, var) in std::iter::once(inventory_vars).chain(files).flatten() {
         let lower = own.get(name).or_else(|| shared.get(name));
         let var = lower.map_or_else(|| Arc::clone(var), |lower| merged(lower, var));
         own.insert(Arc::clone(name), var);
@@ -152,9 +153,9 @@ pub(crate) fn from_groups(
         hash_behaviour.combined(&files.iter().map(in_folder).collect::<Vec<Vars>>())
     };
     // As in Ansible, the files of `all` in every folder come before those of the other groups.
-    let levels =
+    let layers =
         [from_inventories(&all), from_inventories(&others), from_files(&all), from_files(&others)];
-    let vars = hash_behaviour.combined(levels.iter().chain([extra.vars()]));
+    let vars = hash_behaviour.combined(layers.iter().chain([extra.vars()]));
     let mut names: Vec<String> = others.iter().map(|group| group.name.clone()).collect();
     names.sort();
     FromGroups { own_groups: own_groups.into(), names: names.into(), vars: Arc::new(vars) }

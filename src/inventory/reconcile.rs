@@ -33,8 +33,8 @@ pub(crate) fn reconcile(draft: &mut Draft, diagnostics: &mut Diagnostics) -> Gro
     std::mem::take(&mut draft.groups).into_iter().zip(depths).map(group).collect()
 }
 
-/// The groups of a draft that other inventories can still change. As in Ansible, `all` does not contain groups without a
-/// parent yet. Returns `None` if groups form a cycle.
+/// Returns the groups that were read so far, while later inventories can still change the draft.
+/// As in Ansible, groups without a parent are not in `all` yet. Returns `None` if there is a cycle.
 pub(crate) fn groups_so_far(draft: &Draft) -> Option<Groups> {
     let order = topological_order(draft, &mut Diagnostics::default())?;
     let group = |((name, group), depth): ((&String, &GroupDraft), usize)| {
@@ -144,16 +144,17 @@ fn topological_order(draft: &Draft, diagnostics: &mut Diagnostics) -> Option<Vec
     (!has_cycle).then_some(finished)
 }
 
-/// `path` is a chain of groups whose last member contains `back`, an earlier member.
+/// `path` is a chain of nested groups. The last one contains `cycle_start`, which is also in
+/// `path`.
 fn report_cycle(
     draft: &Draft,
     path: &[(GroupId, usize)],
-    back: GroupId,
+    cycle_start: GroupId,
     diagnostics: &mut Diagnostics,
 ) {
-    let start = path.iter().position(|(id, _)| *id == back).unwrap_or(0);
+    let start = path.iter().position(|(id, _)| *id == cycle_start).unwrap_or(0);
     let mut cycle: Vec<GroupId> = path[start..].iter().map(|(id, _)| *id).collect();
-    cycle.push(back);
+    cycle.push(cycle_start);
     let edge = |pair: &[GroupId]| draft.groups[pair[0]].children.get(&pair[1]).cloned().flatten();
     // Reports the last line of the cycle. Implicit edges from `all` have no line.
     let origin = cycle.windows(2).filter_map(edge).max();

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn binary_files_are_refused() {
+    fn utf16_is_decoded_and_binary_files_are_refused() {
         assert_eq!(read(b"h1\n").as_deref(), Ok("h1\n"));
         for (mark, units) in [
             ([0xff, 0xfe], u16::to_le_bytes as fn(u16) -> [u8; 2]),

@@ -79,24 +79,24 @@ pub(crate) fn decrypt<'h>(
         if !has_encrypted_text(&var.value) {
             return;
         }
-        let [_, clear] = decrypted_vars.entry(Arc::as_ptr(var)).or_insert_with(|| {
+        let [_, plaintext] = decrypted_vars.entry(Arc::as_ptr(var)).or_insert_with(|| {
             let value = decrypted(&var.value, &|text| vault.decrypt_value(text));
             [Arc::clone(var), Arc::new(Var::new(value, var.origin.clone()))]
         });
-        *var = Arc::clone(clear);
+        *var = Arc::clone(plaintext);
     };
     let mut decrypted_shared_vars: HashMap<*const Vars, [Arc<Vars>; 2]> = HashMap::new();
     for host in hosts {
         host.vars.own.values_mut().for_each(&mut decrypt);
         let shared = &host.vars.shared;
-        let [_, clear] = decrypted_shared_vars.entry(Arc::as_ptr(shared)).or_insert_with(|| {
-            let mut clear = Arc::clone(shared);
+        let [_, plaintext] = decrypted_shared_vars.entry(Arc::as_ptr(shared)).or_insert_with(|| {
+            let mut plaintext = Arc::clone(shared);
             if shared.values().any(|var| has_encrypted_text(&var.value)) {
-                Arc::make_mut(&mut clear).values_mut().for_each(&mut decrypt);
+                Arc::make_mut(&mut plaintext).values_mut().for_each(&mut decrypt);
             }
-            [Arc::clone(shared), clear]
+            [Arc::clone(shared), plaintext]
         });
-        host.vars.shared = Arc::clone(clear);
+        host.vars.shared = Arc::clone(plaintext);
     }
     common.values_mut().for_each(&mut decrypt);
 }
@@ -117,7 +117,7 @@ fn set_rendered(host: &mut Host, name: Arc<str>, value: Result<Value, String>) {
             let mut new = Var::rendered(value, var.origin.clone());
             // A variable that only refers to another one inherits its source text: with `pin: 0x10`, the password
             // `{{ pin }}` is `0x10`, not `16`.
-            if let Some(source) = aliased(host, &var).filter(|source| is_scalar(&source.value)) {
+            if let Some(source) = alias_target(host, &var).filter(|source| is_scalar(&source.value)) {
                 new = source.at(var.origin.clone());
             }
             host.vars.own.insert(name, Arc::new(new));
@@ -131,8 +131,8 @@ fn set_rendered(host: &mut Host, name: Arc<str>, value: Result<Value, String>) {
     }
 }
 
-/// The variable to which the template `{{ name }}` refers. Its value may be such a template as well.
-fn aliased<'h>(host: &'h Host, var: &Var) -> Option<&'h Var> {
+/// If `var` is just `{{ name }}`, returns the variable `name`. Follows chains of such references.
+fn alias_target<'h>(host: &'h Host, var: &Var) -> Option<&'h Var> {
     let target = |var: &Var| {
         let text = var.value.as_str().filter(|text| is_template(text))?;
         host.var(text.trim().strip_prefix("{{")?.strip_suffix("}}")?.trim())
@@ -190,12 +190,12 @@ fn decrypted(value: &Value, decrypt: &dyn Fn(&str) -> Option<String>) -> Value {
     match value {
         Value::Object(map) => {
             if let (1, Some(Value::String(text))) = (map.len(), map.get(VAULT))
-                && let Some(clear) = decrypt(text)
+                && let Some(plaintext) = decrypt(text)
             {
-                return Value::String(clear);
+                return Value::String(plaintext);
             }
-            let clear = map.iter().map(|(key, value)| (key.clone(), decrypted(value, decrypt)));
-            Value::Object(clear.collect())
+            let plaintext = map.iter().map(|(key, value)| (key.clone(), decrypted(value, decrypt)));
+            Value::Object(plaintext.collect())
         }
         Value::Array(items) => items.iter().map(|item| decrypted(item, decrypt)).collect(),
         other => other.clone(),

@@ -4,8 +4,7 @@ use serde_json::Value;
 use std::fmt;
 use std::sync::Arc;
 
-/// Variables by name. Names and values are shared, so that ten thousand hosts of one group need one
-/// copy.
+/// Variables by name. Names and values are shared, so that all hosts of a group need only one copy.
 pub type Vars = IndexMap<Arc<str>, Arc<Var>>;
 
 /// A value with Ansible's type, and its position.

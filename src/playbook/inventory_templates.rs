@@ -24,8 +24,8 @@ pub fn render_inventory(inventory: &mut Inventory) {
     run_in_thread(|| inventory.render_templates(&Templates::default()));
 }
 
-/// Evaluates the expressions of a `constructed` inventory in `folder`, with the filters and lookups of playbooks: for
-/// [`mesoform_inventory::LoadOptions`].
+/// Evaluates the expressions of a `constructed` inventory in `folder`, with the filters and lookups
+/// of playbooks. Pass this function as `run_expressions` in [`mesoform_inventory::LoadOptions`].
 pub fn run_expressions(folder: &Path, work: &mut (dyn FnMut(&dyn ExpressionEngine) + Send)) {
     run_in_thread(|| work(&Expressions { templates: Templates::default(), folder }));
 }
@@ -44,7 +44,7 @@ struct Templates {
     program: OnceLock<Arc<Program>>,
     /// The variable `groups`.
     groups: OnceLock<Vars>,
-    /// Variables of groups, by the memory address of their originals in the inventory.
+    /// Cache of converted group variables, keyed by the address of the inventory's shared map.
     shared: RefCell<HashMap<*const mesoform_inventory::Vars, Vars>>,
     /// `inventory_file` and `inventory_dir`, by the path of the inventory.
     paths: RefCell<HashMap<PathBuf, [Value; 2]>>,
@@ -120,7 +120,8 @@ impl ExpressionEngine for Expressions<'_> {
 }
 
 impl Templates {
-    /// A program with one empty task, so that lookups search for files in `folder`.
+    /// Returns a program with one dummy task in `folder`, since lookups search for files relative
+    /// to their task.
     fn program(&self, folder: &Path) -> Arc<Program> {
         let program = self.program.get_or_init(|| {
             let location = SourceLocation::new(&folder.join("inventory").into(), 1, 1);

@@ -6,8 +6,9 @@
 //!
 //! - `load`: creates a [`Playbook`] from YAML. It resolves static includes, roles and inherited keywords, and reports all
 //!   errors before a host is contacted.
-//! - `run`: the interpreter. A [`run::Segment`] is a part of a play for one host, with the data it needs. It runs on
-//!   the host until it needs the operator's machine or other hosts. [`run::Director`] decides which host runs next.
+//! - `run`: the interpreter. A [`run::Segment`] is a part of a play for one host, with the data
+//!   that the host needs. The host runs it until a task needs the operator's machine (Ansible's
+//!   controller) or must wait for other hosts. [`run::Director`] decides which host runs next.
 //! - `template`: variables and Jinja2.
 //!
 //! Modules are in `mesoform-modules`.

@@ -35,7 +35,8 @@ pub struct Play {
     pub max_fail_percentage: Option<Value>,
     pub force_handlers: bool,
     pub prompts: Vec<VarsPrompt>,
-    /// Files of variables that are read after the facts are gathered. Of a list, only the first existing file is read.
+    /// Files of variables that are read after the facts are gathered. If an entry is a list, only
+    /// its first existing file is read.
     pub vars_files: Vec<Value>,
     pub tags: Vec<String>,
     pub program: Arc<Program>,
@@ -49,7 +50,7 @@ pub struct VarsPrompt {
     pub is_private: bool,
     pub default: Option<String>,
     pub confirm: bool,
-    /// The kind of hash that the variable holds in place of the answer.
+    /// The hash algorithm, if the variable stores a hash of the answer instead of the answer.
     pub encrypt: Option<String>,
     pub salt: Option<String>,
 }
@@ -108,39 +109,42 @@ pub struct Role {
     pub parents: Vec<usize>,
     /// The roles that it depends on, also indirectly. The variables of the first ones have priority.
     pub dependencies: Vec<usize>,
-    /// Path, parameters and keywords. Roles with the same ones are equal, and a host runs only one of them.
+    /// The role's path, parameters and keywords. Roles with the same identity are called equal. A
+    /// host runs only one of them, unless `may_repeat` is set.
     pub identity: String,
     /// Hosts run the role even if an equal role has run before (`allow_duplicates`).
     pub may_repeat: bool,
     /// All hosts run the role, since no condition or tag can skip it.
     pub always_runs: bool,
-    /// The first equal role, which stores the variables of both. Hosts receive all roles, so each variable is stored
-    /// once.
+    /// The first role with the same `identity`, if that is another role. Only that role stores
+    /// `defaults` and `vars`, so that they are sent to hosts only once.
     pub original: Option<usize>,
     /// Whether other tasks see its variables. Those of `include_role` are private.
     pub is_public: bool,
 }
 
 impl Program {
-    /// The role at this index, or the equal one that has its variables.
+    /// The role at this index, or its `original` if that role stores the variables.
     pub fn role_with_vars(&self, role: usize) -> Option<&Arc<Role>> {
         let role = self.roles.get(role)?;
         role.original.map_or(Some(role), |original| self.roles.get(original))
     }
 
-    /// The handler that a notification starts. `same_name`: the positions of all handlers with the notified name.
+    /// Chooses the handler that a notification starts. `same_name` holds the indices into
+    /// `handlers` of all handlers with the notified name.
     pub fn select_handler(&self, same_name: &[usize]) -> Option<usize> {
         let role = |at: &usize| {
             let task = self.handlers.get(*at).and_then(|task| self.tasks.get(*task));
             task.and_then(|task| task.role)
         };
-        // Each role has its own list of handlers, and so has the play. Within a list, the first handler with the name
-        // wins. Of several lists, old versions use the first one, and current versions the last one.
-        let any_of_list = match self.dialect {
+        // Each role has its own list of handlers, and so has the play. Within a list, the first
+        // handler with the name wins. If several lists contain the name, old Ansible versions use
+        // the first list, and current versions the last.
+        let handler_of_chosen_list = match self.dialect {
             Dialect::Legacy => same_name.first(),
             Dialect::Modern => same_name.last(),
         };
-        let list = role(any_of_list?);
+        let list = role(handler_of_chosen_list?);
         same_name.iter().copied().find(|at| role(at) == list)
     }
 }
@@ -150,17 +154,19 @@ pub type Settings = Map<String, Value>;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Task {
+    // `place` is the serialized name.
     #[serde(rename = "place")]
     pub location: SourceLocation,
     pub name: Option<String>,
     pub action: Action,
     /// The action's name as it is written, possibly with its collection.
     pub written: String,
-    /// As written, with templates.
+    /// The arguments, with their templates not rendered yet.
     pub args: Map<String, Value>,
     pub role: Option<usize>,
     /// Conditions, those of outer blocks first.
     pub when: Vec<Value>,
+    /// The task's `loop` or `with_NAME`.
     pub looped: Option<Loop>,
     pub register: Option<String>,
     pub changed_when: Option<Value>,
@@ -183,7 +189,8 @@ pub struct Task {
     pub settings: Settings,
     /// The task is not in a file: it gathers facts, or runs handlers.
     pub is_implicit: bool,
-    /// The context that tasks inherit if this task includes them during the run.
+    /// Set only for `include_tasks` and `include_role`: the context around this task, which the
+    /// included tasks inherit.
     pub outer: Option<Arc<Context>>,
 }
 
@@ -197,7 +204,7 @@ pub struct Context {
     pub environment: Vec<Value>,
     pub settings: Settings,
     pub module_defaults: Vec<Vars>,
-    /// For tasks without `notify`.
+    /// The handlers to notify for tasks that have no `notify` of their own.
     pub notify: Vec<Value>,
     pub role: Option<usize>,
 }
@@ -207,7 +214,7 @@ pub struct Context {
 pub enum Action {
     /// A built-in module or action, by its short name.
     Module(String),
-    /// A user's own module from `library/`.
+    /// A custom module from `library/`.
     Custom(String),
     /// A template that names the module when the task runs: `action: '{{ installer }} name=vim'`.
     Template(String),
@@ -230,8 +237,8 @@ pub struct Loop {
     pub control: LoopControl,
 }
 
-/// How many of the first items of `with_NAME` are lists themselves. In old versions, these items can be names of variables
-/// without braces, and so can the whole value of each loop.
+/// How many of the first items of `with_NAME` are lists themselves. In old Ansible versions, such
+/// an item can be a variable name without braces. So can the whole value of any `with_NAME`.
 pub fn inner_list_count(lookup: &str) -> usize {
     match lookup {
         "flattened" | "nested" | "together" => usize::MAX,
@@ -299,7 +306,8 @@ impl Task {
         self.vars.get(outer..).unwrap_or_default()
     }
 
-    /// Whether the output shows the task. It leaves out some internal tasks, such as the one that reads `vars_files`.
+    /// Whether the output shows the task. Implicit tasks without a name are hidden, such as the one
+    /// that reads `vars_files`.
     pub(crate) fn is_visible(&self) -> bool {
         !self.is_implicit || self.name.as_ref().is_some_and(|name| !name.is_empty())
     }

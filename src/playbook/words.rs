@@ -35,7 +35,8 @@ pub fn command_arguments(text: &str) -> Result<Map<String, Value>, String> {
     parse(text, |key| COMMAND_OPTIONS.contains(&key))
 }
 
-/// `is_argument`: whether a word sets an argument with this key, or belongs to [`RAW`].
+/// A `key=value` word becomes an argument if `is_argument(key)` is true. All other words are joined
+/// into [`RAW`].
 fn parse(text: &str, is_argument: impl Fn(&str) -> bool) -> Result<Map<String, Value>, String> {
     let mut arguments = Map::new();
     let mut raw: Vec<String> = Vec::new();
@@ -205,7 +206,7 @@ mod tests {
         }
 
         #[test]
-        fn no_text_panics(text in "\\PC{0,40}") {
+        fn any_text_is_parsed_without_a_panic(text in "\\PC{0,40}") {
             drop(arguments(&text));
             drop(command_arguments(&text));
         }

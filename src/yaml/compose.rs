@@ -13,8 +13,8 @@ use std::collections::{HashMap, HashSet};
 /// Limits for the values and the bytes of text that anchors and aliases copy. Nested aliases grow exponentially.
 const MAX_COPIED_NODES: usize = 2_000_000;
 const MAX_COPIED_BYTES: usize = 64 << 20;
-/// Limit for nested values, including those of aliases, since all code for them is recursive. `serde_json` reads up to
-/// 127 levels.
+/// Limit for nested values, including those of aliases, since the code that processes values is
+/// recursive. `serde_json` reads up to 127 levels.
 const MAX_DEPTH: usize = 100;
 const TOO_DEEP: &str = "the values are nested too deeply";
 
@@ -60,7 +60,7 @@ fn compose(text: &str, read_tag: ReadTag) -> Result<Option<Document>, YamlError>
     let mut composer = Composer {
         parser: parser(text),
         read_tag,
-        open_end: (!last_line.trim().is_empty()).then_some(text.len()),
+        unterminated_end: (!last_line.trim().is_empty()).then_some(text.len()),
         anchors: HashMap::new(),
         duplicates: Vec::new(),
         copied_nodes: 0,
@@ -80,7 +80,7 @@ struct Composer<'a> {
     parser: Parser<'a, StrInput<'a>>,
     read_tag: ReadTag,
     /// The end of the text, if its last line is not blank and has no line break.
-    open_end: Option<usize>,
+    unterminated_end: Option<usize>,
     anchors: HashMap<usize, Node>,
     duplicates: Vec<Duplicate>,
     copied_nodes: usize,
@@ -154,10 +154,11 @@ impl<'a> Composer<'a> {
         Ok(node)
     }
 
-    /// The parser adds a line break to a block such as `|` at the end of a string without one. PyYAML does not.
+    /// If the document ends with a block scalar such as `|` and has no final line break, the parser
+    /// adds one. This function removes it, since PyYAML adds none.
     fn without_added_break<'t>(&self, text: &'t str, style: ScalarStyle, span: &Span) -> &'t str {
         let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
-        match is_block && self.open_end.is_some() && span.end.byte_offset() == self.open_end {
+        match is_block && self.unterminated_end.is_some() && span.end.byte_offset() == self.unterminated_end {
             true => text.strip_suffix('\n').unwrap_or(text),
             false => text,
         }
@@ -248,8 +249,9 @@ impl<'a> Composer<'a> {
         Ok((key_text(key, span)?, non_text_source))
     }
 
-    /// Keeps the last entry of each key, in the place of the first, as in Python. The first `merged_count`
-    /// entries are those of merge keys, which others may override.
+    /// Keeps the last entry of each key, in the place of the first, as in Python. The first
+    /// `merged_count` entries come from merge keys (`<<`), so overriding them is not reported as a
+    /// duplicate.
     fn distinct(&mut self, entries: Vec<Entry>, merged_count: usize) -> Vec<Entry> {
         let is_distinct = if entries.len() <= MAX_COMPARED_KEYS {
             let is_new =

@@ -3,10 +3,12 @@
 
 use serde_saphyr::granit_parser::{ErrorKind, Marker, Options, Parser, ScanError, StrInput};
 
-/// Limit for the total number of bytes parsed while correcting a string. Each correction parses the text twice.
+/// Limit for the total number of bytes parsed while correcting a document. Each correction parses
+/// the text twice.
 const MAX_PARSED_BYTES: usize = 256 << 20;
 
-/// A parser without events for comments. With them, it would refuse more than 96 comment lines in a row.
+/// Creates a parser that emits no comment events. Otherwise it would refuse more than 96 comment
+/// lines in a row.
 pub(crate) fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
     let mut options = Options::default();
     options.set_emit_comments(false);
@@ -47,13 +49,14 @@ fn without_error(text: &str, error: &ScanError) -> Option<String> {
             Some(format!("{before}: {}", after.strip_prefix(':')?))
         }
         ErrorKind::InvalidQuotedScalarIndent | ErrorKind::TabInIndentation => {
-            // For a string that ends within quotes, the parser reports where they begin. A line break or a backslash at
-            // the end could cause another error.
+            // Parse the text up to the error. If it ends inside quotes, the parser reports the
+            // opening quote. Trim trailing line breaks and backslashes, since they could cause a
+            // different error.
             let open = first_error(before.trim_end().trim_end_matches('\\'))?;
             let is_quoted = *open.kind() == ErrorKind::UnclosedQuotedScalar;
             is_quoted.then(|| with_indented_quote(text, open.marker())).flatten()
         }
-        // Tabs are only allowed between brackets.
+        // PyYAML accepts tabs as indentation only inside `[…]` and `{…}`.
         ErrorKind::TabInBlockIndentation => {
             let open = first_error(before)?;
             let is_bracket = matches!(open.kind(), ErrorKind::UnclosedFlowCollection { .. });

@@ -41,7 +41,7 @@ fn tags_choose_types() {
 }
 
 #[test]
-fn tags_that_do_not_fit_are_errors() {
+fn unknown_tags_and_invalid_tagged_values_are_errors() {
     for text in ["!odd [1]", "!odd {a: 1}", "!marked [1]", "[!odd [1]]", "&a !odd [1]"] {
         assert!(read(text).unwrap_err().ends_with(" is unknown"), "{text}");
     }
@@ -126,7 +126,7 @@ fn texts_that_pyyaml_accepts_are_read() {
 
 /// A password in a block has no line break if the file ends without one.
 #[test]
-fn blocks_end_as_the_file() {
+fn block_scalar_gets_no_line_break_that_the_file_lacks() {
     for (text, expected) in [
         ("a: |\n  b\n  c", "b\nc"),
         ("a: |\n  b\n  c\n", "b\nc\n"),

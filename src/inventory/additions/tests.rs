@@ -141,7 +141,7 @@ fn new_hosts_are_in_all_and_hosts_without_a_group_in_ungrouped() {
     assert_eq!(site.select("web"), "w new");
     let names: Vec<&str> = site.inventory.hosts().map(crate::Host::name).collect();
     assert_eq!(names, ["new", "free", "b", "w", "a"]);
-    // An inventory could contain `localhost` as well.
+    // `add_host` makes the implicit `localhost` a member of `all`, as an inventory file would.
     site.add_host("localhost", json!({}), &[]);
     assert_eq!(site.select("all"), "new free localhost b w a");
 }
@@ -156,14 +156,14 @@ fn an_implicit_localhost_can_be_added_to_all_but_is_not_shown_there() {
 }
 
 #[test]
-fn only_missing_parts_are_new() {
+fn addition_is_new_only_if_it_changes_the_inventory() {
     let mut site = Site::new("[web]\na port=1\n[above:children]\nweb\n", &[]);
     assert!(!site.add_host("a", json!({"port": 1}), &["web"]));
     assert!(site.add_host("a", json!({"port": 2}), &["web"]));
     assert!(site.add_host("a", json!({}), &["above"]));
     assert!(site.add_host("new", json!({}), &[]));
     assert!(!site.add_host("new", json!({}), &[]));
-    // `all` contains this group only through another one.
+    // So far, `web` is only an indirect child of `all`, through `above`.
     assert_eq!(site.add_to_group("a", "web", "all"), Ok(true));
     assert_eq!(site.add_to_group("a", "web", "all"), Ok(false));
 }

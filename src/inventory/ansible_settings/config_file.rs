@@ -8,16 +8,16 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Finds the file that Ansible would use. `folder` is the current folder; like Ansible, skips it if it is
-/// world-writable. Also skips unreadable files.
+/// Finds the file that Ansible would use. `folder` is the current folder. Like Ansible, skips
+/// this folder if it is world-writable, and skips unreadable files.
 pub(super) fn find(environment: &dyn Fn(&str) -> Option<String>, folder: &Path) -> Option<PathBuf> {
-    let named = environment("ANSIBLE_CONFIG").map(|path| resolved(&path, Path::new("")));
-    let named = named.map(|path| if path.is_dir() { path.join("ansible.cfg") } else { path });
+    let from_environment = environment("ANSIBLE_CONFIG").map(|path| resolved(&path, Path::new("")));
+    let from_environment = from_environment.map(|path| if path.is_dir() { path.join("ansible.cfg") } else { path });
     let is_safe = std::fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & 0o002 == 0);
     let in_current_folder = is_safe.then(|| folder.join("ansible.cfg"));
     let in_home = environment("HOME").map(|home| Path::new(&home).join(".ansible.cfg"));
-    let all = [named, in_current_folder, in_home, Some("/etc/ansible/ansible.cfg".into())];
-    all.into_iter().flatten().find(|path| path.is_file() && File::open(path).is_ok())
+    let candidates = [from_environment, in_current_folder, in_home, Some("/etc/ansible/ansible.cfg".into())];
+    candidates.into_iter().flatten().find(|path| path.is_file() && File::open(path).is_ok())
 }
 
 /// The content of an `ansible.cfg`.
@@ -49,8 +49,8 @@ impl Config {
             if line.is_empty() || line.starts_with(['#', ';']) {
                 continue;
             }
-            if let Some((key, begin)) = &last
-                && indentation > *begin
+            if let Some((key, key_indentation)) = &last
+                && indentation > *key_indentation
                 && let Some((value, _)) = values.get_mut(key)
             {
                 // The line continues the value.

@@ -97,7 +97,7 @@ pub(super) fn read(lookup: &Lookup<'_>) -> Vars {
             text = key.display().to_string();
         }
         let var = Var::new(Value::String(text), origin);
-        if !repeats_default(name, &var) {
+        if !equals_ansible_default(name, &var) {
             defaults.insert((*name).into(), Arc::new(var));
         }
     }
@@ -142,9 +142,10 @@ fn is_in_file(var: &Var) -> bool {
 
 /// Whether a setting equals Ansible's default. Such settings are ignored, so that
 /// `ssh` decides about host keys, and mesoform becomes root only if necessary.
-fn repeats_default(variable: &str, var: &Var) -> bool {
+fn equals_ansible_default(variable: &str, var: &Var) -> bool {
     match variable {
-        // An environment variable is not ignored: it makes mesoform reject unknown host keys.
+        // Ignored only in `ansible.cfg`. In the environment, the setting makes mesoform reject
+        // unknown host keys.
         HOST_KEY_CHECKING => var.as_bool() == Some(true) && is_in_file(var),
         BECOME => var.as_bool() == Some(false),
         _ => false,

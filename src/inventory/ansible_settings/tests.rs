@@ -44,12 +44,12 @@ fn environment_wins_over_the_file() {
 #[test]
 fn the_first_readable_file_wins() {
     let folder = tempfile::tempdir().unwrap();
-    let [here, own] = ["ansible.cfg", ".ansible.cfg"].map(|name| folder.path().join(name));
-    std::fs::write(&own, "").unwrap();
-    std::fs::write(&here, "").unwrap();
-    std::fs::set_permissions(&here, Permissions::from_mode(0o0)).unwrap();
-    // Root can read the file without permissions.
-    let expected = if std::fs::read(&here).is_ok() { here } else { own };
+    let [in_current_folder, in_home] = ["ansible.cfg", ".ansible.cfg"].map(|name| folder.path().join(name));
+    std::fs::write(&in_home, "").unwrap();
+    std::fs::write(&in_current_folder, "").unwrap();
+    std::fs::set_permissions(&in_current_folder, Permissions::from_mode(0o0)).unwrap();
+    // Root can read the file regardless of its permissions.
+    let expected = if std::fs::read(&in_current_folder).is_ok() { in_current_folder } else { in_home };
     let home = folder.path().display().to_string();
     let environment = |name: &str| (name == "HOME").then(|| home.clone());
     assert_eq!(config_file::find(&environment, folder.path()), Some(expected));
@@ -142,7 +142,8 @@ fn environment_and_options_win_over_settings_of_a_method() {
     assert_eq!(elevation(&settings, "").password.unwrap().expose(), "typed");
 }
 
-/// Without the setting, `ssh` and mesoform decide.
+/// Settings that equal Ansible's defaults are ignored, so that `ssh` decides about host keys, and
+/// mesoform decides whether to become root.
 #[test]
 fn defaults_of_ansible_have_no_effect() {
     let config = "[defaults]\nhost_key_checking = True\nprivate_key_file = missing\n\

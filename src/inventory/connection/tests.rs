@@ -73,7 +73,7 @@ fn an_unknown_host_gets_a_suggestion() {
     assert!(error.contains("did you mean 'master1'?"), "{error}");
 }
 
-/// Python would read these as numbers, a boolean and a tuple.
+/// Python would read most of these values as numbers, booleans or tuples.
 #[test]
 fn string_settings_keep_their_source_text() {
     for typed in ["240817.", "12e4", "1_000", "0x1f", "True", "1.10", "1,2", "+5", "007"] {

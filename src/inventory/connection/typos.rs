@@ -88,9 +88,9 @@ fn suggestion(name: &str) -> Option<String> {
     if matches!(name, "ansible_private_key" | "ansible_ssh_private_key") {
         return Some(format!("{name}_file"));
     }
-    let near =
+    let nearest_suffix =
         closest_name(name.get(PREFIX.len()..)?, NAMES.iter().map(|name| without_prefix(name)))?;
-    Some(format!("{PREFIX}{near}"))
+    Some(format!("{PREFIX}{nearest_suffix}"))
 }
 
 #[cfg(test)]

@@ -98,7 +98,7 @@ impl Constructed<'_> {
         };
         let sources = VarSources { hash_behaviour, files, extra };
         let mut hosts = merge::hosts(self.draft.hosts.clone(), &groups, &sources);
-        // `common` is empty, since each host has the variables of `all`, too.
+        // Pass no common variables, since each host already has the variables of `all`.
         decrypt(hosts.values_mut(), &mut Vars::new(), self.vault);
         Some(hosts)
     }

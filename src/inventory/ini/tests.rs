@@ -58,7 +58,8 @@ a
         ");
 }
 
-/// Hosts in a `:children` section are undeclared groups, and there can be thousands.
+/// Hosts that are listed in a `:children` section by mistake count as undeclared groups, and there
+/// can be thousands of them.
 #[test]
 fn only_the_first_undeclared_groups_get_suggestions() {
     let children: String = (10..100).map(|number| format!("production_web{number}\n")).collect();
@@ -97,7 +98,7 @@ fn group_with_only_the_host_of_its_name_causes_no_notice() {
     assert_eq!(notices("[db]\ndb ansible_host=10.0.0.1\nd2\n"), 1);
 }
 
-/// As in Ansible, but with a warning that does not contain the value.
+/// The values are parsed as in Ansible. mesoform adds a warning, which does not contain the value.
 #[test]
 fn comment_within_a_value_causes_a_notice() {
     let text = "h ansible_ssh_pass=winter#2025 ansible_user=deploy\n\

@@ -23,7 +23,8 @@ impl UndeclaredGroups {
 
     pub fn expect_child(&mut self, name: &str, parent: GroupId, origin: &Origin) {
         let expected = self.0.entry(name.to_owned()).or_insert(Expected::Child(Vec::new()));
-        // Always true: only groups that are not in the draft come here, and `[name:vars]` adds its group to the draft.
+        // This always matches: the method is called only for groups that are not in the draft, and
+        // `[name:vars]` adds its group to the draft.
         if let Expected::Child(parents) = expected {
             parents.push((parent, origin.clone()));
         }

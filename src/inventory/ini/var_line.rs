@@ -16,7 +16,7 @@ pub(super) fn parse<'a>(
     }
     let origin = origin.at(origin.line.unwrap_or(0) as usize, Some(line.offset + 1));
     let value = value.trim();
-    // The characters of a literal, without its comment.
+    // The value as written, without a trailing comment. It is used only if it is a literal.
     let source_text = value.split('#').next().unwrap_or(value).trim_end();
     Ok((name, Var::unquoted(literal::value(value), source_text, origin)))
 }

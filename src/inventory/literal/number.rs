@@ -57,8 +57,8 @@ fn without_underscores(token: &str) -> Option<String> {
     has_valid_underscores(token).then(|| token.replace('_', ""))
 }
 
-/// Underscores must be single and between digits. The caller removes one after a prefix such as `0x`, where it is
-/// allowed, too.
+/// Underscores must be single and between digits. Python also allows an underscore after a prefix
+/// such as `0x`. The caller removes that one first.
 fn has_valid_underscores(token: &str) -> bool {
     !(token.is_empty() || token.starts_with('_') || token.ends_with('_') || token.contains("__"))
 }

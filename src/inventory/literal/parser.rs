@@ -147,7 +147,7 @@ impl Parser<'_> {
 
     fn dictionary(&mut self, first_key: Value) -> Option<Value> {
         let mut map = Map::new();
-        // Of equal keys, such as `1` and `True`, Python keeps the first one, with the last value.
+        // If keys are equal, such as `1` and `True`, Python keeps the first key and the last value.
         let mut texts: HashMap<Value, String> = HashMap::new();
         let mut key = first_key;
         loop {

@@ -8,7 +8,7 @@ pub(super) fn parse(rest: &mut &str) -> Option<Value> {
     let mut text = String::new();
     // Whether the strings are bytes. Python refuses a mixture.
     let mut all_are_bytes = None;
-    while let Some((piece, is_bytes, after)) = single(rest) {
+    while let Some((piece, is_bytes, after)) = parse_one_string(rest) {
         if *all_are_bytes.get_or_insert(is_bytes) != is_bytes {
             *rest = before;
             return None;
@@ -20,7 +20,7 @@ pub(super) fn parse(rest: &mut &str) -> Option<Value> {
 }
 
 /// Parses one string. Returns its text, whether it has the prefix `b`, and the remaining input.
-fn single(text: &str) -> Option<(String, bool, &str)> {
+fn parse_one_string(text: &str) -> Option<(String, bool, &str)> {
     // At most two letters are before the quote.
     let quote_at = text.bytes().take(3).position(|byte| matches!(byte, b'\'' | b'"'))?;
     let (prefix, quoted) = text.split_at(quote_at);

@@ -3,7 +3,7 @@ use serde_json::{Number, Value};
 /// Writes JSON like Python's `json.dumps(…, sort_keys=True, indent=4)`, directly from the inventory, since
 /// the output can be large.
 ///
-/// The caller sorts the keys that it writes itself.
+/// [`Self::value`] sorts keys. A caller of [`Self::key`] must write the keys in sorted order.
 #[derive(Default)]
 pub(super) struct JsonWriter {
     text: String,
@@ -155,14 +155,14 @@ mod tests {
     use super::JsonWriter;
     use serde_json::{Value, json};
 
-    fn written(value: &Value) -> String {
+    fn to_json(value: &Value) -> String {
         let mut json = JsonWriter::default();
         json.value(value);
         json.into_text()
     }
 
     #[test]
-    fn prepared_entries_look_like_written_ones() {
+    fn preserialized_entries_give_the_same_output() {
         let value = json!({"b": [1]});
         let mut json = JsonWriter::default();
         json.open('{');
@@ -173,15 +173,15 @@ mod tests {
         json.entry(&JsonWriter::entry_text("y", &value, depth));
         json.close('}');
         json.close('}');
-        assert_eq!(json.into_text(), written(&json!({"a": {"x": value, "y": value}})));
+        assert_eq!(json.into_text(), to_json(&json!({"a": {"x": value, "y": value}})));
     }
 
     #[test]
-    fn values_look_as_from_python() {
+    fn output_matches_python_json_dumps() {
         let value = json!({
             "b": [1, [], {}, "a\"\n\u{e4}"], "a": {"d": null, "c": true}, "e": [[0], {"x": 1.5}],
         });
-        insta::assert_snapshot!(written(&value), @r#"
+        insta::assert_snapshot!(to_json(&value), @r#"
         {
             "a": {
                 "c": true,
@@ -212,7 +212,7 @@ mod tests {
             (-2.0, "-2.0"),
             (0.0, "0.0"),
         ] {
-            assert_eq!(written(&float.into()), text);
+            assert_eq!(to_json(&float.into()), text);
         }
     }
 }

@@ -155,7 +155,7 @@ fn shared_entries(host: &Host, depth: usize) -> Vec<Entry<'_>> {
         .collect()
 }
 
-/// Writes the variables of a host, sorted. Its own ones override the shared ones.
+/// Writes the variables of a host, sorted. The host's own variables override the shared ones.
 fn write_host_vars(json: &mut JsonWriter, host: &Host, shared: &[Entry<'_>]) {
     json.open('{');
     let mut own = shown_vars(host.own_vars()).into_iter().peekable();
@@ -183,8 +183,8 @@ fn write_host_vars(json: &mut JsonWriter, host: &Host, shared: &[Entry<'_>]) {
 fn graph(top: Group) -> String {
     const MAX_LINES: usize = 1_000_000;
     let mut lines = Vec::new();
-    let mut open = vec![(Node::Group(top), 0)];
-    while let Some((node, depth)) = open.pop() {
+    let mut pending = vec![(Node::Group(top), 0)];
+    while let Some((node, depth)) = pending.pop() {
         if lines.len() == MAX_LINES {
             lines.push("…".to_owned());
             break;
@@ -196,7 +196,7 @@ fn graph(top: Group) -> String {
                 let below = group.children().map(Node::Group);
                 let own = group.own_hosts().filter(|_| group.id != ALL);
                 let below: Vec<_> = below.chain(own.map(|h| Node::Host(h.name()))).collect();
-                open.extend(below.into_iter().rev().map(|node| (node, depth + 1)));
+                pending.extend(below.into_iter().rev().map(|node| (node, depth + 1)));
             }
         }
     }

@@ -126,28 +126,28 @@ fn translate_set(text: &str) -> Option<(String, &str)> {
 mod tests {
     use super::NameMatcher;
 
-    fn hits(expression: &str, names: &str) -> String {
+    fn matching_names(expression: &str, names: &str) -> String {
         let names: Vec<String> = names.split(' ').map(String::from).collect();
         let exact = |name: &str| names.iter().position(|n| n == name);
         let matcher = NameMatcher::new(expression).unwrap();
-        let hits = matcher.positions(names.iter().map(String::as_str), exact);
-        hits.into_iter().map(|at| names[at].as_str()).collect::<Vec<_>>().join(" ")
+        let positions = matcher.positions(names.iter().map(String::as_str), exact);
+        positions.into_iter().map(|at| names[at].as_str()).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
     fn globs_as_fnmatch() {
-        assert_eq!(hits("web*", "web web1 aweb"), "web web1");
-        assert_eq!(hits("web?", "web web1"), "web1");
-        assert_eq!(hits("w[a-c1]", "wa wd w1 w-"), "wa w1");
-        assert_eq!(hits("w[!a]", "wa wd"), "wd");
-        assert_eq!(hits("w[]x]", "w] wx wy"), "w] wx");
-        assert_eq!(hits("w[-a]", "w- wa wb"), "w- wa");
-        assert_eq!(hits("w[a-]", "w- wa wb"), "w- wa");
-        assert_eq!(hits("w[z-a]", "wa wz"), "");
-        assert_eq!(hits("a.b*", "a.bc axbc"), "a.bc");
-        assert_eq!(hits("w[*", "w[1 w1"), "w[1");
-        assert_eq!(hits("~we|x", "web aweb x1"), "web x1");
-        assert_eq!(hits("~(?!web).*1$", "web1 db1 db2"), "db1");
+        assert_eq!(matching_names("web*", "web web1 aweb"), "web web1");
+        assert_eq!(matching_names("web?", "web web1"), "web1");
+        assert_eq!(matching_names("w[a-c1]", "wa wd w1 w-"), "wa w1");
+        assert_eq!(matching_names("w[!a]", "wa wd"), "wd");
+        assert_eq!(matching_names("w[]x]", "w] wx wy"), "w] wx");
+        assert_eq!(matching_names("w[-a]", "w- wa wb"), "w- wa");
+        assert_eq!(matching_names("w[a-]", "w- wa wb"), "w- wa");
+        assert_eq!(matching_names("w[z-a]", "wa wz"), "");
+        assert_eq!(matching_names("a.b*", "a.bc axbc"), "a.bc");
+        assert_eq!(matching_names("w[*", "w[1 w1"), "w[1");
+        assert_eq!(matching_names("~we|x", "web aweb x1"), "web x1");
+        assert_eq!(matching_names("~(?!web).*1$", "web1 db1 db2"), "db1");
         assert!(NameMatcher::new("~(").is_err());
     }
 }

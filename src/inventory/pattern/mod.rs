@@ -85,7 +85,7 @@ impl Inventory {
         let mut selected: Vec<HostId> = Vec::new();
         let mut excluded: HashSet<HostId> = HashSet::new();
         let mut unmatched = Vec::new();
-        for part in in_order(&parts) {
+        for part in in_evaluation_order(&parts) {
             let hosts = part::hosts(self, part).map_err(|cause| pattern_error(part, cause))?;
             if hosts.is_empty() {
                 unmatched.push(part.to_owned());
@@ -120,7 +120,7 @@ pub fn inline_pattern_files(pattern: &str) -> Result<String, InventoryErrors> {
 }
 
 /// Sorts the parts: unions, intersections, exclusions. Without a union, starts with all hosts.
-fn in_order(parts: &[String]) -> Vec<&str> {
+fn in_evaluation_order(parts: &[String]) -> Vec<&str> {
     let of_kind =
         |kind: fn(&str) -> bool| parts.iter().map(String::as_str).filter(move |p| kind(p));
     let unions: Vec<&str> = of_kind(|p| !p.starts_with(['!', '&'])).collect();

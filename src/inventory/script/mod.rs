@@ -29,8 +29,8 @@ pub(crate) fn read(
     add(groups, Some(&query), &mut Reader { origin, draft, diagnostics, hosts: IndexSet::new() });
 }
 
-/// Adds the hosts of a saved output, as `ansible-inventory --list` prints it.
-pub(crate) fn add_saved(
+/// Adds the hosts from a file with the output of `ansible-inventory --list` or of a script.
+pub(crate) fn add_saved_output(
     groups: Map<String, Value>,
     origin: &Origin,
     draft: &mut Draft,
@@ -46,11 +46,12 @@ struct Reader<'a> {
     origin: &'a Origin,
     draft: &'a mut Draft,
     diagnostics: &'a mut Diagnostics,
-    /// The hosts of the groups so far.
+    /// The hosts of all groups that were added so far.
     hosts: IndexSet<String>,
 }
 
-/// Adds the hosts and groups of a script's output. `query` is `None` for a saved output.
+/// Adds the hosts and groups of a script's output. `query` is `None` if the output was read from
+/// a file.
 fn add(mut groups: Map<String, Value>, query: Option<QueryHost<'_>>, reader: &mut Reader<'_>) {
     let meta = groups.shift_remove("_meta");
     for (name, group) in groups {
@@ -92,7 +93,8 @@ impl Reader<'_> {
             hosts => Map::from_iter([("hosts".to_owned(), hosts)]),
         };
         if !["hosts", "vars", "children"].iter().any(|key| sections.contains_key(*key)) {
-            // As in Ansible, these are the variables of a host with the name of the group.
+            // As in Ansible, the entries are then the variables of a group that contains one host
+            // with the same name.
             let vars = Value::Object(std::mem::take(&mut sections));
             sections.insert("hosts".to_owned(), vec![name].into());
             sections.insert("vars".to_owned(), vars);

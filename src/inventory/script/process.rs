@@ -30,17 +30,17 @@ pub(super) fn output(
     let path = std::path::absolute(script).map_err(|error| error.to_string())?;
     let mut command = Command::new(path);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    // A process group, so that child processes can be killed with the script.
+    // Start a new process group, so that child processes can be killed with the script.
     command.process_group(0);
     let child = command.spawn().map_err(|error| format!("the script does not start: {error}"))?;
     let pid = child.id();
-    let (send, received) = mpsc::channel();
-    thread::spawn(move || drop(send.send(wait(child))));
-    let Ok(result) = received.recv_timeout(timeout) else {
+    let (sender, receiver) = mpsc::channel();
+    thread::spawn(move || drop(sender.send(wait(child))));
+    let Ok(result) = receiver.recv_timeout(timeout) else {
         if let Ok(pid) = i32::try_from(pid) {
             let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
         }
-        drop(received.recv_timeout(KILL_TIMEOUT));
+        drop(receiver.recv_timeout(KILL_TIMEOUT));
         return Err(format!(
             "the script did not end within {} s, and was killed; run `{} {}` to see what it waits \
              for",

@@ -78,7 +78,7 @@ fn additional_lines_are_numbered_as_if_appended_to_the_first_file() {
 }
 
 #[test]
-fn errors_of_a_file_are_limited() {
+fn at_most_100_errors_are_shown() {
     let text = "this is a letter\n".repeat(200);
     let error = load_text("letter.ini", &text).unwrap_err();
     let lines: Vec<&str> = error.lines().collect();
@@ -231,7 +231,7 @@ impl TemplateEngine for SubstituteVariable {
 }
 
 #[test]
-fn only_needed_values_must_be_decrypted() {
+fn missing_vault_password_is_an_error_only_for_needed_values() {
     let hosts = fixture("vault/hosts.ini");
     let open = |passwords: VaultPasswords| {
         let mut inventory = load(&[hosts.to_str().unwrap()], passwords).unwrap();

@@ -16,7 +16,7 @@ pub(super) struct Listing {
 }
 
 impl Listing {
-    /// `None` if the folder does not exist.
+    /// Lists a folder. Returns `None` if it does not exist.
     pub fn of(folder: &Path) -> io::Result<Option<Self>> {
         if !folder.is_dir() {
             return Ok(None);

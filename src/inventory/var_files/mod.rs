@@ -120,7 +120,7 @@ fn read_optional(path: &Path, vault: &VaultPasswords, diagnostics: &mut Diagnost
         return yaml::variables(&text, &origin, diagnostics);
     }
     match vault.decrypt(&text) {
-        Ok(clear) => yaml::variables(&clear, &origin, diagnostics),
+        Ok(plaintext) => yaml::variables(&plaintext, &origin, diagnostics),
         Err(cause) => {
             diagnostics.notice(origin, NoticeKind::LockedFile { cause });
             Vars::new()
@@ -136,9 +136,9 @@ pub(crate) fn read_file(
 ) -> Vars {
     let origin = Origin::file(&path.into());
     let Some(text) = read_or_report(path, &origin, diagnostics) else { return Vars::new() };
-    let clear = if is_encrypted(&text) { vault.decrypt(&text) } else { Ok(text) };
-    match clear {
-        Ok(clear) => yaml::variables(&clear, &origin, diagnostics),
+    let plaintext = if is_encrypted(&text) { vault.decrypt(&text) } else { Ok(text) };
+    match plaintext {
+        Ok(plaintext) => yaml::variables(&plaintext, &origin, diagnostics),
         Err(cause) => {
             diagnostics.error(origin, InventoryErrorKind::Vault { cause });
             Vars::new()

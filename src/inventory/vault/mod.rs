@@ -55,20 +55,20 @@ impl<'a> Vault<'a> {
 
     /// Returns `None` if the password is wrong.
     fn decrypt(&self, password: &str) -> Option<Vec<u8>> {
-        // 32 bytes for the cipher, 32 for the MAC, and the first value of the counter.
+        // 32 bytes for the cipher's key, 32 for the MAC's key, and 16 for the initial counter.
         let mut keys = [0; 80];
         let (iterations, password) = (NonZeroU32::new(ITERATIONS)?, password.as_bytes());
         pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, iterations, &self.salt, password, &mut keys);
         let key = hmac::Key::new(hmac::HMAC_SHA256, &keys[32..64]);
         hmac::verify(&key, &self.ciphertext, &self.mac).ok()?;
-        let mut clear = self.ciphertext.clone();
+        let mut plaintext = self.ciphertext.clone();
         Ctr128BE::<Aes256>::new_from_slices(&keys[..32], &keys[64..])
             .ok()?
-            .apply_keystream(&mut clear);
+            .apply_keystream(&mut plaintext);
         // PKCS#7 padding: the last byte is its length.
-        let padding = usize::from(*clear.last()?);
-        clear.truncate(clear.len().checked_sub(padding)?);
-        Some(clear)
+        let padding = usize::from(*plaintext.last()?);
+        plaintext.truncate(plaintext.len().checked_sub(padding)?);
+        Some(plaintext)
     }
 }
 

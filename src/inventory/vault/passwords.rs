@@ -73,9 +73,9 @@ impl VaultPasswords {
         let values = || self.values.lock().unwrap_or_else(PoisonError::into_inner);
         let cached = values().get(text).cloned();
         cached.unwrap_or_else(|| {
-            let clear = self.decrypt(text).ok();
-            values().insert(text.to_owned(), clear.clone());
-            clear
+            let plaintext = self.decrypt(text).ok();
+            values().insert(text.to_owned(), plaintext.clone());
+            plaintext
         })
     }
 
@@ -95,8 +95,8 @@ impl VaultPasswords {
         for (number, password) in order {
             match password.value.get_or_init(|| self.read(number, &password.source)) {
                 Ok(password) => {
-                    if let Some(clear) = vault.decrypt(password) {
-                        let text = String::from_utf8(clear);
+                    if let Some(plaintext) = vault.decrypt(password) {
+                        let text = String::from_utf8(plaintext);
                         return text.map_err(|_| "the decrypted text is not UTF-8".to_owned());
                     }
                 }
@@ -150,8 +150,8 @@ impl VaultPasswords {
         if !is_encrypted(&text) {
             return Ok(text);
         }
-        let clear = self.decrypt_with(number, &text).map_err(failed)?;
-        Ok(without_line_breaks(&clear))
+        let plaintext = self.decrypt_with(number, &text).map_err(failed)?;
+        Ok(without_line_breaks(&plaintext))
     }
 }
 
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn unreadable_files_only_matter_if_nothing_else_fits() {
+    fn unreadable_files_only_matter_if_no_other_password_works() {
         let some = passwords(&["/none/such", "FOLDER/password", "dev@/none/other"]);
         assert!(some.decrypt(UNLABELLED).is_ok());
         let error = some.decrypt(LABELLED).unwrap_err();
@@ -284,13 +284,13 @@ mod tests {
     fn operator_is_asked_only_if_necessary() {
         let ids = ["dev@prompt", "FOLDER/password"];
         let with = |answer| passwords(&ids).with_prompt(answer);
-        let unasked = with(|question| panic!("{question}"));
-        assert!(unasked.decrypt(UNLABELLED).is_ok(), "files come before prompts");
-        let answering = with(|question| {
+        let without_prompt = with(|question| panic!("{question}"));
+        assert!(without_prompt.decrypt(UNLABELLED).is_ok(), "files come before prompts");
+        let with_answer = with(|question| {
             assert_eq!(question, "Vault password (dev): ");
             Some("mellon".to_owned())
         });
-        assert_eq!(answering.decrypt(LABELLED).as_deref(), Ok("user: ann\n"));
+        assert_eq!(with_answer.decrypt(LABELLED).as_deref(), Ok("user: ann\n"));
         let error = with(|_| None).decrypt(LABELLED).unwrap_err();
         assert!(error.contains("dev@prompt asks for a password, and there is no term"), "{error}");
     }

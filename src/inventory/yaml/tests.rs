@@ -48,7 +48,8 @@ fn ansible_tags_are_supported() {
     }
 }
 
-/// As in Ansible's templates. A decoded text is not rendered, even if it looks like a template (`c`).
+/// `!!binary` values are decoded to text, as in Ansible's templates. The text is not rendered, even
+/// if it looks like a template (`c`).
 #[test]
 fn binary_values_are_texts() {
     let text = "a: !!binary w6Q=\nb: !!binary |\n  aGVs\n  bG8=\nc: !!binary e3sgYSB9fQ==\n";
@@ -66,7 +67,7 @@ fn json_has_the_types_of_json() {
     assert_eq!(read("{\"a\": 1e3, \"b\": \"010\"}"), Ok(json!({"a": 1000.0, "b": "010"})));
 }
 
-/// Only in variables of mesoform; other programs may want these types.
+/// Only variables of mesoform are reported, since other programs may expect YAML's types.
 #[test]
 fn changed_values_cause_notices() {
     let text = "mesoform_attributes: {rack: 010, zone: no, os: 1.10, name: a, list: [1:30]}\n\

@@ -1,4 +1,4 @@
-//! Reads the module of a task and its arguments, in all the forms that they have.
+//! Reads the module of a task and its arguments, in every syntax that Ansible accepts.
 
 use super::{Builder, keywords};
 use crate::run::ACTIONS;
@@ -9,7 +9,8 @@ use crate::{PlaybookError, SourceLocation};
 use mesoform_inventory::closest_name;
 use serde_json::{Map, Value};
 
-/// The argument for a template that gives all arguments: `args: '{{ options }}'`. Ansible has the same name for it.
+/// The internal argument that holds a template for all arguments, as in `args: '{{ options }}'`.
+/// Ansible uses the same name.
 pub(crate) const VARIABLE_PARAMS: &str = "_variable_params";
 
 /// Actions that accept words other than `key=value`.
@@ -29,12 +30,12 @@ const FREE_FORM: &[&str] = &[
 /// A task's module, and its arguments as they are written.
 pub(super) struct WrittenCall {
     pub location: SourceLocation,
-    /// The module's name as it is written.
-    pub written: String,
-    /// The module's name without the collection of Ansible's own modules.
+    /// The module's name as it is written in the playbook.
+    pub name_as_written: String,
+    /// The module's name without a collection prefix such as `ansible.builtin.`.
     pub name: String,
     pub args: Map<String, Value>,
-    /// `local_action`
+    /// Whether the task uses `local_action`.
     pub is_local: bool,
 }
 
@@ -64,15 +65,15 @@ impl Builder<'_, '_> {
                 key => {
                     let name = short_name(key);
                     let args = self.read_arguments(&entry.node, &name)?;
-                    let (location, written) = (entry.location.clone(), key.to_owned());
-                    WrittenCall { location, written, name, args, is_local: false }
+                    let (location, name_as_written) = (entry.location.clone(), key.to_owned());
+                    WrittenCall { location, name_as_written, name, args, is_local: false }
                 }
             };
             if let Some(first) = &found {
                 self.loader.errors.push(PlaybookError::TwoModules {
                     location: next.location.clone(),
-                    first: first.written.clone(),
-                    second: next.written.clone(),
+                    first: first.name_as_written.clone(),
+                    second: next.name_as_written.clone(),
                 });
                 return None;
             }
@@ -104,10 +105,10 @@ impl Builder<'_, '_> {
         let is_local = entry.key == "local_action";
         let location = entry.location.clone();
         if let Some(text) = entry.node.text() {
-            let (written, rest) = module_and_arguments(text);
-            let name = short_name(&written);
+            let (name_as_written, rest) = module_and_arguments(text);
+            let name = short_name(&name_as_written);
             let args = self.parse_line(rest, &name, &location)?;
-            return Some(WrittenCall { location, written, name, args, is_local });
+            return Some(WrittenCall { location, name_as_written, name, args, is_local });
         }
         let Value::Object(mut map) = entry.node.value() else {
             self.loader.report_wrong_type(&entry.node, "'action'", "a module with its arguments");
@@ -117,14 +118,14 @@ impl Builder<'_, '_> {
             self.loader.errors.push(PlaybookError::NoModule { location });
             return None;
         };
-        let (written, rest) = module_and_arguments(&text);
-        let name = short_name(&written);
+        let (name_as_written, rest) = module_and_arguments(&text);
+        let name = short_name(&name_as_written);
         let mut args = self.parse_line(rest, &name, &location)?;
         if let Some(Value::Object(more)) = map.remove("args") {
             args.extend(more);
         }
         args.extend(map);
-        Some(WrittenCall { location, written, name, args, is_local })
+        Some(WrittenCall { location, name_as_written, name, args, is_local })
     }
 
     /// Reads arguments in any of their forms. `name`: the module.
@@ -156,7 +157,7 @@ impl Builder<'_, '_> {
         location: &SourceLocation,
     ) -> Option<Map<String, Value>> {
         if is_template(name) {
-            // The line is split when a task runs, since this depends on the module.
+            // The line is split when the task runs, since the syntax depends on the module.
             return Some(Map::from_iter([(RAW.to_owned(), text.into())]));
         }
         let args = match split_arguments(text, name) {
@@ -194,7 +195,8 @@ impl Builder<'_, '_> {
     }
 }
 
-/// Splits the arguments that a module has on one line: `src=a dest=b`. A single template gives all arguments.
+/// Splits the arguments that a module has on one line: `src=a dest=b`. If the line is a single
+/// template, its value provides all arguments.
 ///
 /// # Errors
 /// A quote or a template is not closed.
@@ -216,8 +218,8 @@ fn is_command(module: &str) -> bool {
     mesoform_modules::find(module).and_then(|module| module.free_form()).is_some()
 }
 
-/// Splits the value of `action`, which can begin with a template. Old playbooks name the package manager or the service
-/// manager of the host in this way.
+/// Splits the value of `action` into the module's name and its arguments. The name can be a
+/// template: old playbooks use `{{ ansible_pkg_mgr }}` or `{{ ansible_service_mgr }}`.
 fn module_and_arguments(text: &str) -> (String, &str) {
     let text = text.trim();
     let (name, rest) = text.split_at(end_of_first_word(text));
@@ -242,7 +244,7 @@ fn end_of_first_word(text: &str) -> usize {
     }
 }
 
-/// The module's name without the collection of Ansible's own modules.
+/// The module's name without a collection prefix such as `ansible.builtin.`.
 pub(crate) fn short_name(name: &str) -> String {
     for collection in ["ansible.builtin.", "ansible.legacy."] {
         if let Some(short) = name.strip_prefix(collection) {

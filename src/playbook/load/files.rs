@@ -130,8 +130,8 @@ pub fn search(name: &str, folders: &[PathBuf]) -> Result<PathBuf, Vec<PathBuf>> 
     }
 }
 
-/// The name of the user's own module in a file of `library/`. `None`: the file is something else, such as documentation, a
-/// copy that an editor has left, or a module for Windows.
+/// The name of the custom module in a file of `library/`. Returns `None` for other files, such as
+/// documentation, editor backups and Windows modules.
 pub fn module_name(file: &Path) -> Option<&str> {
     const NON_MODULE_EXTENSIONS: &[&str] =
         &["bak", "ini", "md", "ps1", "pyc", "pyo", "rpm", "rst", "swp", "txt", "yaml", "yml"];

@@ -1,6 +1,7 @@
-//! Includes and imports. The files of `import_tasks` and `import_role` are read before the run. `include_tasks` and
-//! `include_role` become tasks, and their files are read during the run, and checked before it. The `include` of old versions means
-//! `include_tasks` if it has a loop or if its file is not known before the run, and else `import_tasks`.
+//! Includes and imports. The files of `import_tasks` and `import_role` are read before the run.
+//! `include_tasks` and `include_role` become tasks: their files are read during the run, and only
+//! checked before the run. The `include` of old Ansible versions means `include_tasks` if it has a
+//! loop or if its file name is not known before the run. Otherwise it means `import_tasks`.
 
 use super::call::WrittenCall;
 use super::keywords::{INHERITED, items_of, tags_of};
@@ -40,12 +41,12 @@ impl Builder<'_, '_> {
         let name = call.args.get(key).or_else(|| call.args.get(RAW)).map(text_of);
         let name = name.map(|name| name.trim().to_owned()).filter(|name| !name.is_empty());
         let Some(name) = name else {
-            self.loader.report(&call.location, format!("{} needs a {key}", call.written));
+            self.loader.report(&call.location, format!("{} needs a {key}", call.name_as_written));
             return Vec::new();
         };
         let has_loop =
             entries.iter().any(|entry| entry.key == "loop" || entry.key.starts_with("with_"));
-        // Without the defaults of roles, since an inventory can replace them.
+        // Role defaults are not used here, since an inventory can override them.
         let is_name_static = || {
             let play_vars: Vec<_> =
                 std::iter::once(&self.program.vars).chain(&context.vars).collect();
@@ -59,8 +60,8 @@ impl Builder<'_, '_> {
             let kind = if is_role { "include_role" } else { "include_tasks" };
             call.args.insert(key.to_owned(), name.clone().into());
             call.args.remove(RAW);
-            // As in Ansible, the title of a task without a name has the role.
-            let title = format!("{} : {name}", call.written);
+            // As in Ansible, the title of an unnamed task contains the role's name.
+            let title = format!("{} : {name}", call.name_as_written);
             let mut task =
                 self.build_task(node, entries, context, call, Action::Module(kind.to_owned()));
             task.name = task.name.or_else(|| is_role.then_some(title));
@@ -71,7 +72,7 @@ impl Builder<'_, '_> {
         if has_loop {
             let cause = format!(
                 "{} cannot have a loop, since it is read before the run; use include_tasks",
-                call.written
+                call.name_as_written
             );
             self.loader.report(&call.location, cause);
             return Vec::new();
@@ -80,7 +81,7 @@ impl Builder<'_, '_> {
         if let Some(Value::Object(vars)) = call.args.get("vars") {
             inner.vars.push(Arc::new(vars.clone()));
         }
-        // `include: f.yml tags=a,b` of Ansible 1.9.
+        // Ansible 1.9 accepted tags on the same line: `include: f.yml tags=a,b`.
         let tags = call.args.get("tags").map(text_of).unwrap_or_default();
         inner.tags.extend(tags.split(',').filter(|tag| !tag.is_empty()).map(str::to_owned));
         let rendered = self.loader.render_early(&name, &self.early_vars(&inner));
@@ -103,14 +104,15 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// Reads what a task will include during the run, to find missing modules, wrong arguments and old syntax before any
-    /// host changes. Other errors wait for the run, since an earlier task may create or download the files.
+    /// Reads what a task will include during the run, to find missing modules, wrong arguments and
+    /// old syntax before any host changes. Other errors are reported only during the run, since an
+    /// earlier task may create or download the files.
     fn check_included(&mut self, task: &Task, name: &str) {
         let SourceLocation { file, line, column } = &task.location;
-        let place = (file.canonicalize().unwrap_or_default(), *line, *column);
+        let task_location = (file.canonicalize().unwrap_or_default(), *line, *column);
         let checked = self.loader.checked_includes.as_mut();
-        // A file can include itself.
-        if is_template(name) || !checked.is_some_and(|checked| checked.insert(place)) {
+        // Check each including task only once, since a file can include itself.
+        if is_template(name) || !checked.is_some_and(|checked| checked.insert(task_location)) {
             return;
         }
         let (program, custom_modules) = (self.program.clone(), self.loader.custom_modules.clone());
@@ -121,7 +123,8 @@ impl Builder<'_, '_> {
             _ => self.read_file_of_task(task, name, &context),
         };
         self.program = program;
-        // A role that may not run must not replace the modules of later tasks.
+        // The role might not run, so its custom modules must not replace built-in modules in later
+        // tasks.
         self.loader
             .custom_modules
             .retain(|name, _| custom_modules.contains_key(name) || !is_supported(name));
@@ -143,9 +146,10 @@ impl Builder<'_, '_> {
     /// Reads the file of a task `include_tasks`.
     fn read_file_of_task(&mut self, task: &Task, name: &str, context: &Context) -> Vec<Step> {
         let mut folders = self.task_folders(&task.location, context.role);
-        // As in Ansible, `include_tasks` in a subfolder of a role's tasks first looks in the folder above.
-        let beside = std::path::absolute(&folders[0]).unwrap_or_default();
-        if context.role.is_some() && beside.starts_with(&folders[1]) {
+        // As in Ansible, `include_tasks` in a subfolder of a role's tasks first looks in the role's
+        // `tasks` folder.
+        let including_folder = std::path::absolute(&folders[0]).unwrap_or_default();
+        if context.role.is_some() && including_folder.starts_with(&folders[1]) {
             folders.swap(0, 1);
         }
         self.import_tasks(name, &folders, &task.location, context)
@@ -199,7 +203,7 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// The variables for names that must be known before the run. The last ones have priority.
+    /// The variables for rendering file and role names before the run. Later ones have priority.
     pub(super) fn early_vars<'a>(&'a self, context: &'a Context) -> Vec<&'a Vars> {
         let roles = self.with_parents(context.role);
         let roles = roles.iter().rev().filter_map(|role| self.program.role_with_vars(*role));
@@ -240,8 +244,8 @@ impl Builder<'_, '_> {
     }
 }
 
-/// Moves the variables of `include: f.yml a=1 tags=x`, which are all words except the file and the tags, to the argument
-/// `vars`.
+/// Moves the variables of `include: f.yml a=1 tags=x` to the argument `vars`. All arguments except
+/// the file and `tags` are variables.
 fn collect_old_vars(args: &mut Map<String, Value>) {
     let mut vars = Map::new();
     for key in args.keys().cloned().collect::<Vec<_>>() {
@@ -307,7 +311,7 @@ fn add_during_run(
     Ok(block)
 }
 
-/// What included tasks inherit.
+/// The keywords and variables that included tasks inherit from the including task.
 fn context_of_included(including: &Task, loader: &mut Loader<'_>) -> Context {
     let mut context = including.outer.as_deref().cloned().unwrap_or_default();
     // The task's own variables stay templates, since they may need variables of the included tasks.

@@ -79,8 +79,8 @@ fn is_decimal_mode(number: u64) -> bool {
         && u64::from_str_radix(&digits, 8).is_ok_and(is_plausible_mode)
 }
 
-/// Whether the owner can read the file, the group can do no more than the owner, and others no more than the group.
-/// None of them can write without reading.
+/// Whether the owner can read the file, the group can do no more than the owner, and others no more
+/// than the group. Neither the group nor others can write without reading.
 fn is_plausible_mode(mode: u64) -> bool {
     let [owner, group, others] = [6, 3, 0].map(|shift| (mode >> shift) & 7);
     mode <= 0o7777
@@ -110,7 +110,8 @@ fn shadowed_handlers(program: &Program) -> Vec<String> {
     let mut by_name: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
     for (at, task) in program.handlers.iter().enumerate() {
         let Some(handler) = program.tasks.get(*task) else { continue };
-        // Handlers with a topic need no name, and templates can give different names.
+        // Skip handlers with `listen`, which can also be notified by their topic, and names with
+        // templates, which may render differently.
         let name = handler.name.as_deref().filter(|name| !is_template(name));
         if let Some(name) = name.filter(|_| handler.listen.is_empty()) {
             by_name.entry(name).or_default().push(at);
@@ -120,9 +121,9 @@ fn shadowed_handlers(program: &Program) -> Vec<String> {
     let mut warnings = Vec::new();
     for (name, handlers) in by_name {
         let Some(started) = program.select_handler(&handlers).and_then(location) else { continue };
-        let hidden =
+        let shadowed =
             handlers.into_iter().filter_map(location).filter(|location| *location != started);
-        warnings.extend(hidden.map(|location| {
+        warnings.extend(shadowed.map(|location| {
             format!("{location}: a notification of '{name}' starts the handler at {started} instead of this one")
         }));
     }
@@ -138,7 +139,8 @@ fn missing_handlers(program: &Program) -> Vec<String> {
             .extend(name.clone().zip(role).map(|(name, role)| format!("{} : {name}", role.name)));
         handler_names.extend(name.cloned().chain(handler.listen.iter().map(text_of)));
     }
-    // Templates can give any name, and roles that are included during the run have further handlers.
+    // A template can render to any name, and roles that are included during the run have further
+    // handlers.
     if handler_names.iter().any(|name| is_template(name))
         || program.tasks.iter().any(|task| task.includes_during_run())
     {

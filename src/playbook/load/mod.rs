@@ -39,7 +39,7 @@ use std::sync::Arc;
 /// Maximum depth of files that include each other, and of roles that depend on each other.
 const MAX_DEPTH: usize = 50;
 
-/// Keys whose strings are expressions without braces.
+/// Keys whose values are Jinja2 expressions without `{{ }}`.
 const CONDITIONS: &[&str] = &["changed_when", "failed_when", "that", "until", "when"];
 
 /// How playbooks are read.
@@ -56,7 +56,7 @@ pub struct LoadOptions {
     pub roles_path: Vec<PathBuf>,
     /// Folders of collections in addition to the default search path.
     pub collections_path: Vec<PathBuf>,
-    /// Folders of the user's own modules besides `library/`.
+    /// Folders with custom modules, in addition to `library/`.
     pub module_path: Vec<PathBuf>,
     /// Passwords for Ansible Vault.
     pub secrets: VaultPasswords,
@@ -137,17 +137,18 @@ pub(crate) struct Loader<'a> {
     /// The location and description of the first use of legacy syntax.
     old_syntax: Option<(SourceLocation, String)>,
     playbook_dir: PathBuf,
-    /// Variables of the imports around the current playbook.
+    /// The variables of the `import_playbook` entries that lead to the current playbook.
     import_vars: Vars,
     /// The modules in `library/` folders by name. The value is the reason why a module cannot run, if any.
     custom_modules: BTreeMap<String, Option<String>>,
-    /// Files in `library/` folders that cannot run, and that have the name of a module of mesoform, by this name. Many
-    /// public playbooks have copies of Ansible's modules.
+    /// Custom modules that cannot run and that mesoform replaces with its built-in module of the
+    /// same name. Many public playbooks contain copies of Ansible's modules.
     replaced_modules: BTreeMap<String, PathBuf>,
     python_plugins: plugins::PythonPlugins,
     /// Names of unsupported modules for which a warning was already issued.
     missing_modules: BTreeSet<String>,
-    /// The file, line and column of each task whose included files were checked. `None` during the run, which checks none.
+    /// The file, line and column of each task whose included files were checked. `None` during the
+    /// run, when includes are not checked in advance.
     checked_includes: Option<BTreeSet<(PathBuf, u32, u32)>>,
 }
 
@@ -226,7 +227,8 @@ impl<'a> Loader<'a> {
         for entry in entries.flatten() {
             let path = entry.path();
             let Some(name) = module_name(&path) else { continue };
-            // Compiled programs are not text, and need no Python library, so an empty string stands for them.
+            // A compiled program cannot be read as text. It is treated as empty, since it needs no
+            // Python library.
             let text = std::fs::read_to_string(&path).unwrap_or_default();
             let (name, reason) = (name.to_owned(), unsupported_reason(name, &text));
             if reason.is_some() && is_supported(&name) {
@@ -237,8 +239,8 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// Renders a string that must be known before the run. Templates can use `vars`, the last of which have priority, and the
-    /// variables of `-e`.
+    /// Renders a string that must be known before the run. Templates can use the variables of `-e`
+    /// and `vars`. Later entries of `vars` have priority over earlier ones.
     fn render_early(&self, text: &str, vars: &[&Vars]) -> Result<String, String> {
         if !is_template(text) {
             return Ok(text.to_owned());

@@ -1,5 +1,6 @@
-//! Recognises playbooks for old versions of Ansible by expressions that current versions refuse, or read as plain text.
-//! Also removes arguments that only old versions accept, and adds those that were defaults.
+//! Recognises playbooks for old versions of Ansible by expressions that current versions refuse, or
+//! read as plain text. Also removes arguments that only old versions accept, and adds arguments
+//! that were enabled by default in old versions.
 
 use super::call::WrittenCall;
 use super::{Builder, CONDITIONS, Loader};
@@ -25,8 +26,8 @@ const VALUE_LOOKUPS: &[&str] = &[
 /// Variables that each host has.
 const COMMON_VARIABLES: &[&str] = &["group_names", "groups", "hostvars", "play_hosts"];
 
-/// Arguments that Ansible 1.9 to 2.7 accepted for all modules that write files. The modules that do not have them ignored
-/// them.
+/// Arguments that Ansible 1.9 to 2.7 accepted for all modules that write files. Modules that did
+/// not use them ignored them.
 const FILE_ARGUMENTS: &[&str] = &[
     "backup",
     "content",
@@ -40,7 +41,8 @@ const FILE_ARGUMENTS: &[&str] = &[
 ];
 
 impl Loader<'_> {
-    /// Records tests that are used as filters. `is_code`: strings are expressions without braces.
+    /// Records Jinja2 tests that are used as filters, such as `result|failed`. `is_code` is true if
+    /// the strings in `node` are expressions without `{{ }}`.
     pub(super) fn find_old_filters(&mut self, node: &Node, is_code: bool) {
         match &node.yaml {
             Yaml::Scalar(value) => {
@@ -87,8 +89,8 @@ impl Builder<'_, '_> {
         }
         for name in FILE_ARGUMENTS.iter().copied() {
             if !has(name) && args.shift_remove(name).is_some() {
-                let WrittenCall { location, written, .. } = call;
-                self.loader.warn_once(format!("{location}: {written}: '{name}' has no effect"));
+                let WrittenCall { location, name_as_written, .. } = call;
+                self.loader.warn_once(format!("{location}: {name_as_written}: '{name}' has no effect"));
             }
         }
     }
@@ -141,7 +143,7 @@ impl Builder<'_, '_> {
     fn may_be_set(&self, path: &str, context: &Context) -> bool {
         let name = path.split(['.', '[']).next().unwrap_or_default();
         let is_set_by = |task: &Arc<Task>| match task.action.name() {
-            // Their files are read during the run.
+            // These tasks read their files during the run, so they may set any variable.
             "include_vars" | "vars_files" => true,
             "set_fact" if task.args.contains_key(name) => true,
             _ => task.register.as_deref() == Some(name),

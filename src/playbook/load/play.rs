@@ -134,7 +134,7 @@ impl Loader<'_> {
                 task.when = when.iter().chain(&task.when).cloned().collect();
             }
             if gathers_facts {
-                task.tags = tags_of_facts(&play.tags);
+                task.tags = tags_of_fact_gathering(&play.tags);
             } else if !task.is_implicit {
                 task.tags = tags.iter().chain(&task.tags).cloned().collect();
             }
@@ -166,7 +166,8 @@ impl Loader<'_> {
         vars.extend((*self.import_vars).clone());
         let vars = Arc::new(vars);
         let prompts = self.read_prompts(node.get("vars_prompt"));
-        // Names of files can use the variables of the play, but not yet those that the operator is asked for.
+        // File names can use the play's variables, except those of `vars_prompt`, which have no
+        // value yet.
         let mut early_vars = Arc::clone(&vars);
         if !prompts.is_empty() {
             Arc::make_mut(&mut early_vars)
@@ -220,9 +221,10 @@ impl Loader<'_> {
         })
     }
 
-    /// Reads the files that exist and whose names are known, so that names of roles and files can use their variables.
-    /// The remaining files are read after the facts are gathered. All files that follow one of them in the list are
-    /// then read again, since the last file has priority.
+    /// Reads the files that exist and whose names are known, so that names of roles and files can
+    /// use their variables. The remaining files are read after the facts are gathered. All files
+    /// after the first such file are then read again, since later files have priority. Returns the
+    /// variables, and the files to read during the run.
     fn read_vars_files(
         &mut self,
         files: Vec<Value>,
@@ -283,7 +285,7 @@ impl Loader<'_> {
 }
 
 /// The tags of the task that gathers facts. As in Ansible, the facts of a play without tags are always gathered.
-fn tags_of_facts(play_tags: &[String]) -> Vec<String> {
+fn tags_of_fact_gathering(play_tags: &[String]) -> Vec<String> {
     if play_tags.is_empty() { vec!["always".to_owned()] } else { play_tags.to_vec() }
 }
 
@@ -306,7 +308,7 @@ impl Builder<'_, '_> {
             add_module_defaults(&mut args, "setup", &context.module_defaults);
             let settings = context.settings.clone();
             let task = Task::implicit(&node.location, "Gathering Facts", "setup", args);
-            let tags = tags_of_facts(&context.tags);
+            let tags = tags_of_fact_gathering(&context.tags);
             let is_selected = self.loader.options.tags.selects(&tags);
             body.push(self.add_task(Task { settings, tags, is_selected, ..task }));
         }

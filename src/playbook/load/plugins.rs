@@ -1,4 +1,5 @@
-//! Refuses playbooks that use their own filters and lookups, since these are written in Python.
+//! Refuses playbooks that use custom filter or lookup plugins, since mesoform cannot run Python
+//! plugins.
 
 use super::Loader;
 use super::files::files_below;
@@ -40,7 +41,8 @@ fn defined_filters(source: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Loader<'_> {
-    /// Reports each use of a Python plugin. `is_code`: strings are expressions without braces.
+    /// Reports each use of a Python plugin. `is_code` is true if the strings in `node` are
+    /// expressions without `{{ }}`.
     pub(super) fn refuse_python_plugins(&mut self, node: &Node, is_code: bool) {
         if self.python_plugins.filters.is_empty() && self.python_plugins.lookups.is_empty() {
             return;

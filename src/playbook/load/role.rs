@@ -49,8 +49,9 @@ impl Builder<'_, '_> {
         roles
     }
 
-    /// Adds the tasks and handlers of a role, after those of the roles that it depends on. Returns its index and its
-    /// tasks, without tasks if all hosts have run an equal role before. `None`: the role has errors.
+    /// Adds the tasks and handlers of a role, after those of the roles that it depends on. Returns
+    /// the role's index and the block with its tasks, or `None` if the role has errors. The block
+    /// is omitted if all hosts have already run an equal role (see [`Role::identity`]).
     pub(super) fn read_role(
         &mut self,
         entry: RoleEntry,
@@ -79,14 +80,14 @@ impl Builder<'_, '_> {
         let identity = identity.to_string();
 
         let roles = &self.program.roles;
-        let equal = (0..roles.len()).filter(|role| roles[*role].identity == identity);
-        let equal: Vec<usize> = equal.collect();
-        let original = equal.first().copied();
+        let equal_roles = (0..roles.len()).filter(|role| roles[*role].identity == identity);
+        let equal_roles: Vec<usize> = equal_roles.collect();
+        let original = equal_roles.first().copied();
         let parent = parents.first().and_then(|parent| roles.get(*parent));
         let parent_always_runs = parent.is_none_or(|parent| parent.always_runs);
         if let Some(original) = original.filter(|_| !may_repeat) {
-            let has_run = parent_always_runs && equal.iter().any(|role| roles[*role].always_runs);
-            let depends_on_itself = equal.iter().any(|role| parents.contains(role));
+            let has_run = parent_always_runs && equal_roles.iter().any(|role| roles[*role].always_runs);
+            let depends_on_itself = equal_roles.iter().any(|role| parents.contains(role));
             if has_run || depends_on_itself {
                 return Some((original, None));
             }
@@ -98,10 +99,10 @@ impl Builder<'_, '_> {
         // If the variables of an equal role are public, other tasks see them already.
         let is_public = is_public
             && (is_included || parent.is_none_or(|parent| parent.is_public))
-            && !equal.iter().any(|role| roles[*role].is_public);
+            && !equal_roles.iter().any(|role| roles[*role].is_public);
         self.loader.find_extensions(&path);
         let mut vars = |folder: &str, name: &str| match original {
-            // The variables are stored only in the first equal role.
+            // Only the first of several equal roles stores the variables.
             Some(_) => Arc::default(),
             None => self.role_vars(&path.join(folder), name),
         };
@@ -159,12 +160,12 @@ impl Builder<'_, '_> {
         let parents_of_dependencies = [&[role], &parents[..]].concat();
         let (dependencies, mut body) =
             self.read_roles(dependencies, &context, &parents_of_dependencies);
-        let with_own = |role: &usize| {
+        let with_its_dependencies = |role: &usize| {
             let own = self.program.roles.get(*role).map(|role| role.dependencies.clone());
             [vec![*role], own.unwrap_or_default()].concat()
         };
         // The variables of the last dependency have priority.
-        let dependencies = dependencies.iter().rev().flat_map(with_own).collect();
+        let dependencies = dependencies.iter().rev().flat_map(with_its_dependencies).collect();
         Arc::make_mut(&mut self.program.roles[role]).dependencies = dependencies;
         context.role = Some(role);
         if let Some(file) = role_file(&path.join("handlers"), &files.handlers) {
@@ -176,7 +177,7 @@ impl Builder<'_, '_> {
             self.loader.report(location, format!("the role '{name}' has no tasks/{}", files.tasks));
         }
         if files.validates {
-            body.extend(self.validation(path, meta, &files.tasks, &context));
+            body.extend(self.add_validation_task(path, meta, &files.tasks, &context));
         }
         if let Some(file) = tasks {
             body.extend(self.read_task_file(&file, &context, location));
@@ -184,8 +185,8 @@ impl Builder<'_, '_> {
         self.add_block(Block { body, ..Block::default() })
     }
 
-    /// A task that checks the role's variables, if the role specifies them.
-    fn validation(
+    /// Adds a task that validates the role's arguments, if the role has `argument_specs`.
+    fn add_validation_task(
         &mut self,
         path: &Path,
         meta: Option<&Node>,
@@ -225,7 +226,8 @@ impl Builder<'_, '_> {
             is_selected: self.loader.options.tags.selects(&tags),
             settings: context.settings.clone(),
             tags,
-            // The conditions and tags of an import apply to it, as to the role's other tasks.
+            // Not implicit, so that the conditions and tags of an import apply to this task as to
+            // the role's other tasks.
             is_implicit: false,
             ..Task::implicit(&spec.location, &title, "validate_argument_spec", args)
         };

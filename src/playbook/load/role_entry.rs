@@ -18,7 +18,8 @@ pub(super) struct RoleEntry {
     pub keywords: Value,
     /// Whether a task `import_role` or `include_role` names the role.
     pub is_included: bool,
-    /// Whether hosts run the role also after an equal one. `None`: as the role's metadata say.
+    /// Whether hosts run the role even if they have run an equal one (`allow_duplicates`). With
+    /// `None`, the role's `meta/main.yml` decides.
     pub may_repeat: Option<bool>,
     /// Whether other tasks see the variables of the role.
     pub is_public: bool,
@@ -60,8 +61,9 @@ impl RoleEntry {
             params: Map::new(),
             files: RoleFiles::new(args),
             location,
-            // These variables only distinguish roles that run once. Without them, repeated roles count as equal, and
-            // share the variables of their files.
+            // The task's variables are part of the role's identity only if the role may not repeat.
+            // Otherwise they are left out, so that repeated roles count as equal and share one copy
+            // of their `defaults` and `vars`.
             keywords: json!(vars.filter(|_| !may_repeat)),
             is_included: true,
             may_repeat: Some(may_repeat),
@@ -76,7 +78,7 @@ pub(super) struct RoleFiles {
     pub handlers: String,
     pub defaults: String,
     pub vars: String,
-    /// `rolespec_validate`
+    /// Whether the role's arguments are validated (`rolespec_validate`).
     pub validates: bool,
 }
 
@@ -102,7 +104,7 @@ impl Builder<'_, '_> {
     ) -> Option<(RoleEntry, Context)> {
         let location = node.location.clone();
         if let Some(name) = node.text() {
-            // `name,version` of ansible-galaxy.
+            // Strip the version from ansible-galaxy's `name,version` syntax.
             let name = name.split(',').next().unwrap_or(name).to_owned();
             let keywords = [None, None, None];
             return Some((

@@ -8,7 +8,7 @@ const SPECIAL: &[&str] = &["all", "always", "never", "tagged", "untagged"];
 /// The selection by `--tags` and `--skip-tags`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tags {
-    /// Empty: `all`.
+    /// The values of `--tags`. An empty list means `all`.
     pub only: Vec<String>,
     pub skip: Vec<String>,
 }
@@ -35,7 +35,8 @@ impl Tags {
     }
 }
 
-/// Warnings about values of `--tags` that match no task. Tasks that are included during the run can have any tags.
+/// Warnings about values of `--tags` that match no task. There are no warnings if tasks are
+/// included during the run, since such tasks can have any tags.
 pub(super) fn warnings_about_tags(plays: &[Play], tags: &Tags) -> Vec<String> {
     let tasks = || plays.iter().flat_map(|play| &play.program.tasks);
     if tasks().any(|task| task.includes_during_run()) {

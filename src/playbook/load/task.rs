@@ -25,10 +25,10 @@ const META: &[&str] = &[
     "reset_connection",
 ];
 
-/// Other actions of `meta`, which do nothing here.
+/// Actions of `meta` that mesoform ignores with a warning.
 const META_IGNORED: &[&str] = &["refresh_inventory"];
 
-/// The arguments of the actions that accept no others.
+/// The valid arguments of each action that rejects unknown arguments.
 const ACTION_ARGUMENTS: &[(&str, &[&str])] = &[
     ("assert", &["fail_msg", "msg", "quiet", "success_msg", "that"]),
     ("debug", &["msg", "var", "verbosity"]),
@@ -101,7 +101,7 @@ impl Builder<'_, '_> {
         if is_template(&name) {
             return Action::Template(name);
         }
-        let is_builtin = call.written.starts_with("ansible.builtin.");
+        let is_builtin = call.name_as_written.starts_with("ansible.builtin.");
         // The reason is `None` for modules that can run.
         if let Some(reason) = self.loader.custom_modules.get(&name).filter(|_| !is_builtin) {
             if let Some(cause) = reason.clone() {
@@ -131,7 +131,7 @@ impl Builder<'_, '_> {
             let (location, closest_name) = (call.location.clone(), closest_name(&name, known));
             self.loader.errors.push(PlaybookError::Module {
                 location,
-                name: call.written.clone(),
+                name: call.name_as_written.clone(),
                 closest_name,
             });
         }
@@ -161,13 +161,14 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// Checks the arguments of a module that have no templates. `args`: with those of `module_defaults`.
+    /// Checks those arguments of a module that contain no templates. `args` includes the
+    /// `module_defaults`.
     fn check_arguments(&mut self, call: &WrittenCall, action: &Action, args: &Map<String, Value>) {
         let Action::Module(name) = action else { return };
         let module = mesoform_modules::find(name).filter(|_| !ACTIONS.contains(&name.as_str()));
         let Some(module) = module.filter(|_| !args.contains_key(VARIABLE_PARAMS)) else { return };
         for cause in mesoform_modules::static_argument_errors(module, args) {
-            let (location, module) = (call.location.clone(), call.written.clone());
+            let (location, module) = (call.location.clone(), call.name_as_written.clone());
             self.loader.errors.push(PlaybookError::Arguments { location, module, cause });
         }
     }
@@ -202,12 +203,13 @@ impl Builder<'_, '_> {
         if is_template(name) || META.contains(&name) {
             return;
         }
-        let WrittenCall { location, written, .. } = call;
+        let WrittenCall { location, name_as_written, .. } = call;
         if META_IGNORED.contains(&name) {
-            self.loader.warn_once(format!("{location}: '{written}: {name}' has no effect"));
+            self.loader.warn_once(format!("{location}: '{name_as_written}: {name}' has no effect"));
         } else {
-            // Also an error for tasks with conditions: during the run, an unknown action does nothing.
-            self.loader.report(location, format!("{written}: there is no action '{name}'"));
+            // This is an error even if the task has a condition, since the interpreter would
+            // silently ignore an unknown action.
+            self.loader.report(location, format!("{name_as_written}: there is no action '{name}'"));
         }
     }
 
@@ -249,7 +251,7 @@ impl Builder<'_, '_> {
             location: node.location.clone(),
             name: text("name"),
             action,
-            written: call.written,
+            written: call.name_as_written,
             args,
             role: inner.role,
             looped,
@@ -299,7 +301,8 @@ impl Builder<'_, '_> {
     }
 }
 
-/// Whether Ansible has a module that mesoform lacks. Other names are misspelt.
+/// Whether `name` is, or may be, an Ansible module that mesoform lacks. Other unknown names are
+/// considered typos.
 fn is_ansible_module(name: &str) -> bool {
     match name.rsplit_once('.') {
         None | Some(("ansible.builtin" | "ansible.legacy", _)) => {
@@ -309,8 +312,9 @@ fn is_ansible_module(name: &str) -> bool {
     }
 }
 
-/// Adds the `module_defaults` of arguments that the task does not set. Those for the module have priority over those for its
-/// group. As in Ansible, only the innermost block with defaults for the module or group applies.
+/// Fills in the arguments that the task does not set from `module_defaults`. Defaults for the
+/// module have priority over defaults for its group. As in Ansible, only the innermost block with
+/// defaults for the module or group applies.
 pub(super) fn add_module_defaults(
     args: &mut Map<String, Value>,
     name: &str,
@@ -322,7 +326,8 @@ pub(super) fn add_module_defaults(
     };
     let module_entry = find(&|key| short_name(key) == name);
     let group_entry = find(&|key| is_group_of(key, name));
-    // Templates that give all arguments are rendered during the run, by priority.
+    // Templates that provide all arguments are rendered during the run. They are stored with the
+    // highest priority first.
     let mut templates = match args.remove(VARIABLE_PARAMS) {
         Some(Value::Array(templates)) => templates,
         Some(template) => vec![template],

@@ -68,6 +68,7 @@ pub enum ControllerRequest {
     /// `reboot` or `wait_for_connection` for the task's own host.
     RebootOrWait {
         call: Box<Call>,
+        // `with` is the serialized name.
         #[serde(rename = "with")]
         user: Option<Become>,
     },

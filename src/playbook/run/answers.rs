@@ -1,4 +1,5 @@
-//! A per-host cache of answers to [`ControllerRequest`]s. It is sent to the host with each segment of the play.
+//! A per-host cache of the controller's answers to [`ControllerRequest`]s. It is sent to the host
+//! with each segment (the part of the play that the host runs next).
 
 use super::{Answer, ControllerRequest, FileKind, HostVars};
 use serde::{Deserialize, Serialize};
@@ -60,7 +61,7 @@ impl Answers {
         cache.answers.push((request, answer));
     }
 
-    /// Answers all requests of the current task for variables of hosts.
+    /// Provides the variables of all hosts, for the `hostvars` requests of the current task.
     pub fn set_vars_of_all_hosts(&self, hosts: &Arc<AllHostVars>) {
         self.lock().all_hosts = Arc::clone(hosts);
     }

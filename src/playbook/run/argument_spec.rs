@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 type Fields = Map<String, Value>;
 
-/// The result of the task with these rendered arguments: failed with all errors, if there are any.
+/// Validates the variables, and returns the task's result. A failed result lists all errors. `args`
+/// are the task's rendered arguments.
 ///
 /// # Errors
 /// A variable cannot be rendered.
@@ -17,7 +18,7 @@ pub fn validate(mut args: Fields, scope: &Arc<Scope>) -> Result<Fields, EvalErro
     };
     let mut values = variables(&spec, scope)?;
     match args.remove("provided_arguments") {
-        Some(Value::Object(given)) => values.extend(given),
+        Some(Value::Object(provided)) => values.extend(provided),
         Some(_) => {
             return Err(EvalError::Failed("provided_arguments must be a mapping".to_owned()));
         }
@@ -162,10 +163,10 @@ mod tests {
         let errors = |values: serde_json::Value| {
             validate_options(spec.as_object().unwrap(), values.as_object().unwrap(), "")
         };
-        let fitting = json!({
+        let valid = json!({
             "text": ["x"], "words": "a,b", "ports": "80,443", "number": 5.0, "empty": null, "kind": null,
         });
-        assert_eq!(errors(fitting), [""; 0]);
+        assert_eq!(errors(valid), [""; 0]);
         let wrong = json!({
             "words": "a,c", "ports": "80,x", "number": 5.5, "empty": {}, "kind": ["a"],
         });

@@ -1,7 +1,9 @@
 //! Tasks after which hosts wait for each other.
 //!
-//! Hosts run ahead of each other, since most tasks concern only their own host. In Ansible, a task starts when all
-//! hosts have completed the one before it, and playbooks rely on this: one host creates a cluster, and others join it.
+//! In mesoform, hosts usually do not wait for each other, since most tasks concern only their own
+//! host. In Ansible, a task starts when all hosts have completed the previous one, and some
+//! playbooks rely on this order: for example, one host creates a cluster, and the others then join
+//! it.
 
 use super::cursor::TaskPosition;
 use super::{Permit, Position, Segment};
@@ -31,8 +33,8 @@ const HOST_SPECIFIC: &[&str] = &[
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Barrier {
     position: Position,
-    /// The conditions of the task that use host-specific variables. Tasks with the same conditions run on no other
-    /// hosts, so they do not wait.
+    /// The conditions of the task that use host-specific variables. A later task with the same
+    /// conditions runs only on hosts that ran this task, so it need not wait.
     selection: Vec<Value>,
     /// The task may have changed files of the operator's machine, which other hosts read.
     pub changes_files: bool,
@@ -41,7 +43,7 @@ pub struct Barrier {
 impl Barrier {
     /// The barrier after a task, or `None` if other hosts do not depend on the task.
     pub fn after(task: &Task, at: &TaskPosition, scope: &Scope, segment: &Segment) -> Option<Self> {
-        // With a permit for a single task, the host waits after it in any case.
+        // A host that may run only a single task (`Permit::Only`) waits after that task anyway.
         if !segment.common.has_barriers || segment.permit != Permit::UntilBarrier {
             return None;
         }
@@ -50,7 +52,8 @@ impl Barrier {
                 .is_in_condition(condition)
         };
         let selection: Vec<Value> = task.when.iter().filter(selects).cloned().collect();
-        // Each task of a local host can change files, but hosts do not wait after every task.
+        // With a local connection, any task can change files of the operator's machine. This is
+        // ignored, since hosts would otherwise wait after every task.
         let changes_files = !segment.common.is_local && changes_files(task);
         let position = at.position.clone();
         let is_needed = changes_files || !selection.is_empty() || reads_hosts(task);
@@ -119,7 +122,8 @@ impl HostSpecificSearch<'_> {
         }
         match scope.raw(name) {
             Some((value, true)) => self.is_in_value(value),
-            // The value of a fact does not show from which variables `set_fact` has computed it, so search these tasks.
+            // The value of a fact does not show from which variables `set_fact` has computed it, so
+            // search the `set_fact` tasks that set it.
             Some(_) if segment.state.set.contains_key(name) => {
                 let tasks = segment.program.tasks.iter();
                 let mut tasks = tasks.filter(|task| task.action.name() == "set_fact");

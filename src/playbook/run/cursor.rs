@@ -69,7 +69,7 @@ enum Part {
 pub enum AfterFailure {
     /// A block around the task has a `rescue`.
     Rescued,
-    /// `always` parts may still run, then the host ends.
+    /// The host fails after it has run the `always` parts of the enclosing blocks.
     Failed,
 }
 
@@ -179,12 +179,13 @@ impl Cursor {
         self.frames.iter().any(|frame| matches!(frame, Frame::Handlers { .. }))
     }
 
-    /// Runs the notified handlers, and then the next task.
+    /// Schedules the notified handlers before the next task.
     pub fn flush_handlers(&mut self) {
         self.frames.push(Frame::Handlers { round: 0, index: 0 });
     }
 
-    /// Runs the notified handlers of a host that has failed. Returns false if they have run already.
+    /// Schedules the notified handlers of a host that has failed. Returns false if they have run
+    /// already.
     pub fn force_handlers(&mut self) -> bool {
         let is_first = !std::mem::replace(&mut self.is_forcing_handlers, true);
         if is_first {
@@ -193,7 +194,7 @@ impl Cursor {
         is_first
     }
 
-    /// Runs the blocks with their variables, and then the next task.
+    /// Schedules the included blocks, each with its variables, before the next task.
     pub fn include(&mut self, items: Vec<(usize, Vars)>) {
         self.frames.push(Frame::Included { items, index: 0 });
     }
@@ -203,8 +204,8 @@ impl Cursor {
         self.frames.clear();
     }
 
-    /// Leaves the block with the tasks of a role. Only advances if the current task is outside this block, for example
-    /// a handler.
+    /// Leaves the block with the tasks of a role. If the current task is outside this block, for
+    /// example a handler, only moves to the next task.
     pub fn end_role(&mut self, role: &Role) {
         let is_of_role = |frame: &Frame| match frame {
             Frame::Block { block, .. } => role.block == Some(*block),

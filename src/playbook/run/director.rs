@@ -1,7 +1,8 @@
 //! Decides which host of a batch runs next: barriers, `run_once`, `throttle`, and limits for failures. No IO.
 //!
-//! A host runs its play in segments. Each ends when the host must wait for others or for an answer, or at the end of
-//! the play.
+//! A host runs its play in segments. A segment ends at the end of the play, or when the host must
+//! wait for other hosts or for the controller's answer to a request, such as for another host's
+//! variables.
 
 use super::{EndReason, FatalError, Permit, Position, Wait};
 
@@ -14,7 +15,8 @@ pub struct Director {
     run_once: Option<RunOnce>,
     /// A task with `run_once` has failed.
     has_failed_run_once_task: bool,
-    /// A task with `any_errors_fatal` has failed. When all hosts have finished that task, it fails on all of them.
+    /// A task with `any_errors_fatal` has failed. Once all hosts have finished that task, it is
+    /// marked as failed on all of them.
     fatal_error: Option<FatalError>,
     /// A task with `any_errors_fatal` has failed outside of all blocks with `rescue`.
     is_fatal: bool,
@@ -47,7 +49,7 @@ enum HostProgress {
     Ready(Permit),
     Working(Permit),
     /// The host waits for the answer to a request that depends on other hosts.
-    Asking(Position, Permit),
+    AwaitingAnswer(Position, Permit),
     Waiting(Position, Wait),
     Ended,
     Failed,
@@ -60,7 +62,7 @@ pub enum HostAction {
         host: usize,
         permit: Permit,
     },
-    /// All other hosts have reached the task, so its request can be answered.
+    /// Answers the host's request, now that all other hosts have reached its task.
     Answer {
         host: usize,
     },
@@ -69,7 +71,7 @@ pub enum HostAction {
         from: usize,
         to: Vec<usize>,
     },
-    /// Lets the task fail on all hosts, which then continue with `rescue` or `always`.
+    /// Marks the task as failed on all hosts, which then continue with `rescue` or `always`.
     FailAll(FatalError),
 }
 
@@ -87,13 +89,14 @@ impl Director {
         }
     }
 
-    /// A task with `any_errors_fatal` has failed on a host.
+    /// Records that a task with `any_errors_fatal` has failed on a host.
     pub fn failed_fatally(&mut self, error: &FatalError) {
         self.is_fatal |= error.rescued_by.is_none();
         self.fatal_error.get_or_insert_with(|| error.clone());
     }
 
-    /// The segment of a host has ended, since the host has completed the play, waits, or has failed.
+    /// Records that a host's segment has ended: the host has completed the play, is waiting, or has
+    /// failed.
     pub fn segment_ended(&mut self, host: usize, reason: &EndReason) {
         let permit = match &self.hosts[host] {
             HostProgress::Working(permit) => permit.clone(),
@@ -110,7 +113,7 @@ impl Director {
                 }
                 HostProgress::Failed
             }
-            EndReason::Ask { position, .. } => HostProgress::Asking(position.clone(), permit),
+            EndReason::Ask { position, .. } => HostProgress::AwaitingAnswer(position.clone(), permit),
             EndReason::Wait { position, wait } => HostProgress::Waiting(position.clone(), *wait),
             EndReason::EndPlay => {
                 self.hosts.iter_mut().for_each(|host| {
@@ -124,19 +127,20 @@ impl Director {
         };
     }
 
-    /// The request of the host was answered.
+    /// Marks the host as ready after its request was answered.
     pub fn answered(&mut self, host: usize) {
-        if let HostProgress::Asking(_, permit) = &self.hosts[host] {
+        if let HostProgress::AwaitingAnswer(_, permit) = &self.hosts[host] {
             self.hosts[host] = HostProgress::Ready(permit.clone());
         }
     }
 
     /// Marks the host as ready after its cursor was moved to another task.
-    pub fn moved(&mut self, host: usize) {
+    pub fn cursor_moved(&mut self, host: usize) {
         self.hosts[host] = HostProgress::Ready(Permit::UntilBarrier);
     }
 
-    /// Returns the next actions, and counts their hosts as running. Empty while hosts are running, and at the end.
+    /// Returns the next actions, and marks the hosts that they start as running. Returns no actions
+    /// if it must wait for running hosts, or if the batch has ended.
     pub fn next_actions(&mut self) -> Vec<HostAction> {
         if self.has_too_many_failures()
             && !self.hosts.iter().any(|host| matches!(host, HostProgress::Working(_)))
@@ -153,49 +157,49 @@ impl Director {
         {
             return ready;
         }
-        if let Some(actions) = self.continue_after_once() {
+        if let Some(actions) = self.continue_after_run_once() {
             return actions;
         }
         let at = |host: &HostProgress| match host {
-            HostProgress::Asking(position, _) | HostProgress::Waiting(position, _) => {
+            HostProgress::AwaitingAnswer(position, _) | HostProgress::Waiting(position, _) => {
                 Some(position.clone())
             }
             _ => None,
         };
-        let first = self.hosts.iter().filter_map(at).min();
-        let is_over = |error: &mut FatalError| {
-            first.as_ref().is_none_or(|position| *position > error.position)
+        let earliest = self.hosts.iter().filter_map(at).min();
+        let all_have_passed_task = |error: &mut FatalError| {
+            earliest.as_ref().is_none_or(|position| *position > error.position)
         };
-        if let Some(error) = self.fatal_error.take_if(is_over) {
+        if let Some(error) = self.fatal_error.take_if(all_have_passed_task) {
             return vec![HostAction::FailAll(error)];
         }
-        let Some(first) = first else { return Vec::new() };
-        let group: Vec<usize> = (0..self.hosts.len())
-            .filter(|host| at(&self.hosts[*host]).as_ref() == Some(&first))
+        let Some(earliest) = earliest else { return Vec::new() };
+        let hosts_at_earliest: Vec<usize> = (0..self.hosts.len())
+            .filter(|host| at(&self.hosts[*host]).as_ref() == Some(&earliest))
             .collect();
-        let asking: Vec<usize> = group
+        let asking: Vec<usize> = hosts_at_earliest
             .iter()
             .copied()
-            .filter(|host| matches!(self.hosts[*host], HostProgress::Asking(..)))
+            .filter(|host| matches!(self.hosts[*host], HostProgress::AwaitingAnswer(..)))
             .collect();
         if !asking.is_empty() {
             return asking.into_iter().map(|host| HostAction::Answer { host }).collect();
         }
         let is_once =
             |host: &usize| matches!(self.hosts[*host], HostProgress::Waiting(_, Wait::Once));
-        if let Some(runner) = group.iter().copied().find(is_once) {
-            let others = group.into_iter().filter(|host| *host != runner).collect();
-            self.hosts[runner] = HostProgress::Ready(Permit::Only(first.clone()));
-            self.run_once = Some(RunOnce { runner, others, position: first });
+        if let Some(runner) = hosts_at_earliest.iter().copied().find(is_once) {
+            let others = hosts_at_earliest.into_iter().filter(|host| *host != runner).collect();
+            self.hosts[runner] = HostProgress::Ready(Permit::Only(earliest.clone()));
+            self.run_once = Some(RunOnce { runner, others, position: earliest });
             return self.start_ready();
         }
-        let throttle = group.iter().find_map(|host| match &self.hosts[*host] {
+        let throttle = hosts_at_earliest.iter().find_map(|host| match &self.hosts[*host] {
             HostProgress::Waiting(_, Wait::Throttle(limit)) => Some(*limit),
             _ => None,
         });
-        for host in group.into_iter().take(throttle.unwrap_or(usize::MAX)) {
+        for host in hosts_at_earliest.into_iter().take(throttle.unwrap_or(usize::MAX)) {
             let is_single = self.limits.is_stepwise || throttle.is_some();
-            let permit = if is_single { Permit::Only(first.clone()) } else { Permit::UntilBarrier };
+            let permit = if is_single { Permit::Only(earliest.clone()) } else { Permit::UntilBarrier };
             self.hosts[host] = HostProgress::Ready(permit);
         }
         self.start_ready()
@@ -213,16 +217,17 @@ impl Director {
     }
 
     /// Continues after a host has run a `run_once` task.
-    fn continue_after_once(&mut self) -> Option<Vec<HostAction>> {
+    fn continue_after_run_once(&mut self) -> Option<Vec<HostAction>> {
         let once = self.run_once.take()?;
         match &self.hosts[once.runner] {
-            // The host can end the task only with an answer to its request.
-            HostProgress::Asking(position, _) if *position == once.position => {
+            // The host cannot finish the task until its request is answered.
+            HostProgress::AwaitingAnswer(position, _) if *position == once.position => {
                 let host = once.runner;
                 self.run_once = Some(once);
                 Some(vec![HostAction::Answer { host }])
             }
-            // If it fails, all hosts stop, but only this host counts as failed.
+            // If the `run_once` task fails, all hosts stop, but only the host that ran it counts as
+            // failed.
             HostProgress::Failed => {
                 self.has_failed_run_once_task = true;
                 once.others.iter().for_each(|host| self.hosts[*host] = HostProgress::Ended);
@@ -362,7 +367,7 @@ mod tests {
         director.segment_ended(1, &EndReason::Failed);
         director.segment_ended(2, &wait(2, Wait::Others));
         assert_eq!(director.next_actions(), [HostAction::FailAll(error)]);
-        director.moved(2);
+        director.cursor_moved(2);
         assert_eq!(runs(&director.next_actions()), [2]);
         director.segment_ended(2, &EndReason::Failed);
         assert_eq!(director.next_actions(), []);
@@ -370,7 +375,7 @@ mod tests {
     }
 
     #[test]
-    fn all_hosts_end_a_task_before_its_failure_counts_for_them() {
+    fn all_hosts_finish_a_task_before_its_fatal_error_fails_them() {
         let mut director = Director::new(2, Limits { is_stepwise: true, ..Limits::default() });
         director.next_actions();
         (0..2).for_each(|host| director.segment_ended(host, &wait(1, Wait::Throttle(1))));

@@ -12,7 +12,8 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lookups {
     All,
-    /// Those that only read this machine's files and environment. For commands that check or list playbooks.
+    /// Only lookups that read this machine's files and environment. Used by commands that check or
+    /// list playbooks.
     ReadOnly,
 }
 

@@ -1,8 +1,9 @@
-//! Turns the facts in module results into variables. Hosts control them, so they must not change how tasks connect.
+//! Turns the facts in module results into variables. Hosts control their facts, so facts must not
+//! change how tasks connect.
 
 use serde_json::{Map, Value};
 
-/// The variable with all facts, whose names there lack the prefix `ansible_`.
+/// The variable that holds all facts. Its keys have no `ansible_` prefix.
 const ALL_FACTS: &str = "ansible_facts";
 
 /// Variables for connections and privileges, which facts cannot set.

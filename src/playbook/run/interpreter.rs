@@ -19,7 +19,8 @@ use mesoform_modules::text_of;
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
-/// Runs a segment until a task depends on other hosts or the operator's machine, or until the play ends for its host.
+/// Runs the tasks of a segment until one must wait for other hosts or for the operator's machine,
+/// or until the play ends for the segment's host.
 pub fn interpret(
     segment: Segment,
     runner: &mut dyn ModuleRunner,
@@ -44,6 +45,7 @@ pub(super) struct Interpreter<'a> {
 
 /// Why the segment ends before or within a task.
 pub(super) enum Stop {
+    /// The task needs the answer of the operator's machine to this request.
     Ask(Box<ControllerRequest>),
     Wait(Wait),
     EndPlay,
@@ -126,15 +128,15 @@ impl Interpreter<'_> {
         let named =
             stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
         let task = named.as_ref().unwrap_or(task);
-        // A task that has started may continue.
-        let is_begun = self.segment.state.progress.begun.as_ref() == Some(&at.position);
-        if !is_begun {
+        // A task that resumes after a request does not wait for other hosts again.
+        let has_started = self.segment.state.progress.begun.as_ref() == Some(&at.position);
+        if !has_started {
             self.check_wait(task, at, &scope)?;
         }
         if task.action.name() == "meta" {
             return self.run_meta(task, at, &scope);
         }
-        if !is_begun {
+        if !has_started {
             self.report_begin(task, at, &scope)?;
             let barrier = Barrier::after(task, at, &scope, &self.segment);
             let state = &mut self.segment.state;
@@ -155,7 +157,7 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> Result<(), Stop> {
         let name = task.action.name();
-        let concerns_only_this_host = name == "meta" && !super::meta::is_for_all(task);
+        let concerns_only_this_host = name == "meta" && !super::meta::applies_to_all_hosts(task);
         // A host that has failed runs its handlers (`force_handlers`) without the others.
         if concerns_only_this_host || self.segment.state.cursor.is_forcing_handlers {
             return Ok(());
@@ -165,10 +167,10 @@ impl Interpreter<'_> {
             Permit::Only(_) => true,
             Permit::UntilBarrier => false,
         };
-        // As in Ansible, one host runs these for all.
+        // As in Ansible, one host runs these actions for all hosts.
         let is_once = matches!(name, "add_host" | "meta" | "pause")
             || stop_if_unanswered(task.flag(scope, "run_once"))?.unwrap_or(false);
-        let throttle = stop_if_unanswered(task.word(scope, "throttle"))?.ok().flatten();
+        let throttle = stop_if_unanswered(task.text_keyword(scope, "throttle"))?.ok().flatten();
         let throttle: usize = throttle.and_then(|limit| limit.trim().parse().ok()).unwrap_or(0);
         let barrier = self.segment.state.barrier.take_if(|barrier| barrier.blocks(task, at));
         if barrier.as_ref().is_some_and(|barrier| barrier.changes_files) {
@@ -266,7 +268,7 @@ impl Interpreter<'_> {
         let is_unreachable = status == Status::Unreachable && !is_ignored;
         let mut items = 0..self.segment.state.progress.keywords.len().max(1);
         let is_fatal = (is_failed || is_unreachable)
-            && items.any(|item| self.keyword(task, scope, item, "any_errors_fatal"));
+            && items.any(|item| self.was_keyword_true(task, scope, item, "any_errors_fatal"));
         let program = Arc::clone(&self.segment.program);
         self.segment.answers.end_task();
         let state = &mut self.segment.state;
@@ -320,8 +322,9 @@ impl Interpreter<'_> {
         if is_unreachable { Err(Stop::Unreachable) } else { Ok(()) }
     }
 
-    /// Whether `keyword` lets the host continue after a failure. A loop's failure is ignored only if those of all its
-    /// items are. `failure` is the result field to check: `failed` or `unreachable`.
+    /// Whether `keyword` lets the host continue after a failure. A loop's failure is ignored only
+    /// if the failure of every failed item is ignored. `failure` is the result field to check:
+    /// `failed` or `unreachable`.
     fn is_ignored(
         &self,
         task: &Task,
@@ -335,19 +338,19 @@ impl Interpreter<'_> {
         let results = result.get("results").and_then(Value::as_array).filter(|_| has_items);
         let Some(results) = results else {
             let is_fatal = is_include && result.contains_key(INCLUDE_ERROR);
-            return !is_fatal && self.keyword(task, scope, 0, keyword);
+            return !is_fatal && self.was_keyword_true(task, scope, 0, keyword);
         };
         let has_failed = |result: &Value| result.get(failure).is_some_and(is_truthy);
         let mut failed = results.iter().enumerate().filter(|(_, result)| has_failed(result));
         failed.all(|(item, result)| {
             let is_fatal = is_include && result.get(INCLUDE_ERROR).is_some();
-            !is_fatal && self.keyword(task, scope, item, keyword)
+            !is_fatal && self.was_keyword_true(task, scope, item, keyword)
         })
     }
 
-    /// Whether one of the keywords that are evaluated before the module runs was true for an item, or for the task if it
-    /// has no loop.
-    fn keyword(&self, task: &Task, scope: &Arc<Scope>, item: usize, name: &str) -> bool {
+    /// Whether the keyword `name` was true for a loop item, or for the task if it has no loop. Uses
+    /// the value that was saved before the module ran.
+    fn was_keyword_true(&self, task: &Task, scope: &Arc<Scope>, item: usize, name: &str) -> bool {
         match self.segment.state.progress.keywords.get(item) {
             Some(keywords) => keywords.contains(name),
             // `meta` tasks run no module.
@@ -367,7 +370,7 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         mut result: Map<String, Value>,
     ) -> Map<String, Value> {
-        if is_hidden(task, scope) {
+        if has_no_log(task, scope) {
             let censored = "the output has been hidden due to the fact that 'no_log: true' was specified for this result";
             let mut hidden = Map::from_iter([("censored".to_owned(), json!(censored))]);
             hidden.extend(result.remove_entry("changed"));
@@ -384,7 +387,7 @@ impl Interpreter<'_> {
 }
 
 /// Whether `no_log` hides the results. True if its template cannot be rendered.
-pub(super) fn is_hidden(task: &Task, scope: &Arc<Scope>) -> bool {
+pub(super) fn has_no_log(task: &Task, scope: &Arc<Scope>) -> bool {
     task.flag(scope, "no_log").unwrap_or(true)
 }
 
@@ -393,6 +396,7 @@ pub(super) struct TaskResult {
     pub status: Status,
     pub result: Map<String, Value>,
     pub has_items: bool,
+    /// The result is always printed, as for `debug`.
     pub is_shown: bool,
 }
 

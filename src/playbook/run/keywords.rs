@@ -22,18 +22,19 @@ impl Task {
     }
 
     /// A string keyword. `None` if it is unset or empty.
-    pub(super) fn word(&self, scope: &Arc<Scope>, name: &str) -> Result<Option<String>, EvalError> {
+    pub(super) fn text_keyword(&self, scope: &Arc<Scope>, name: &str) -> Result<Option<String>, EvalError> {
         let value = self.keyword(scope, name)?;
         Ok(value.map(|value| text_of(&value)).filter(|text| !text.is_empty()))
     }
 
-    /// The keyword `connection` of a task that is delegated to a host without `ansible_connection`.
+    /// The keyword `connection` of a delegated task. It applies if the target host has no
+    /// `ansible_connection`.
     pub(super) fn connection_of_delegate(
         &self,
         scope: &Arc<Scope>,
     ) -> Result<Option<String>, EvalError> {
         match scope.context.dialect {
-            Dialect::Modern => self.word(scope, "connection"),
+            Dialect::Modern => self.text_keyword(scope, "connection"),
             // Old versions used SSH, also in plays with `connection: local`.
             Dialect::Legacy => Ok(None),
         }

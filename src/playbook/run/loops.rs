@@ -2,7 +2,7 @@
 
 use super::Report;
 use super::cursor::TaskPosition;
-use super::interpreter::{Interpreter, Stop, TaskResult, is_hidden};
+use super::interpreter::{Interpreter, Stop, TaskResult, has_no_log};
 use super::task::{failed, skipped, skipped_by, true_keywords};
 use crate::model::inner_list_count;
 use crate::template::{EvalError, Layer, OMIT, Scope, is_truthy};
@@ -64,10 +64,10 @@ impl Interpreter<'_> {
                 progress.raw = Some(result);
             }
             let vars = loop_vars(looped, &items, index, item);
-            let mut visible = self.vars_of_earlier_items(task);
-            visible.extend(vars.clone());
+            let mut item_vars = self.vars_of_earlier_items(task);
+            item_vars.extend(vars.clone());
             let included = Arc::new(self.segment.state.changes.included.clone());
-            let scope = scope.with_layer(Layer::template(&included)).with(visible);
+            let scope = scope.with_layer(Layer::template(&included)).with(item_vars);
             let mut result = self.run_item(task, at, &scope)?;
             result.extend(vars);
             self.report_item(task, at, &scope, looped, item, result.clone());
@@ -106,8 +106,9 @@ impl Interpreter<'_> {
         Some(vars.map(|vars| scope.with(vars)).collect())
     }
 
-    /// As in Ansible, an item sees what the items before it have set with `set_fact`, and the last result. It also sees the
-    /// variables of `include_vars`, which are not here, since they can have templates.
+    /// As in Ansible, an item sees what the items before it have set with `set_fact`, and the last
+    /// result. The variables of `include_vars` are not returned: the caller adds them as a separate
+    /// layer, since they can contain templates.
     fn vars_of_earlier_items(&self, task: &Task) -> Map<String, Value> {
         let state = &self.segment.state;
         let has_run = |result: &&Map<String, Value>| !result.get("skipped").is_some_and(is_truthy);
@@ -156,7 +157,7 @@ impl Interpreter<'_> {
         match found {
             Ok(items) => Ok(LoopItems::Found(items)),
             Err(error @ (EvalError::Undefined(_) | EvalError::Failed(_))) => {
-                match scope.false_part(&Value::Array(task.when.clone())) {
+                match scope.first_false_condition(&Value::Array(task.when.clone())) {
                     Ok(Some(condition)) => Ok(LoopItems::Skipped(skipped_by(condition))),
                     _ => Err(error),
                 }
@@ -170,7 +171,7 @@ impl Interpreter<'_> {
         // In old versions, a name without braces is a variable if it exists. Its value is not rendered again, since it may
         // come from a host.
         let one = |item: &Value| match item {
-            Value::String(text) if scope.context.dialect == Dialect::Legacy => term(text, scope),
+            Value::String(text) if scope.context.dialect == Dialect::Legacy => legacy_term(text, scope),
             other => scope.render(other),
         };
         let terms = match items {
@@ -187,7 +188,8 @@ impl Interpreter<'_> {
         };
         let terms = match terms {
             Value::Array(terms) => terms.into_iter().filter(|term| *term != OMIT).collect(),
-            // In old versions, such a loop has one item, and arguments with this item are left out.
+            // A list that is `omit` is an error in current versions. In old versions, the loop has
+            // one item, and arguments that use this item are left out.
             one if one == OMIT && scope.context.dialect == Dialect::Modern => {
                 return Err(omitted_items());
             }
@@ -205,7 +207,7 @@ fn omitted_items() -> EvalError {
 
 /// The label of a loop item in the output.
 pub(super) fn label_of_item(task: &Task, scope: &Arc<Scope>, looped: &Loop, item: &Value) -> Value {
-    if is_hidden(task, scope) {
+    if has_no_log(task, scope) {
         return json!("(censored due to no_log)");
     }
     let label = looped.control.label.as_ref().and_then(|label| scope.render(label).ok());
@@ -213,7 +215,7 @@ pub(super) fn label_of_item(task: &Task, scope: &Arc<Scope>, looped: &Loop, item
 }
 
 /// The term of a lookup in old versions: the variable with this name or path, or the text with its templates rendered.
-fn term(text: &str, scope: &Arc<Scope>) -> Result<Value> {
+fn legacy_term(text: &str, scope: &Arc<Scope>) -> Result<Value> {
     let is_path = text.starts_with(|c: char| c.is_alphabetic() || c == '_')
         && text.chars().all(|c| c.is_alphanumeric() || "_.[]'\"".contains(c));
     let first = text.split(['.', '[']).next().unwrap_or_default();
@@ -223,7 +225,7 @@ fn term(text: &str, scope: &Arc<Scope>) -> Result<Value> {
     }
 }
 
-/// The variables of an item. Its result has them, too.
+/// The variables of a loop item, such as `item`. They are also added to the item's result.
 pub(super) fn loop_vars(
     looped: &Loop,
     items: &[Value],

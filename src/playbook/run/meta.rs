@@ -9,8 +9,8 @@ use crate::template::Scope;
 use serde_json::{Map, json};
 use std::sync::Arc;
 
-/// Whether one host decides for all hosts, as in Ansible.
-pub(super) fn is_for_all(task: &Task) -> bool {
+/// Whether the action affects all hosts. As in Ansible, only one host evaluates its condition.
+pub(super) fn applies_to_all_hosts(task: &Task) -> bool {
     matches!(meta_action(task).as_str(), "clear_host_errors" | "end_batch" | "end_play")
 }
 
@@ -24,9 +24,10 @@ impl Interpreter<'_> {
     ) -> Result<(), Stop> {
         let condition_holds = stop_if_unanswered(scope.holds(&json!(task.when)))?;
         let action = meta_action(task);
-        // This request comes first: with its answer, the task is run again, and its title must be reported only once.
+        // Make this request before reporting the title: the task is evaluated again when the answer
+        // arrives, and its title must be reported only once.
         if action == "clear_host_errors" && matches!(condition_holds, Ok(true)) {
-            drop(stop_if_unanswered(self.control(&action, Map::new()))?);
+            drop(stop_if_unanswered(self.request_global_action(&action, Map::new()))?);
         }
         self.report_begin(task, at, scope)?;
         self.segment.answers.end_task();
@@ -43,7 +44,7 @@ impl Interpreter<'_> {
             self.mark_notified_handlers();
         }
         let state = &mut self.segment.state;
-        if is_for_all(task) {
+        if applies_to_all_hosts(task) {
             // The other hosts copy these changes, so clear those of the previous task.
             state.changes = TaskChanges::default();
         }

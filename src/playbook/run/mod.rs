@@ -8,9 +8,11 @@
 //!   host                                      run_ahead: Interpreter ──▶ modules ┘
 //! ```
 //!
-//! The interpreter on the operator's machine evaluates each task. A host runs the same tasks ahead, without a round
-//! trip per task, until a task needs an answer from the operator's machine ([`ControllerRequest`]) or must wait for
-//! other hosts ([`Wait`]). Tasks of local connections run here directly.
+//! The interpreter on the operator's machine evaluates each task. Each host "runs ahead": it
+//! evaluates the same tasks with its own interpreter and streams the module results back, without a
+//! round trip per task. The host stops when a task needs an answer from the operator's machine
+//! ([`ControllerRequest`]) or must wait for other hosts ([`Wait`]). Tasks with a local connection
+//! run directly on the operator's machine.
 
 mod actions;
 mod answer;

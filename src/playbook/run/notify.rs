@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Interpreter<'_> {
-    /// Stores which handlers a task notifies. As in Ansible, the names are rendered for each item of its loop that was
-    /// not skipped, also if only other items have changed something.
+    /// Stores which handlers a task notifies. As in Ansible, the names are rendered for each item
+    /// of its loop that was not skipped, even if that item itself changed nothing.
     pub(super) fn notify(
         &mut self,
         task: &Task,
@@ -24,13 +24,13 @@ impl Interpreter<'_> {
         }
         let has_run = |result: &Value| !result.get("skipped").is_some_and(is_truthy);
         match self.scopes_of_items(task, scope, result, has_run) {
-            Some(scopes) => scopes.iter().try_for_each(|scope| self.notify_once(task, scope)),
-            None => self.notify_once(task, scope),
+            Some(scopes) => scopes.iter().try_for_each(|scope| self.notify_for_item(task, scope)),
+            None => self.notify_for_item(task, scope),
         }
     }
 
-    /// The warning about a task with `ignore_errors` that has changed something and failed. Only Ansible 1.9 ran its
-    /// handlers.
+    /// In old playbooks, returns a warning if a task with `ignore_errors` has changed something and
+    /// failed. Only Ansible 1.9 ran the handlers of such a task.
     pub(super) fn warning_about_failure(
         &self,
         task: &Task,
@@ -46,7 +46,7 @@ impl Interpreter<'_> {
         })
     }
 
-    fn notify_once(&mut self, task: &Task, scope: &Arc<Scope>) -> Result<(), String> {
+    fn notify_for_item(&mut self, task: &Task, scope: &Arc<Scope>) -> Result<(), String> {
         let mut notifications = BTreeSet::new();
         for name in &task.notify {
             let names = match scope.render(name).map_err(|error| error.to_string())? {
@@ -62,8 +62,8 @@ impl Interpreter<'_> {
                          the listening handlers list"
                     ));
                 }
-                // If a handler notifies others, they run before the next task. Other tasks store the names, which are
-                // looked up when the handlers run.
+                // Handlers that another handler notifies run before the next task. For ordinary
+                // tasks, only the names are stored, and they are looked up when the handlers run.
                 if self.segment.state.cursor.is_in_handlers() {
                     self.segment.state.notified.extend(found);
                 } else {
@@ -87,18 +87,19 @@ impl Interpreter<'_> {
     /// The handlers for a notification: one with this name, and all that listen to it.
     fn handlers(&self, name: &str) -> Vec<usize> {
         let program = &self.segment.program;
-        let (given_role, short) = match name.split_once(" : ") {
+        let (named_role, short) = match name.split_once(" : ") {
             Some((role, short)) => (Some(role), short),
             None => (None, name),
         };
         let mut named = Vec::new();
-        // Each `include_role` loads the role's handlers again, and only the last ones run.
+        // Each `include_role` loads the role's handlers again, and only the last copy of a handler
+        // runs.
         let mut listening: BTreeMap<&SourceLocation, usize> = BTreeMap::new();
         for (at, id) in program.handlers.iter().enumerate() {
             let Some(handler) = program.tasks.get(*id) else { continue };
             let role = handler.role.and_then(|role| program.roles.get(role));
             let is_of_role =
-                given_role.is_none() || given_role == role.map(|role| role.name.as_str());
+                named_role.is_none() || named_role == role.map(|role| role.name.as_str());
             let title =
                 handler.name.as_ref().map(|title| self.render_handler_name(*id, &json!(title)));
             if is_of_role && (title.as_deref() == Some(short) || title.as_deref() == Some(name)) {

@@ -21,7 +21,7 @@ pub enum Status {
 pub enum Report {
     /// A task is about to run.
     Begin { position: Position, title: String, is_handler: bool, path: String },
-    /// The task failed and will be repeated.
+    /// The task failed and will be repeated. `left` is the number of remaining retries.
     Retry { position: Position, title: String, left: u64 },
     /// An item of the task's loop has ended.
     Item {
@@ -52,7 +52,7 @@ pub enum Report {
 }
 
 impl Report {
-    /// The host cannot be reached, and no task has reported it.
+    /// The report for a host that became unreachable without a task reporting the error.
     pub fn unreachable(state: &HostState, cause: &str) -> Self {
         let message = format!("Failed to connect to the host: {cause}");
         let result = json!({ "changed": false, "msg": message, "unreachable": true });

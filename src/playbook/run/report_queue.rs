@@ -9,9 +9,10 @@ pub struct ReportQueue {
     hosts: Vec<HostStream>,
     /// Indices into `hosts`, by host name.
     host_indices: HashMap<String, usize>,
-    /// The task of each host's first report.
+    /// For each host with queued reports: the task position of its oldest report, and the host's
+    /// index.
     first_reports: BTreeSet<(Position, usize)>,
-    /// The latest task of each host that has not ended.
+    /// For each host that has not ended: the latest task that it has reached, and the host's index.
     active: BTreeSet<(Position, usize)>,
     /// The latest task of which a report was forwarded.
     forwarded: Position,
@@ -61,7 +62,8 @@ impl ReportQueue {
         }
     }
 
-    /// The host continues from the task at which it has waited, or with a `rescue` after it has ended the play.
+    /// Marks the host as running. It continues with the task at which it waited, or with a `rescue`
+    /// after it had ended the play.
     pub fn start(&mut self, host: &str) {
         self.change(host, |stream| (stream.is_running, stream.has_ended) = (true, false));
     }
@@ -76,7 +78,8 @@ impl ReportQueue {
         self.take_ready()
     }
 
-    /// The host waits at the task `position`. `None`: it has ended the play. Returns the reports that can be printed.
+    /// Records that the host waits at the task `position`, or that it has ended the play if
+    /// `position` is `None`. Returns the reports that can be printed.
     pub fn reached(&mut self, host: &str, position: Option<&Position>) -> Vec<(String, Report)> {
         self.change(host, |stream| {
             stream.is_running = false;
@@ -175,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_running_host_names_a_task() {
+    fn first_running_host_is_reported_first() {
         let hosts = ["a", "b", "c"].map(str::to_owned);
         let mut queue = linear_queue(&hosts);
         let names = |ready: Vec<(String, Report)>| {

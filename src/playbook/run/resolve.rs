@@ -5,7 +5,8 @@ use std::sync::Arc;
 /// Limit for the requests of one template.
 const MAX_REQUESTS: usize = 1_000;
 
-/// Evaluates templates on the operator's machine, where `answer` answers their requests.
+/// Calls `evaluate` on the operator's machine. Whenever a template requests a file, a lookup or
+/// another host's variables, gets the answer from `answer` and calls `evaluate` again.
 ///
 /// # Errors
 /// A template cannot be rendered.
@@ -17,8 +18,8 @@ pub fn resolve<T>(
 ) -> Result<T, String> {
     let answers = Arc::new(Answers::default());
     for _ in 0..MAX_REQUESTS {
-        // A scope caches the values of variables, also of those whose lookups had no answer yet. So each attempt has a
-        // new scope.
+        // Each attempt needs a new scope, since a scope caches the values of variables even if
+        // their lookups had no answer yet.
         let context = TaskContext { answers: Arc::clone(&answers), ..context.clone() };
         match evaluate(&Scope::new(layers.to_vec(), context)) {
             Err(EvalError::Unanswered(request)) => {

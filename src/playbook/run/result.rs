@@ -18,8 +18,9 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         mut result: Fields,
     ) -> Result<Fields, EvalError> {
-        // The host has rendered the module's arguments before, and the operator's machine may not have. After
-        // reseeding, both use the same random numbers from here on.
+        // The host may have used random numbers to render the module's arguments, while the
+        // operator's machine may have skipped that step. Reseed, so that both machines use the same
+        // random numbers from here on.
         self.restart_random(scope);
         let is_failed = result.get("failed").map_or_else(
             || result.get("rc").and_then(Value::as_i64).is_some_and(|code| code != 0),
@@ -70,7 +71,8 @@ impl Interpreter<'_> {
         }
     }
 
-    /// The variables for conditions about a result: those that the task sets, and the one that it registers.
+    /// The scope for `changed_when`, `failed_when` and `until`. It adds the variables that the task
+    /// sets, and the one that it registers.
     pub(super) fn result_scope(
         &self,
         task: &Task,
@@ -87,8 +89,9 @@ impl Interpreter<'_> {
                 }
                 "set_fact" => own.extend(facts.clone()),
                 _ => {
-                    // The values are those of the host: `ansible_facts` has older facts, too, and restricted facts are
-                    // missing.
+                    // Take the values from the host's stored facts instead of the result: there,
+                    // `ansible_facts` also contains earlier facts, and restricted facts have been
+                    // removed.
                     let host_facts = &self.segment.state.facts;
                     let names = facts.keys().map(String::as_str).chain(["ansible_facts"]);
                     own.extend(

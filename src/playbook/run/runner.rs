@@ -1,8 +1,9 @@
 //! Runs the module calls of an interpreter.
 //!
-//! The operator's machine evaluates all tasks of a play: conditions, templates and loops. A host evaluates the same tasks
-//! ahead of it, without a round trip per task, and sends the module results. These are only data: a host cannot
-//! choose what the operator's machine does.
+//! The operator's machine evaluates all tasks of a play: conditions, templates and loops. A host
+//! evaluates the same tasks without waiting for the operator's machine (it "runs ahead"), and sends
+//! the module results. The results are only data: a host cannot choose what the operator's machine
+//! does.
 
 use super::{Position, Segment, interpret};
 use mesoform_modules::{Become, Call, Predicted, Worker};
@@ -68,7 +69,7 @@ pub trait ModuleRunner {
     /// Waits until the host has ended the segment.
     ///
     /// # Errors
-    /// The host has run other tasks than those of the segment.
+    /// The host has run a module that the segment does not contain.
     fn finish(&mut self) -> Result<(), Unreachable> {
         Ok(())
     }
@@ -101,9 +102,9 @@ impl ModuleRunner for LocalRunner<'_> {
     }
 }
 
-/// Runs a segment on its host, and sends the results of its modules to the operator's machine. `login`: the user who has
-/// logged in, and who runs the tasks without `become`. The process itself belongs to root. After `send` has returned
-/// `false`, no further module runs.
+/// Runs a segment (a part of a play) on its host, and sends the results of its modules to the
+/// operator's machine. Tasks without `become` run as the login user `login`, although this process
+/// runs as root. After `send` has returned `false`, no further module runs.
 pub fn run_ahead(
     segment: Segment,
     login: String,
@@ -111,7 +112,8 @@ pub fn run_ahead(
     send: &mut dyn FnMut(ModuleResult) -> bool,
 ) {
     let mut runner = SendingRunner { runner, login: Become::login(login), send, is_closed: false };
-    // The operator's machine decides itself where the segment ends.
+    // The result is not needed: the operator's machine determines the end of the segment with its
+    // own interpreter.
     drop(interpret(segment, &mut runner, &mut |_| ()));
 }
 
@@ -140,14 +142,14 @@ impl ModuleRunner for SendingRunner<'_> {
         // Both interpreters must evaluate the same result.
         result.retain(|name, _| !name.starts_with("_ansible_"));
         if serde_json::to_string(&result).is_ok_and(|text| text.len() > MAX_RESULT_SIZE) {
-            result = too_large(&result);
+            result = too_large_result(&result);
         }
         self.is_closed = !(self.send)(ModuleResult { id: id.clone(), result: result.clone() });
         if self.is_closed { Err(closed()) } else { Ok(result) }
     }
 }
 
-fn too_large(result: &Fields) -> Fields {
+fn too_large_result(result: &Fields) -> Fields {
     let mut failed = super::task::failed(
         "the result is larger than 15 MiB, which is the limit for hosts; let the task return less, or copy a large \
          file with another program"
@@ -172,18 +174,19 @@ pub trait HostLink {
     fn receive(&mut self) -> Result<Option<ModuleResult>, Unreachable>;
 }
 
-/// Takes the results of a host that runs ahead. The host creates its module calls itself, so none are sent.
+/// Receives the results of a host that runs ahead. The host creates its module calls itself, so
+/// none are sent.
 pub struct RemoteRunner<L> {
     link: L,
     is_running: bool,
     next: Option<ModuleResult>,
     /// The connection error, kept until the next call returns it.
-    lost: Option<Unreachable>,
+    connection_error: Option<Unreachable>,
 }
 
 impl<L: HostLink> RemoteRunner<L> {
     pub fn new(link: L) -> Self {
-        Self { link, is_running: false, next: None, lost: None }
+        Self { link, is_running: false, next: None, connection_error: None }
     }
 
     /// Waits for the next result of a running host.
@@ -196,9 +199,9 @@ impl<L: HostLink> RemoteRunner<L> {
                 self.is_running = next.is_some();
                 self.next = next;
             }
-            Err(lost) => {
+            Err(connection_error) => {
                 self.is_running = false;
-                self.lost = Some(lost);
+                self.connection_error = Some(connection_error);
             }
         }
     }
@@ -231,8 +234,8 @@ impl<L: HostLink> ModuleRunner for RemoteRunner<L> {
 
     fn receive_result(&mut self, id: &CallId) -> Result<Option<Fields>, Unreachable> {
         self.receive();
-        if let Some(lost) = self.lost.take() {
-            return Err(lost);
+        if let Some(connection_error) = self.connection_error.take() {
+            return Err(connection_error);
         }
         let result = self.next.take_if(|next| next.id == *id).map(|next| next.result);
         Ok(result.map(|mut result| {
@@ -246,15 +249,16 @@ impl<L: HostLink> ModuleRunner for RemoteRunner<L> {
         // A host that is still running sleeps for the same time. If no result follows, sleep for the remainder here.
         let start = Instant::now();
         self.receive();
-        if self.next.is_none() && self.lost.is_none() {
+        if self.next.is_none() && self.connection_error.is_none() {
             sleep(time.saturating_sub(start.elapsed()));
         }
     }
 
     fn finish(&mut self) -> Result<(), Unreachable> {
         self.receive();
-        // The interpreter has all results that it needs. The next call finds out whether the host can be reached.
-        self.lost = None;
+        // Ignore a lost connection, since the interpreter has all results that it needs. The next
+        // module call finds out whether the host can be reached.
+        self.connection_error = None;
         match self.next.take() {
             None => Ok(()),
             Some(next) => {

@@ -18,7 +18,7 @@ pub struct Segment {
     pub permit: Permit,
 }
 
-/// Data that all segments of a host in one play have in common.
+/// The settings and variables that all segments of one host in one play share.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct CommonData {
     /// `-e`
@@ -27,14 +27,14 @@ pub struct CommonData {
     pub magic: Vars,
     /// `groups` and other names that Ansible defines for all hosts. The hosts share one copy.
     pub shared_magic: Vars,
-    /// The defaults of the host's connection, which `hostvars` does not have.
+    /// Default values of the host's connection variables. They are not visible in `hostvars`.
     pub connection: Vars,
     /// Answers to `vars_prompt`.
     pub prompted: Vars,
     pub check: bool,
     pub diff: bool,
     pub verbosity: u8,
-    /// A dictionary also has the entries that variables of lower priority set (`hash_behaviour = merge`).
+    /// Dictionaries of the same name are merged instead of replaced (`hash_behaviour = merge`).
     pub merges_dictionaries: bool,
     /// Conditions can have values of any type.
     pub allows_any_condition: bool,
@@ -97,16 +97,16 @@ pub enum EndReason {
         position: Position,
         wait: Wait,
     },
-    /// `meta: end_play` or `end_batch`: for all hosts.
+    /// `meta: end_play` or `end_batch` has ended the play for all hosts of the batch.
     EndPlay,
     /// The host cannot be reached, and takes no further part in the run.
     Unreachable,
 }
 
-/// The condition for a host to start a task.
+/// What a host waits for before it starts a task.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Wait {
-    /// All hosts have reached the task.
+    /// The host waits until all hosts have reached the task.
     Others,
     /// `run_once`: one host runs the task for all.
     Once,

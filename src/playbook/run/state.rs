@@ -7,14 +7,15 @@ use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Everything that changes about a host during a run. It is sent with the host's segments.
+/// Everything that changes about a host during a run. It is sent to the host with each segment (the
+/// part of the play that the host runs next).
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct HostState {
     /// Facts. Their text is never rendered as a template.
     pub facts: Vars,
-    /// `include_vars`
+    /// Variables from `include_vars`.
     pub included: Vars,
-    /// `set_fact` and `register`
+    /// Variables from `set_fact` and `register`.
     pub set: Vars,
     pub cursor: Cursor,
     /// Names of handlers, which are looked up when handlers run: an included role may have replaced some.
@@ -23,14 +24,14 @@ pub struct HostState {
     pub notified: BTreeSet<usize>,
     /// The indices of the roles that have run at least one task.
     pub roles: BTreeSet<usize>,
-    /// From `vars_files` whose names need facts.
+    /// Variables from the `vars_files` whose names need facts.
     pub file_vars: Vars,
     pub progress: Progress,
     /// The task that other hosts must have completed, too, before this host starts certain other tasks.
     pub barrier: Option<Barrier>,
     /// A task with `any_errors_fatal` has failed, and the other hosts do not know it yet.
     pub fatal_error: Option<FatalError>,
-    /// `meta: end_play`
+    /// The host has run `meta: end_play`.
     pub has_ended_play: bool,
     /// Results of the last task, for the other hosts of a `run_once` task.
     pub changes: TaskChanges,
@@ -45,10 +46,11 @@ pub struct FatalError {
     pub rescued_by: Option<usize>,
 }
 
-/// The progress of the current task, so that the task can continue when an answer has arrived.
+/// The progress of the current task, so that the task can resume after a request to the operator's
+/// machine.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Progress {
-    /// The task whose title was reported.
+    /// The position of the task that has started and whose title was reported.
     pub begun: Option<Position>,
     pub items: Option<Vec<Value>>,
     /// In a loop whose packages were changed by one call: the result of each item, until the item is evaluated.
@@ -59,7 +61,8 @@ pub struct Progress {
     pub attempts: u64,
     /// For each loop item, which of `any_errors_fatal`, `ignore_errors` and `ignore_unreachable` were true.
     pub keywords: Vec<BTreeSet<String>>,
-    /// The blocks with the tasks of the files that its items include, and the variables for these tasks.
+    /// For each file that the task has included: the index of its block, and the variables for its
+    /// tasks.
     pub included: Vec<(usize, Vars)>,
 }
 
@@ -100,8 +103,9 @@ impl HostState {
         self.cursor.advance();
     }
 
-    /// Takes the results of a task that ran on another host, and moves to the next task. As in Ansible, only that host
-    /// runs the task's handlers, but if it fails, all hosts continue with `rescue` or `always`.
+    /// Takes the results of a task that ran on another host, and moves to the next task. As in
+    /// Ansible, only that host runs the task's handlers, but if the task fails, all hosts continue
+    /// with `rescue` or `always`.
     pub fn copy_results(&mut self, changes: &TaskChanges, program: &crate::Program) {
         self.apply(TaskChanges { notifications: BTreeSet::new(), ..changes.clone() });
         self.progress = Progress::default();

@@ -14,9 +14,9 @@ use std::time::Duration;
 /// Maximum pause between items or attempts, in seconds.
 const MAX_PAUSE: f64 = 86_400.0;
 
-/// Keywords that are needed after the module has run. Results of lookups such as `pipe` are cached for one item only,
-/// so the values are saved.
-const KEPT_KEYWORDS: &[&str] = &["any_errors_fatal", "ignore_errors", "ignore_unreachable"];
+/// Keywords that are needed after the module has run. Their values are saved in advance, since
+/// results of lookups such as `pipe` are cached for one item only.
+const SAVED_KEYWORDS: &[&str] = &["any_errors_fatal", "ignore_errors", "ignore_unreachable"];
 
 type Result<T> = std::result::Result<T, EvalError>;
 
@@ -80,7 +80,7 @@ impl Interpreter<'_> {
         self.restart_random(scope);
         let is_resumed = self.segment.state.progress.raw.is_some();
         if !is_resumed
-            && let Some(condition) = scope.false_part(&Value::Array(task.when.clone()))?
+            && let Some(condition) = scope.first_false_condition(&Value::Array(task.when.clone()))?
         {
             return Ok(skipped_by(condition));
         }
@@ -111,7 +111,7 @@ impl Interpreter<'_> {
             };
             let attempts = self.segment.state.progress.attempts + 1;
             if tries_again {
-                // `changed_when` and `failed_when` can use the number.
+                // `changed_when` and `failed_when` can use the number of attempts.
                 raw.insert("attempts".into(), attempts.into());
             }
             let mut result = self.evaluate_result(task, scope, raw)?;
@@ -159,15 +159,16 @@ impl Interpreter<'_> {
     }
 }
 
-/// Those of [`KEPT_KEYWORDS`] that are true for an item, or for a task without a loop.
+/// The keywords in [`SAVED_KEYWORDS`] that are true for an item, or for a task without a loop.
 pub(super) fn true_keywords(
     task: &Task,
     scope: &Arc<Scope>,
 ) -> std::result::Result<BTreeSet<String>, Stop> {
-    // Each report evaluates this keyword again, and then needs the answers of the operator's machine, too.
+    // Each report evaluates `no_log` again and cannot make requests, so request any lookups in it
+    // now.
     drop(stop_if_unanswered(task.flag(scope, "no_log"))?);
     let mut keywords = BTreeSet::new();
-    for name in KEPT_KEYWORDS {
+    for name in SAVED_KEYWORDS {
         if stop_if_unanswered(task.flag(scope, name))?.unwrap_or(false) {
             keywords.insert((*name).to_owned());
         }

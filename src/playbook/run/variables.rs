@@ -41,7 +41,8 @@ impl HostVariables<'_> {
             let roles = task.role.iter().chain(related);
             roles.filter_map(|role| program.role_with_vars(*role)).collect()
         };
-        // The variables of dependencies have priority over those of parents. With defaults, it is the reverse.
+        // For `vars`, dependencies have priority over parent roles. For `defaults`, parent roles
+        // have priority.
         let vars_roles = roles([dependencies, parents]);
         let defaults_roles = roles([parents, dependencies]);
         layers.extend(vars_roles.iter().map(|role| Layer::template(&role.vars)));
@@ -50,7 +51,7 @@ impl HostVariables<'_> {
         layers.push(Layer::plain(&state.facts));
         layers.push(Layer::template(inventory));
         layers.extend(defaults_roles.iter().map(|role| Layer::template(&role.defaults)));
-        self.complete(layers)
+        self.finish_layers(layers)
     }
 
     /// The host's task-independent variables, as in `hostvars`.
@@ -65,11 +66,11 @@ impl HostVariables<'_> {
             Layer::plain(&state.facts),
             Layer::template(inventory),
         ];
-        self.complete(layers)
+        self.finish_layers(layers)
     }
 
     /// Removes empty layers, and adds one with merged dictionaries if Ansible's configuration says so.
-    fn complete(&self, mut layers: Vec<Layer>) -> Vec<Layer> {
+    fn finish_layers(&self, mut layers: Vec<Layer>) -> Vec<Layer> {
         layers.retain(|layer| !layer.vars.is_empty());
         if self.common.merges_dictionaries {
             let vars = layers.iter().map(|layer| (Arc::clone(&layer.vars), layer.is_template));

@@ -71,7 +71,7 @@ pub fn without_colon(block: &str) -> Option<String> {
 }
 
 /// Adds the parentheses that minijinja requires around a bare tuple, as in `for name in 'a', 'b'`.
-pub fn with_brackets(block: &str) -> Option<String> {
+pub fn with_tuple_parentheses(block: &str) -> Option<String> {
     let value = match statement(block) {
         "for" => items_of_loop(block)?,
         "set" => block.find('=')? + 1..end_of_code(block),
@@ -81,14 +81,14 @@ pub fn with_brackets(block: &str) -> Option<String> {
     is_list.then(|| with_call(block, "", value))
 }
 
-/// Lets a loop run over a list. minijinja does not know the length of strings and of some iterators, so their loops would
-/// have no `loop.last`, `loop.length` and `loop.revindex`.
+/// Converts the items of a `for` loop to a list. minijinja does not know the length of strings and
+/// of some iterators, so their loops would have no `loop.last`, `loop.length` and `loop.revindex`.
 pub fn with_known_length(block: &str) -> Option<String> {
     let items = items_of_loop(block).filter(|_| statement(block) == "for")?;
     Some(with_call(block, &format!(" {ITEMS}"), items))
 }
 
-/// The block with a call of a function around a part of it.
+/// Wraps a part of the block in a call of `function`.
 fn with_call(block: &str, function: &str, Range { start, end }: Range<usize>) -> String {
     format!("{}{function}({}){}", &block[..start], &block[start..end], &block[end..])
 }
@@ -99,7 +99,7 @@ fn statement(block: &str) -> &str {
     code.split(|c| !is_word(c)).next().unwrap_or_default()
 }
 
-/// The position of the blanks and the `-` at the end of a block.
+/// The offset at which a block's code ends, before trailing whitespace and a `-` or `+`.
 fn end_of_code(block: &str) -> usize {
     block.trim_end_matches(['-', '+']).trim_end().len()
 }
@@ -152,10 +152,10 @@ fn top_level_chars(code: &str) -> Vec<(usize, char)> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Delimiters, map_blocks, with_brackets};
+    use super::{Delimiters, map_blocks, with_tuple_parentheses};
 
     #[test]
-    fn lists_have_brackets() {
+    fn bare_tuples_get_parentheses() {
         for (text, expected) in [
             ("{% for a in 'x', \"y,\" if a -%}", "{% for a in ('x', \"y,\") if a -%}"),
             ("{%- set a, b = 1, 2 -%}", "{%- set a, b =( 1, 2) -%}"),
@@ -172,7 +172,7 @@ mod tests {
                 "{%- raw %}{% set a = 1, 2 %}{% endraw -%}{% set a =( 1, 2) %}",
             ),
         ] {
-            assert_eq!(map_blocks(text, Delimiters::default(), with_brackets), expected);
+            assert_eq!(map_blocks(text, Delimiters::default(), with_tuple_parentheses), expected);
         }
     }
 }

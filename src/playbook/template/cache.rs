@@ -55,7 +55,8 @@ impl Caches {
     pub fn clear(&self) {
         let list = std::mem::take(&mut *self.list());
         for cache in list.iter().filter_map(Weak::upgrade) {
-            // The lock is released first, since the values can contain the last references to other variables.
+            // Drop the values after releasing the lock, since they can hold the last references to
+            // other variables.
             let values = std::mem::take(&mut *cache.values());
             drop(values);
         }

@@ -19,14 +19,15 @@ impl ScopeData {
     /// # Errors
     /// Same as [`Self::render`], or the condition is neither true nor false.
     pub fn holds(self: &Arc<Self>, condition: &Json) -> Result<bool, EvalError> {
-        Ok(self.false_part(condition)?.is_none())
+        Ok(self.first_false_condition(condition)?.is_none())
     }
 
-    /// The part of a condition that is false. `None`: the condition is true.
+    /// Returns the first item of a list of conditions that is false, or `None` if all are true. A
+    /// single condition counts as a list with one item.
     ///
     /// # Errors
     /// Same as [`Self::holds`].
-    pub fn false_part(self: &Arc<Self>, condition: &Json) -> Result<Option<Json>, EvalError> {
+    pub fn first_false_condition(self: &Arc<Self>, condition: &Json) -> Result<Option<Json>, EvalError> {
         let items = match condition {
             Json::Array(items) => items.as_slice(),
             one => std::slice::from_ref(one),
@@ -44,7 +45,7 @@ impl ScopeData {
     fn part_holds(self: &Arc<Self>, condition: &Json, depth: usize) -> Result<bool, EvalError> {
         let text = match condition {
             Json::String(text) => text.trim(),
-            other => return self.checked_truth(other.clone(), other),
+            other => return self.condition_to_bool(other.clone(), other),
         };
         if text.is_empty() {
             // An empty condition is true, but an empty variable that is used as a condition is false.
@@ -73,16 +74,17 @@ impl ScopeData {
             None if is_template(text) => self.expression_with_templates(text)?,
             None => self.expression(text)?,
         };
-        self.checked_truth(value, condition)
+        self.condition_to_bool(value, condition)
     }
 
-    /// The value of a condition with templates in it, as in old versions. Their values become literals or names of
-    /// variables, since text from hosts must not become other code.
+    /// Evaluates a condition that contains `{{ }}`, as old versions of Ansible did. The value of
+    /// each template is inserted only as a literal or a variable name, so that text from hosts
+    /// cannot inject code.
     fn expression_with_templates(self: &Arc<Self>, text: &str) -> Result<Json, EvalError> {
-        let Some(parts) = source::embedded(text) else {
+        let Some(parts) = source::split_at_templates(text) else {
             // The text has blocks such as `{% if … %}`.
             let rendered = self.render(&Json::String(text.to_owned()))?;
-            return match rendered.as_str().map(str::trim).filter(|text| is_plain(text)) {
+            return match rendered.as_str().map(str::trim).filter(|text| is_name_or_number(text)) {
                 Some(word) => self.expression(word),
                 None => Ok(rendered),
             };
@@ -97,7 +99,7 @@ impl ScopeData {
                         (true, Json::Null) => String::new(),
                         (true, Json::String(text)) => escaped(text),
                         (true, other) => escaped(&python_text(other)),
-                        (false, Json::String(text)) if is_plain(text) => text.clone(),
+                        (false, Json::String(text)) if is_name_or_number(text) => text.clone(),
                         (false, other) => literal(other),
                     });
                 }
@@ -107,7 +109,7 @@ impl ScopeData {
     }
 
     /// Converts the value of a condition to true or false.
-    fn checked_truth(&self, value: Json, condition: &Json) -> Result<bool, EvalError> {
+    fn condition_to_bool(&self, value: Json, condition: &Json) -> Result<bool, EvalError> {
         match (value, self.context.dialect) {
             (Json::Bool(truth), _) => Ok(truth),
             (other, Dialect::Modern) if !self.context.allows_any_condition => {
@@ -125,7 +127,7 @@ impl ScopeData {
 }
 
 /// Whether a string is a number, or a variable with its attributes. Evaluating it cannot call functions.
-pub fn is_plain(text: &str) -> bool {
+pub fn is_name_or_number(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '.')
 }
 

@@ -21,7 +21,7 @@ pub fn environment(dialect: Dialect) -> &'static Environment<'static> {
     }
 }
 
-/// Whether a dialect has a filter with this name.
+/// Whether any dialect has a filter with this name.
 pub fn is_filter(name: &str) -> bool {
     // minijinja does not list its filters. Without a value, a known filter fails with another error.
     let result = environment(Dialect::Legacy).empty_state().apply_filter(name, &[]);
@@ -64,7 +64,8 @@ fn format(out: &mut Output<'_>, state: &mut State<'_, '_>, value: &Value) -> Res
         }
         _ => value.clone(),
     };
-    // minijinja refuses undefined values itself, except that of `'a' if b`, which has no `else`.
+    // minijinja itself refuses to print undefined values, except the result of `'a' if b` without
+    // an `else`.
     let is_empty = value.is_undefined() || value.as_str() == Some(OMIT);
     let text = if is_empty { String::new() } else { value.to_string() };
     out.write_str(&text).map_err(|_| Error::from(ErrorKind::WriteFailure))?;
@@ -85,12 +86,14 @@ struct Printed {
     last: Option<(Value, String)>,
 }
 
-/// The value of a rendered text. As in Ansible, a string with only one value keeps its type, also if this value is within
-/// blocks: `{% if a %}{{ b }}{% endif %}`. A string without any content is null.
+/// The value of a rendered text. As in Ansible, a template that prints a single value keeps the
+/// value's type, even inside blocks: `{% if a %}{{ b }}{% endif %}`. A string without any content
+/// is null.
 pub fn value_of(rendered: &Captured<'_>) -> Value {
     let text = rendered.output();
     match rendered.state().get_extension::<Printed>() {
-        // Printed values can be those of a block such as `{% set a %}`, which are not in the text.
+        // Compare with the output, since values that are printed inside a block such as
+        // `{% set a %}` do not appear in it.
         Some(Printed { count, has_empty, last: Some((value, printed)) })
             if printed.as_str() == text && (*count == 1 || !has_empty) =>
         {
@@ -102,7 +105,8 @@ pub fn value_of(rendered: &Captured<'_>) -> Value {
     }
 }
 
-/// A mapping from another one, or from pairs such as those of `zip`.
+/// The function `dict`: creates a mapping from another mapping, or from pairs such as `zip`
+/// returns.
 fn dict(args: Rest<Value>, kwargs: Kwargs) -> Result<Value, Error> {
     let Arguments { values, named } = Arguments::new(args, &kwargs)?;
     let mut map = serde_json::Map::new();

@@ -10,7 +10,8 @@ use minijinja::{Error, Value};
 use serde_json::{Map, Value as Json, json};
 use std::sync::Arc;
 
-/// The entry of `hostvars` with the lists of the play's hosts. No host has an empty name.
+/// The pseudo host name under which `hostvars` stores `ansible_play_hosts` and similar lists. No
+/// real host has an empty name.
 pub const PLAY_HOSTS: &str = "";
 /// The prefix of internal variables, which templates do not see.
 pub const INTERNAL: &str = "__mesoform_";
@@ -24,7 +25,8 @@ pub const MANAGED: &str = "__mesoform_managed";
 pub const FILE_VARS: &[&str] =
     &["ansible_managed", "template_host", "template_mtime", "template_run_date", "template_uid"];
 
-/// The other variables of a template file. `name` is the name in the task, and `path` the resolved path.
+/// The variables of a template file that need no request. `name` is the name in the task, and
+/// `path` the resolved path.
 pub fn file_vars(dialect: Dialect, name: &str, path: &str) -> Map<String, Json> {
     let shown = if dialect == Dialect::Legacy { path } else { name };
     let vars = [("template_path", shown), ("template_fullpath", path)];
@@ -44,7 +46,7 @@ impl ScopeData {
         if name == "template_run_date" {
             return Some(time::datetime(self, None).unwrap_or_else(Value::from));
         }
-        let file_info = match self.computed("template file", vec![path.clone(), json!(managed)]) {
+        let file_info = match self.internal_lookup("template file", vec![path.clone(), json!(managed)]) {
             Ok(file_info) => file_info,
             Err(error) => return Some(Value::from(error)),
         };
@@ -62,12 +64,12 @@ impl ScopeData {
 
     /// `ansible_search_path`: the folders that are searched for the files of the task.
     pub(super) fn search_path(&self) -> Value {
-        let paths = self.computed("search path", Vec::new());
+        let paths = self.internal_lookup("search path", Vec::new());
         paths.map_or_else(Value::from, |paths| from_json(&paths))
     }
 
     /// Requests a value from the operator's machine. `plugin` is the name of an internal lookup.
-    pub(super) fn computed(&self, plugin: &str, terms: Vec<Json>) -> Result<Json, Error> {
+    pub(super) fn internal_lookup(&self, plugin: &str, terms: Vec<Json>) -> Result<Json, Error> {
         let request = ControllerRequest::Lookup {
             task: self.context.task,
             plugin: plugin.to_owned(),
@@ -80,7 +82,8 @@ impl ScopeData {
         }
     }
 
-    /// `ansible_play_hosts` and similar lists: the hosts that have not failed when all have reached the task.
+    /// `ansible_play_hosts` and similar lists: the hosts that have not failed by the time all hosts
+    /// have reached the task.
     pub(super) fn play_hosts(&self, name: &str) -> Option<Value> {
         match self.answer(ControllerRequest::HostVars { host: PLAY_HOSTS.to_owned() }) {
             Ok(Answer::HostVars(layers)) => {
@@ -91,7 +94,8 @@ impl ScopeData {
         }
     }
 
-    /// Variables of the connection that no inventory sets. As in Ansible, `hostvars` does not have them.
+    /// The default value of a connection variable that the inventory does not set. As in Ansible,
+    /// `hostvars` does not contain these defaults.
     pub(super) fn connection_var(self: &Arc<Self>, name: &str) -> Option<Value> {
         let (defaults, _) = self.raw(CONNECTION)?;
         match name {

@@ -1,4 +1,5 @@
-//! Methods of Python's strings, lists and mappings, besides the most frequent ones, which `minijinja_contrib` has.
+//! Methods of Python's strings, lists and mappings that `minijinja_contrib` lacks or implements
+//! differently.
 
 use super::environment::failed;
 use minijinja::value::{Kwargs, ValueKind, from_args};
@@ -11,7 +12,7 @@ const MAX_WIDTH: usize = 100_000;
 /// Methods that search for a substring.
 const SEARCHES: &[&str] = &["count", "endswith", "find", "index", "rfind", "rindex", "startswith"];
 
-/// Calls a method. Old playbooks also use those of Python 2.
+/// Calls a method. Also supports Python 2's methods, which old playbooks use.
 pub fn call(
     state: &mut State<'_, '_>,
     value: &Value,
@@ -23,7 +24,8 @@ pub fn call(
         (ValueKind::Map, "iteritems") => "items",
         (ValueKind::Map, "iterkeys") => "keys",
         (ValueKind::Map, "itervalues") => "values",
-        // A copy is not needed, since these values are immutable. Those of `mutable.rs` have a method of their own.
+        // A copy is not needed, since these values are immutable. The mutable values of
+        // `mutable.rs` implement `copy` themselves.
         (ValueKind::Map | ValueKind::Seq, "copy") => return Ok(value.clone()),
         (ValueKind::Map, "has_key") => {
             return Ok(Value::from(!value.get_item(&first())?.is_undefined()));

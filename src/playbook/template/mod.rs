@@ -38,7 +38,7 @@ mod used_names;
 mod values;
 mod versions;
 
-pub use conditions::is_plain;
+pub use conditions::is_name_or_number;
 pub use environment::is_filter;
 pub use filters::{old_filter, type_name};
 pub use magic::{CONNECTION, MANAGED, PLAY_HOSTS, file_vars};

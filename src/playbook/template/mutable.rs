@@ -172,7 +172,8 @@ impl Object for List {
             }
             "remove" => {
                 let (item,): (Value,) = from_args(args)?;
-                // Comparing reads this list again if the item contains it.
+                // Compare with a copy: if the item contains this list, comparing would lock the
+                // list again.
                 let items = self.items().clone();
                 let at = items.iter().position(|existing| *existing == item).ok_or_else(missing)?;
                 self.items().remove(at);

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The options of a template file: how it is written, and which line breaks the rendered text has.
+/// The options of a template file: its syntax, and the line endings of the rendered text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TemplateOptions {
     pub trim_blocks: bool,
@@ -97,7 +97,7 @@ impl TemplateOptions {
         }
     }
 
-    /// The environment for the file, in which `include` finds the files beside it.
+    /// The minijinja environment for the file `name`, with a loader for the files that it includes.
     pub(super) fn environment(
         &self,
         base: &Environment<'static>,

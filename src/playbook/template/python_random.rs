@@ -36,7 +36,8 @@ impl PythonRandom {
         random
     }
 
-    /// Changes a word, and returns the position of the next one.
+    /// One step of MT19937's `init_by_array`: updates the word at `at`, and returns the position of
+    /// the next one.
     fn mix(&mut self, at: usize, factor: u32, more: u32) -> usize {
         let last = self.state[at - 1];
         let mixed = self.state[at] ^ (last ^ (last >> 30)).wrapping_mul(factor);

@@ -89,7 +89,8 @@ impl Rendering {
         result
     }
 
-    /// Records a request to the operator's machine, and returns the error that ends the rendering.
+    /// Records a request to the operator's machine, and returns an error that aborts the rendering.
+    /// The caller renders again once the request is answered.
     pub fn request(&self, request: ControllerRequest) -> Error {
         let mut details = self.details();
         if details.request.is_none()

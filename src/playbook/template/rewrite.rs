@@ -3,7 +3,7 @@
 use super::blocks::{Delimiters, is_word, raw_length};
 use super::source::end_of_expression;
 
-/// Collections whose filters and tests are here under their short names.
+/// Collections whose filters and tests mesoform provides under their short names.
 const COLLECTIONS: &[&str] = &[
     "ansible.builtin.",
     "ansible.legacy.",
@@ -22,12 +22,12 @@ pub fn short_name(name: &str) -> &str {
 
 /// Rewrites an expression without braces.
 pub fn expression(source: &str) -> String {
-    if needs_changes(source) { code(source) } else { source.to_owned() }
+    if needs_changes(source) { rewrite_code(source) } else { source.to_owned() }
 }
 
 /// Rewrites the code in a string with templates.
 pub fn template(source: &str, delimiters: Delimiters<'_>) -> String {
-    if needs_changes(source) { map_code(source, delimiters, code) } else { source.to_owned() }
+    if needs_changes(source) { map_code(source, delimiters, rewrite_code) } else { source.to_owned() }
 }
 
 /// Replaces the code in a string with templates by the result of `change`.
@@ -81,9 +81,9 @@ fn has_short_default(source: &str) -> bool {
     filters.filter_map(|filter| filter.strip_prefix('d')).any(|rest| !rest.starts_with(is_word))
 }
 
-/// Removes the collections of filters and tests, replaces Python's `'…' % …`, and lets parents of a value be undefined
-/// where the value itself may be.
-fn code(source: &str) -> String {
+/// Removes collection prefixes from filters and tests, and replaces Python's `'…' % …`. In
+/// expressions such as `a.b | default(1)` and `a.b is defined`, also allows `a` to be undefined.
+fn rewrite_code(source: &str) -> String {
     let mut out = String::with_capacity(source.len());
     let mut rest = source;
     let mut before = ' ';
@@ -93,7 +93,7 @@ fn code(source: &str) -> String {
             (rest, before) = (after, c);
             match format_arguments(rest) {
                 Some((arguments, end)) => {
-                    out.push_str(&format!("({string}|format({}))", code(arguments)));
+                    out.push_str(&format!("({string}|format({}))", rewrite_code(arguments)));
                     rest = &rest[end..];
                 }
                 None => out.push_str(string),
@@ -106,14 +106,15 @@ fn code(source: &str) -> String {
             rest = &rest[name.len()..];
             continue;
         }
-        // Other brackets belong to a call, or to a value that is not changed.
+        // Only a grouping parenthesis starts an access chain. Other brackets belong to a call, or
+        // to a value that is not rewritten.
         let is_group = c == '(' && !is_word(before) && !matches!(before, ')' | ']');
         if starts_name || is_group {
             let chain_parts = chain_parts(rest);
             let end: usize = chain_parts.iter().map(|part| part.len()).sum();
             if chain_parts.len() > 1
                 && !KEYWORDS.contains(&chain_parts[0])
-                && is_lenient_use(&rest[end..])
+                && next_accepts_undefined(&rest[end..])
             {
                 out.push_str(&with_optional_parents(&chain_parts));
                 before = rest[..end].chars().last().unwrap_or(' ');
@@ -187,7 +188,7 @@ fn with_optional_parents(chain_parts: &[&str]) -> String {
         match part.starts_with(['(', '[', '{']) && is_closed {
             true => {
                 let last = part.len() - 1;
-                value.extend([&part[..1], &code(&part[1..last]), &part[last..]]);
+                value.extend([&part[..1], &rewrite_code(&part[1..last]), &part[last..]]);
             }
             false => value.push_str(part),
         }
@@ -239,7 +240,7 @@ pub fn string_end(text: &str) -> usize {
 }
 
 /// Whether a filter or test follows that accepts undefined values.
-fn is_lenient_use(rest: &str) -> bool {
+fn next_accepts_undefined(rest: &str) -> bool {
     let rest = rest.trim_start();
     let is_word_end = |text: &str| !text.starts_with(is_word);
     if let Some(filter) = rest.strip_prefix('|') {

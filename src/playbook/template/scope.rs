@@ -20,7 +20,7 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::{Arc, OnceLock};
 
-/// The name under which functions find the scope.
+/// The internal variable through which filters and functions get the current scope.
 pub const HANDLE: &str = "__mesoform_scope";
 
 /// Variables of one source.
@@ -257,10 +257,11 @@ impl ScopeData {
         Ok(options.with_newlines(rendered))
     }
 
-    /// A string as a value: one expression keeps its type.
+    /// Renders a string. If it consists of a single expression, the result keeps that expression's
+    /// type.
     fn evaluate_text(self: &Arc<Self>, text: &str) -> Result<Value, Error> {
         if let Some(expression) = source::single_expression(text) {
-            let value = self.evaluate_expression(&source::escaped_code(expression))?;
+            let value = self.evaluate_expression(&source::double_backslashes_in_code(expression))?;
             if value.is_undefined() {
                 return Err(Error::new(
                     ErrorKind::UndefinedError,
@@ -269,7 +270,7 @@ impl ScopeData {
             }
             return Ok(value);
         }
-        let template = source::prepared(&source::escaped(text), Delimiters::default());
+        let template = source::prepared(&source::double_backslashes(text), Delimiters::default());
         let template = source::without_last_newline(&template);
         let template = environment(self.context.dialect).template_from_str(template)?;
         let rendered = template.render_captured(self.root())?;

@@ -1,20 +1,21 @@
 //! Finds expressions in templates, and prepares templates for minijinja.
 
 use super::blocks::{
-    Delimiters, map_blocks, raw_length, with_brackets, with_known_length, without_colon,
+    Delimiters, map_blocks, raw_length, with_tuple_parentheses, with_known_length, without_colon,
 };
 use super::{mutable, rewrite, subtraction};
 use crate::words::quote_after;
 
-/// Rewrites what minijinja reads differently from Jinja2 with Ansible: in-place mutation of lists and dicts
-/// (`mutable`), colons, lists without brackets and the lengths of loops (`blocks`), collection-qualified names, Python's `%`
-/// and attribute access on undefined values (`rewrite`), and datetime subtraction (`subtraction`).
+/// Rewrites what minijinja reads differently from Jinja2 with Ansible: in-place mutation of lists
+/// and dicts (`mutable`), trailing colons, tuples without parentheses and the lengths of loops
+/// (`blocks`), collection-qualified names, Python's `%` and attribute access on undefined values
+/// (`rewrite`), and datetime subtraction (`subtraction`).
 pub fn prepared(text: &str, delimiters: Delimiters<'_>) -> String {
     let text = match text.contains(delimiters.block[0]) {
         true => {
             let text = mutable::rewritten(text, delimiters);
             let text = map_blocks(&text, delimiters, without_colon);
-            let text = map_blocks(&text, delimiters, with_brackets);
+            let text = map_blocks(&text, delimiters, with_tuple_parentheses);
             rewrite::template(&map_blocks(&text, delimiters, with_known_length), delimiters)
         }
         false => rewrite::template(text, delimiters),
@@ -63,7 +64,7 @@ pub enum Part<'a> {
 }
 
 /// Splits an expression at its templates. `None` if it has blocks or comments.
-pub fn embedded(text: &str) -> Option<Vec<Part<'_>>> {
+pub fn split_at_templates(text: &str) -> Option<Vec<Part<'_>>> {
     if text.contains("{%") || text.contains("{#") {
         return None;
     }
@@ -102,7 +103,7 @@ pub(super) fn end_of_expression(text: &str, close: &str) -> Option<usize> {
 
 /// Doubles the backslashes of strings in expressions, so that playbooks can write `'\1'` for a backslash and a digit. As
 /// in Ansible, blocks stay as they are.
-pub fn escaped(source: &str) -> String {
+pub fn double_backslashes(source: &str) -> String {
     if !source.contains('\\') {
         return source.to_owned();
     }
@@ -122,7 +123,7 @@ pub fn escaped(source: &str) -> String {
             "{%" => raw_length(code, &after[2..], Delimiters::default()),
             _ => 0,
         };
-        out.push_str(&if open == "{{" { escaped_code(code) } else { code.to_owned() });
+        out.push_str(&if open == "{{" { double_backslashes_in_code(code) } else { code.to_owned() });
         let (unchanged, after) = after.split_at(2 + raw);
         out.push_str(unchanged);
         rest = after;
@@ -131,8 +132,8 @@ pub fn escaped(source: &str) -> String {
     out
 }
 
-/// Like [`escaped`], for an expression without its braces.
-pub fn escaped_code(code: &str) -> String {
+/// Like [`double_backslashes`], for an expression without its braces.
+pub fn double_backslashes_in_code(code: &str) -> String {
     let (mut out, mut quote) = (String::with_capacity(code.len() + 8), None);
     let mut chars = code.chars();
     while let Some(c) = chars.next() {
@@ -158,14 +159,14 @@ pub fn escaped_code(code: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Part, embedded, escaped, single_expression};
+    use super::{Part, split_at_templates, double_backslashes, single_expression};
 
     #[test]
     fn strings_of_expressions_keep_their_backslashes() {
         let text = r"\1 {{ a | f('\1', 'it\'s') }} {% if '\1' %}{% raw %}{{ '\1' }}{% endraw %}";
         let expected =
             r"\1 {{ a | f('\\1', 'it\\\'s') }} {% if '\1' %}{% raw %}{{ '\1' }}{% endraw %}";
-        assert_eq!(escaped(text), expected);
+        assert_eq!(double_backslashes(text), expected);
     }
 
     #[test]
@@ -188,8 +189,8 @@ mod tests {
             template("b.c", false),
             Part::Code(""),
         ];
-        assert_eq!(embedded("'{{ a }}' == {{ b.c }}"), Some(parts));
-        assert_eq!(embedded("{% if a %}b{% endif %}"), None);
-        assert_eq!(embedded("'{{ a"), None);
+        assert_eq!(split_at_templates("'{{ a }}' == {{ b.c }}"), Some(parts));
+        assert_eq!(split_at_templates("{% if a %}b{% endif %}"), None);
+        assert_eq!(split_at_templates("'{{ a"), None);
     }
 }

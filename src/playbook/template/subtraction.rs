@@ -67,8 +67,9 @@ fn rewrite_subtractions(code: &str) -> String {
 #[derive(Default)]
 struct Sum {
     code: String,
+    /// The offset in `code` where the current sum begins.
     begin: usize,
-    /// The position after the last minus, whose right side is not complete.
+    /// The offset in `code` where the right operand of the pending subtraction begins.
     minus: Option<usize>,
 }
 

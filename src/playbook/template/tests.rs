@@ -1,4 +1,5 @@
-//! Ansible's tests: `x is changed`. To add one, add it to [`TESTS`].
+//! Ansible's Jinja2 tests, such as `x is changed`. These are not unit tests. To add one, add it to
+//! [`TESTS`].
 
 use super::environment::{Arguments, failed, scope};
 use super::filters::{is_changed, is_failed, is_skipped, pattern_with_flags};
@@ -74,7 +75,7 @@ const TESTS: &[(&[&str], Test)] = &[
     }),
 ];
 
-/// Tests that have other results in old playbooks.
+/// Tests that behave differently in the legacy dialect.
 const OLD_TESTS: &[(&[&str], Test)] = &[(&["version", "version_compare"], |value, call_args| {
     version(value, call_args, Dialect::Legacy)
 })];
@@ -120,7 +121,7 @@ pub fn add(environment: &mut Environment<'static>, dialect: Dialect) {
                   -> Result<bool, Error> {
                 let request = format!("is {}", name.trim_start_matches("is_"));
                 let paths = std::iter::once(path).chain(other).map(Json::String).collect();
-                Ok(scope(state)?.computed(&request, paths)?.as_bool() == Some(true))
+                Ok(scope(state)?.internal_lookup(&request, paths)?.as_bool() == Some(true))
             },
         );
     }

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub fn add(environment: &mut Environment<'static>) {
     environment.add_function("now", |state: &State<'_, '_>, args: Rest<Value>, kwargs: Kwargs| {
         let call_args = Arguments::new(args, &kwargs)?;
-        let now = operators_time(&scope(state)?, None)?;
+        let now = time_in_operator_zone(&scope(state)?, None)?;
         let now = if call_args.flag(0, "utc") { now.with_time_zone(TimeZone::UTC) } else { now };
         match call_args.text(1, "fmt") {
             Some(format) => formatted(&format, &now).map(Value::from),
@@ -29,7 +29,7 @@ pub fn add(environment: &mut Environment<'static>) {
             let call_args = Arguments::new(args, &kwargs)?;
             let second = call_args.get(0, "second").filter(|second| !second.is_null());
             let second = second.map(|second| number(second).ok_or_else(|| not_a_time(second)));
-            let time = operators_time(&scope(state)?, second.transpose()?)?;
+            let time = time_in_operator_zone(&scope(state)?, second.transpose()?)?;
             let is_utc = call_args.flag(1, "utc");
             formatted(&format, &if is_utc { time.with_time_zone(TimeZone::UTC) } else { time })
         },
@@ -59,16 +59,16 @@ pub fn add(environment: &mut Environment<'static>) {
     );
 }
 
-/// Python's `datetime` for the current time of the operator's machine, or for another time in its time zone, in seconds
-/// since 1970.
+/// Python's `datetime` for the Unix time `second`, or for the current time, in the time zone of the
+/// operator's machine.
 pub fn datetime(scope: &Arc<ScopeData>, second: Option<f64>) -> Result<Value, Error> {
-    operators_time(scope, second).map(|time| Value::from_object(DateTime(time)))
+    time_in_operator_zone(scope, second).map(|time| Value::from_object(DateTime(time)))
 }
 
-/// The current time of the operator's machine, or another time in its time zone.
-fn operators_time(scope: &Arc<ScopeData>, second: Option<f64>) -> Result<Zoned, Error> {
+/// The Unix time `second`, or the current time, in the time zone of the operator's machine.
+fn time_in_operator_zone(scope: &Arc<ScopeData>, second: Option<f64>) -> Result<Zoned, Error> {
     let request = if second.is_some() { "local time" } else { "now" };
-    let found = scope.computed(request, vec![json!(second)])?;
+    let found = scope.internal_lookup(request, vec![json!(second)])?;
     let field = |name: &str| found.get(name).and_then(Json::as_f64).unwrap_or(0.0);
     let time = Timestamp::from_microsecond((field("second") * 1e6) as i64);
     let offset = Offset::from_seconds(field("offset") as i32);

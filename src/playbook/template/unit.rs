@@ -105,7 +105,7 @@ fn variables_are_rendered_when_they_are_used() {
 }
 
 #[test]
-fn tests_have_the_results_of_ansible() {
+fn jinja_tests_match_ansible() {
     let scope = scope(json!({"lines": "a\nb", "task": {"rc": 0}}), Dialect::Modern);
     for (code, expected) in [
         ("'urn:isbn:1' is urn", true),
@@ -201,8 +201,8 @@ fn text_from_hosts_is_never_code() {
             "{{ template }} == 'a'",
             "'{{ bare }}' == ''",
         ] {
-            let false_part = scope.false_part(&json!(condition)).unwrap();
-            assert_eq!(false_part, Some(json!(condition)), "{condition}");
+            let first_false_condition = scope.first_false_condition(&json!(condition)).unwrap();
+            assert_eq!(first_false_condition, Some(json!(condition)), "{condition}");
         }
         if dialect == Dialect::Legacy {
             assert!(!scope.holds(&json!("inner")).unwrap());
@@ -213,7 +213,7 @@ fn text_from_hosts_is_never_code() {
 }
 
 #[test]
-fn templates_change_lists_as_in_python() {
+fn templates_mutate_lists_as_in_python() {
     let scope = scope(json!({"hosts": ["a", "b"]}), Dialect::Modern);
     let text = "{% set found = [] %}{% set ports = {} %}{% for host in hosts %}\
         {{ found.append(host ~ ':1') }}{% set _ = ports.update({host: loop.index}) %}{% endfor %}\
@@ -273,7 +273,7 @@ fn paths_are_normalized_as_in_python() {
 }
 
 #[test]
-fn text_that_is_no_code_stays() {
+fn text_outside_of_code_is_not_rewritten() {
     let scope = scope(json!({"a": {"b": 1}}), Dialect::Modern);
     let raw = r"{{ a.b | default('\1') }}{% set x = 1, 2 %}{{ '";
     let text = format!("{{% raw %}}{raw}{{% endraw %}} {{{{ a.c | default('d') }}}}");
@@ -291,7 +291,7 @@ fn text_that_is_no_code_stays() {
 
 /// Jinja2 reads all line breaks as `\n`.
 #[test]
-fn templates_can_come_from_windows() {
+fn crlf_line_endings_of_templates_are_normalized() {
     let scope = scope(json!({"v": "1\r\n2"}), Dialect::Modern);
     let text = "#!/bin/sh\r\n{% if true %}\r\n{{ v }}\r\n{% endif %}\r\n";
     for (arguments, expected) in [
@@ -326,7 +326,8 @@ fn rendered_files_end_like_their_templates() {
     }
 }
 
-/// The printed value is as long as the text, but not in it.
+/// The value `abc` is printed inside a block or macro. It has the same length as the output `yes`,
+/// but must not replace it.
 #[test]
 fn values_in_blocks_and_macros_do_not_replace_the_text() {
     let scope = scope(json!({ "a": "abc" }), Dialect::Modern);

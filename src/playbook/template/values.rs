@@ -18,10 +18,10 @@ pub fn from_json(json: &Json) -> Value {
 /// # Errors
 /// A part of the value is undefined, or cannot be computed.
 pub fn to_json(value: &Value) -> Result<Json, Error> {
-    converted(value, 0)
+    to_json_at_depth(value, 0)
 }
 
-fn converted(value: &Value, depth: usize) -> Result<Json, Error> {
+fn to_json_at_depth(value: &Value, depth: usize) -> Result<Json, Error> {
     if depth > MAX_DEPTH {
         return Err(Error::new(ErrorKind::InvalidOperation, "recursive loop detected in template"));
     }
@@ -37,14 +37,14 @@ fn converted(value: &Value, depth: usize) -> Result<Json, Error> {
         }
         ValueKind::Seq | ValueKind::Iterable => {
             let items = value.try_iter()?.checked();
-            Json::Array(items.map(|item| converted(&item?, depth + 1)).collect::<Result<_, _>>()?)
+            Json::Array(items.map(|item| to_json_at_depth(&item?, depth + 1)).collect::<Result<_, _>>()?)
         }
         ValueKind::Map => {
             let mut map = Map::new();
             for key in value.try_iter()?.checked() {
                 let key = key?;
                 let item = value.get_item(&key)?;
-                map.insert(text(&key), converted(&item, depth + 1)?);
+                map.insert(text(&key), to_json_at_depth(&item, depth + 1)?);
             }
             Json::Object(map)
         }

@@ -36,7 +36,8 @@ fn compare_loose(one: &str, other: &str) -> Result<Ordering, String> {
     }
 }
 
-/// Same as [`compare`], but a word is newer than a number. Python 2, which old playbooks ran with, can compare them.
+/// Same as [`compare`], but a word is newer than a number. Old playbooks ran with Python 2, which
+/// unlike Python 3 can compare a number with a string.
 pub fn compare_as_python_2(one: &str, other: &str) -> Ordering {
     let (parts, other_parts) = (parts(one.trim()), parts(other.trim()));
     match parts.iter().zip(&other_parts).find(|(part, other)| part != other) {
@@ -160,7 +161,7 @@ impl Pep440 {
     }
 }
 
-/// Whether an operator is true for this order. `None` if it is unknown.
+/// Whether an operator is true for this order. Returns `None` if the operator is unknown.
 pub fn holds(order: Ordering, operator: &str) -> Option<bool> {
     Some(match operator {
         "==" | "=" | "eq" => order == Ordering::Equal,

@@ -7,7 +7,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// Whether tests run that take a minute, as those with Ansible do.
+/// Whether slow tests are enabled. The tests that run Ansible take about a minute.
 pub fn is_long_run() -> bool {
     std::env::var_os("MESOFORM_LONG").is_some()
 }
@@ -59,7 +59,8 @@ impl Version {
     }
 }
 
-/// The task, host and status of a result. Tasks with the name `see` have their message in place of `ok`.
+/// The task, host and status of a result. For `debug` tasks that are named `see`, the status is the
+/// message instead of `ok`.
 pub type Line = (String, String, String);
 
 /// The results of a run by mesoform.
@@ -111,15 +112,16 @@ impl Ansible {
         }
         let callbacks = Path::new(env!("CARGO_MANIFEST_DIR")).join("unit/ansible/callbacks");
         let callback = callbacks.join(if self.version == Version::V1_9 { "1.9" } else { "2" });
-        // Not pipes: a worker that hangs can outlive Ansible, and would keep them open.
+        // Use files instead of pipes: a hanging worker can outlive Ansible, and would keep pipes
+        // open.
         let (stdout, stderr) = (site.path("stdout"), site.path("stderr"));
         let status = command
             .env("ANSIBLE_STDOUT_CALLBACK", "lines")
             .env("ANSIBLE_CALLBACK_PLUGINS", callback)
             .env("ANSIBLE_LOCAL_TEMP", site.path("local"))
             .env("ANSIBLE_REMOTE_TEMP", site.path("remote"))
-            // At the end of a play, Ansible waits for its workers. One that it kills can send a result to the next play,
-            // which then hangs.
+            // At the end of a play, Ansible waits for its workers. Let it wait longer: a worker
+            // that it kills can send a result to the next play, which then hangs.
             .env("ANSIBLE_WORKER_SHUTDOWN_POLL_COUNT", "6000")
             .env("ANSIBLE_WORKER_SHUTDOWN_POLL_DELAY", "0.01")
             .env("HOME", site.path(""))

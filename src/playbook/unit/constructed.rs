@@ -68,13 +68,13 @@ fn load(folder: &Path) -> Result<Inventory, String> {
 }
 
 /// Removes the `__ansible_unsafe` wrappers that `ansible-inventory` puts around strings from plugins.
-fn without_marks(value: Value) -> Value {
+fn without_unsafe_wrappers(value: Value) -> Value {
     match value {
         Value::Object(mut map) => match map.shift_remove("__ansible_unsafe") {
             Some(text) => text,
-            None => map.into_iter().map(|(key, value)| (key, without_marks(value))).collect(),
+            None => map.into_iter().map(|(key, value)| (key, without_unsafe_wrappers(value))).collect(),
         },
-        Value::Array(items) => items.into_iter().map(without_marks).collect(),
+        Value::Array(items) => items.into_iter().map(without_unsafe_wrappers).collect(),
         other => other,
     }
 }
@@ -141,7 +141,7 @@ fn expressions_create_variables_and_groups() {
         panic!("{error}: {}", String::from_utf8_lossy(&output.stderr));
     });
     let ours: Value = serde_json::from_str(&inventory.list_json()).unwrap();
-    assert_eq!(ours, without_marks(theirs));
+    assert_eq!(ours, without_unsafe_wrappers(theirs));
 }
 
 #[test]

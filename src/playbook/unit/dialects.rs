@@ -1,5 +1,5 @@
-//! Plays whose meaning depends on the version of Ansible have the results in `ansible/dialects/cases.yml`, with mesoform
-//! and with the versions that it follows.
+//! Runs plays whose meaning depends on the version of Ansible. Both mesoform and the matching
+//! Ansible versions must give the results in `ansible/dialects/cases.yml`.
 
 use super::ansible::{Line, Version, is_long_run, lines_of};
 use super::harness::Site;
@@ -22,7 +22,7 @@ const FILES: [(&str, &str); 7] = [
 const SKIPPED_TAG: &str = "skip";
 
 struct Case {
-    /// Also the name of its host.
+    /// The name of the case, which is also the name of its host.
     name: String,
     fields: Value,
 }
@@ -45,7 +45,7 @@ impl Case {
         play
     }
 
-    /// `None`: the dialect refuses the play.
+    /// The expected results, or `None` if the dialect refuses the play.
     fn expected(&self, dialect: Dialect) -> Option<Vec<Line>> {
         let results = &self.fields[dialect.to_string()];
         if results == "refused" {
@@ -59,7 +59,7 @@ impl Case {
         )
     }
 
-    fn follows(&self, version: Version) -> bool {
+    fn applies_to(&self, version: Version) -> bool {
         let number = match version {
             Version::V1_9 => 1.9,
             Version::V2_7 => 2.7,
@@ -88,7 +88,7 @@ fn dialects_have_the_results_of_their_versions() {
             let options = LoadOptions { dialect: Some(dialect), tags, ..LoadOptions::default() };
             let lines = load(&[site.path("site.yml")], &options).ok().map(|_| {
                 let options = RunOptions { load: options, ..RunOptions::default() };
-                lines_of(&site.run_with(&case.name, options).plain())
+                lines_of(&site.run_with(&case.name, options).normalized())
             });
             if lines != case.expected(dialect) {
                 wrong.push(format!("{}, {dialect}: {lines:?}", case.name));
@@ -101,7 +101,7 @@ fn dialects_have_the_results_of_their_versions() {
 fn compare_with(version: Version) {
     let Some(ansible) = is_long_run().then(|| version.install()).flatten() else { return };
     let mut cases = Case::all();
-    cases.retain(|case| case.follows(version) && case.expected(version.dialect()).is_some());
+    cases.retain(|case| case.applies_to(version) && case.expected(version.dialect()).is_some());
     let site = site(&cases.iter().map(Case::play).collect::<Vec<_>>());
     let hosts: String = cases.iter().map(|case| format!("{}\n", case.name)).collect();
     let log = ansible.run(&site, &hosts, &["--skip-tags", SKIPPED_TAG]);

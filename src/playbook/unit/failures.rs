@@ -4,7 +4,7 @@ use super::harness::Site;
 use crate::run::RunOptions;
 
 #[test]
-fn hosts_return_in_the_next_play_after_their_errors_are_cleared() {
+fn failed_hosts_rejoin_the_next_play_after_clear_host_errors() {
     let site = Site::new(&[(
         "site.yml",
         "\
@@ -18,7 +18,7 @@ fn hosts_return_in_the_next_play_after_their_errors_are_cleared() {
 ",
     )]);
     let expected = "one: a=failed(x) b=skipped c=skipped\nclear: \ntwo: b=failed(y) c=skipped\nnext: a=z c=z\n";
-    assert_eq!(site.run("a\nb\nc\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\nc\n").normalized().text(), expected);
 }
 
 #[test]
@@ -41,7 +41,7 @@ fn errors_are_cleared_for_the_hosts_that_the_play_has_selected() {
     );
     std::fs::write(site.path("site.yml"), plays).unwrap();
     let expected = "one: a=failed(x) b=skipped\nremove: b=changed\nclear: \nnext: a=z b=z\n";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
 /// The handler uses `lookup('file')`: a failed host must still get files from the operator's machine.
@@ -52,14 +52,14 @@ fn failed_hosts_run_their_handlers_if_forced() {
         "  - {name: handle, debug: {msg: \"{{ lookup('file', 'site.yml') | length > 0 }}\"}}\n",
     );
     let options = RunOptions { force_handlers: true, ..RunOptions::default() };
-    let text = site.run_with("a\n", options).plain().text();
+    let text = site.run_with("a\n", options).normalized().text();
     assert_eq!(text, "change: a=changed\nbad: a=failed(x)\nhandle: a=True\n");
-    assert_eq!(site.run("a\n").plain().text(), "change: a=changed\nbad: a=failed(x)\n");
+    assert_eq!(site.run("a\n").normalized().text(), "change: a=changed\nbad: a=failed(x)\n");
     let play = std::fs::read_to_string(site.path("site.yml")).unwrap();
     let play =
         play.replace("gather_facts: no", "gather_facts: no\n  force_handlers: '{{ 1 == 1 }}'");
     std::fs::write(site.path("site.yml"), play).unwrap();
-    assert_eq!(site.run("a\n").plain().text(), text);
+    assert_eq!(site.run("a\n").normalized().text(), text);
 }
 
 /// The other hosts must not continue as if the task had succeeded.
@@ -73,7 +73,7 @@ RESCUE
   - {name: after, debug: {msg: x}}
 ";
     let run = |rescue: &str| {
-        Site::with_handlers(&tasks.replace("RESCUE\n", rescue), "").run("a\nb\n").plain()
+        Site::with_handlers(&tasks.replace("RESCUE\n", rescue), "").run("a\nb\n").normalized()
     };
     assert_eq!(
         run("    rescue: [{name: rescue, debug: {msg: x}}]\n").text(),
@@ -115,7 +115,7 @@ next: a=x b=x
         ),
     ] {
         let site = Site::new(&[("site.yml", &format!("{play}{rest}"))]);
-        assert_eq!(site.run("a\nb\n").plain().text(), expected, "{rest}");
+        assert_eq!(site.run("a\nb\n").normalized().text(), expected, "{rest}");
     }
 }
 
@@ -143,10 +143,11 @@ fn hosts_outside_of_a_rescued_block_continue() {
         ),
     ]);
     let expected = "include: a=ok b=skipped\nbad: a=rescued\nrescue: a=x\nafter: a=x b=x\n";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
-/// The other host has left its block, whose `rescue` must not run.
+/// Host `b` has already left the block when the handler fails on `a`, so the block's `rescue` must
+/// not run on `b`.
 #[test]
 fn fatal_errors_of_handlers_are_not_rescued() {
     for (condition, status) in [("yes", "changed"), ("inventory_hostname == 'a'", "ok")] {
@@ -168,7 +169,7 @@ fn fatal_errors_of_handlers_are_not_rescued() {
         let expected = format!(
             "change: a=changed b={status}\nalways: a=x b=x\nhandle a: a=failed(bad)\nNO MORE HOSTS LEFT: \n"
         );
-        assert_eq!(site.run("a\nb\n").plain().text(), expected, "{condition}");
+        assert_eq!(site.run("a\nb\n").normalized().text(), expected, "{condition}");
     }
 }
 
@@ -187,7 +188,7 @@ fn only_failed_tasks_with_any_errors_fatal_stop_other_hosts() {
     )]);
     let expected =
         "one: a=failed(x) b=skipped c=skipped\ntwo: b=failed(y) c=skipped\nNO MORE HOSTS LEFT: \n";
-    assert_eq!(site.run("a\nb\nc\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\nc\n").normalized().text(), expected);
 }
 
 #[test]
@@ -206,7 +207,7 @@ fn no_playbook_runs_after_one_that_has_failed() {
         ("next.yml", "- {hosts: b, gather_facts: no, tasks: [{name: next, debug: {msg: x}}]}\n"),
     ]);
     let failed = "one: a=failed(x) b=skipped\ntwo: b=x\n";
-    let run = |names: &[&str]| site.run_playbooks(names, "a\nb\n").plain().text();
+    let run = |names: &[&str]| site.run_playbooks(names, "a\nb\n").normalized().text();
     assert_eq!(run(&["site.yml", "next.yml"]), failed);
     assert_eq!(run(&["next.yml", "site.yml"]), format!("next: b=x\n{failed}"));
 }
@@ -225,7 +226,7 @@ fn a_failed_run_once_task_ends_the_run() {
   tasks: [{name: never, debug: {msg: x}}]
 ",
     )]);
-    let log = site.run("a\nb\n").plain();
+    let log = site.run("a\nb\n").normalized();
     assert_eq!(log.text(), "migrate: a=failed(bad)\nNO MORE HOSTS LEFT: \n");
 }
 
@@ -243,7 +244,7 @@ fn a_batch_that_fails_ends_the_run() {
   tasks: [{name: never, debug: {msg: x}}]
 ",
     )]);
-    let log = site.run("a\nb\nc\n").plain();
+    let log = site.run("a\nb\nc\n").normalized();
     assert_eq!(log.text(), "t: a=skipped\nt: b=failed(bad)\n");
 }
 
@@ -260,7 +261,7 @@ fn too_many_failures_stop_all_hosts() {
   - {name: u, debug: {msg: x}}
 ",
     )]);
-    let log = site.run("a\nb\nc\n").plain();
+    let log = site.run("a\nb\nc\n").normalized();
     assert_eq!(log.text(), "t: a=failed(bad) b=skipped c=skipped\nNO MORE HOSTS LEFT: \n");
 }
 
@@ -281,7 +282,7 @@ fn folders_in_place_of_files_are_errors() {
             ("templates/d/a", "a\n"),
             ("templates/t.j2", "{% include 'd' %}\n"),
         ]);
-        let text = site.run("a\n").plain().text();
+        let text = site.run("a\n").normalized().text();
         assert!(text.starts_with("t: a=failed(") && text.contains(cause), "{task}: {text}");
     }
 }

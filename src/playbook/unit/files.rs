@@ -8,7 +8,7 @@ use std::path::Path;
 
 /// Runs the play on hosts that receive files from the operator's machine.
 fn run_remotely(site: &Site, hosts: &str) -> RunLog {
-    site.run_with(hosts, remote()).plain()
+    site.run_with(hosts, remote()).normalized()
 }
 
 fn read(site: &Site, name: &str) -> String {
@@ -16,7 +16,7 @@ fn read(site: &Site, name: &str) -> String {
 }
 
 #[test]
-fn files_are_sent_with_the_first_request() {
+fn files_are_prefetched_and_sent_with_the_first_segment() {
     let site = Site::new(&[
         (
             "site.yml",
@@ -40,7 +40,7 @@ fn files_are_sent_with_the_first_request() {
         log.text(),
         "dir: a=changed\none: a=changed\nloop: a=changed\ntemplate: a=changed\n"
     );
-    assert_eq!(log.exchanges, 1);
+    assert_eq!(log.segments_sent, 1);
     let files = ["one", "a", "b", "t"].map(|name| read(&site, &format!("out/{name}")));
     assert_eq!(files, ["x\n", "x\n", "y\n", "x\n"]);
 }
@@ -151,10 +151,10 @@ fn templates_see_properties_of_their_file() {
         ("templates/t.j2", "{{ ansible_managed }}{{ template_mtime.year > 2000 }}"),
     ]);
     let options = |text: &str| RunOptions { managed_text: Some(text.to_owned()), ..remote() };
-    let text = site.run_with("a\n", options("100%% of {file} ")).plain().text();
+    let text = site.run_with("a\n", options("100%% of {file} ")).normalized().text();
     assert_eq!(text, "template: a=changed\nlookup: a=100% of t.j2 True\n");
     assert_eq!(read(&site, "out"), "100% of t.j2 True");
-    let text = site.run_with("a\n", remote()).plain().text();
+    let text = site.run_with("a\n", remote()).normalized().text();
     assert_eq!(text, "template: a=changed\nlookup: a=Ansible managedTrue\n");
 }
 
@@ -175,7 +175,7 @@ fn files_of_roles_have_priority_over_folders() {
         ("roles/r/defaults/main/.one.yml.swp", "{"),
         ("roles/r/defaults/main/.hidden", "{"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "r : one: a=12\nr : more: a=x\n");
+    assert_eq!(site.run("a\n").normalized().text(), "r : one: a=12\nr : more: a=x\n");
 }
 
 #[test]
@@ -197,11 +197,11 @@ fn variables_of_folders_are_included() {
         ("vars/d/old.yml", "d: 1\n"),
         ("vars/d/inner/a.yml", "b: 2\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "deep: a=ok\nflat: a=ok\nsee: a=22 14\n");
+    assert_eq!(site.run("a\n").normalized().text(), "deep: a=ok\nflat: a=ok\nsee: a=22 14\n");
 }
 
 #[test]
-fn tests_read_files_of_the_operators_machine() {
+fn jinja_path_tests_read_files_of_the_operators_machine() {
     let site = Site::new(&[
         (
             "site.yml",
@@ -237,7 +237,7 @@ fn included_dictionaries_can_be_merged() {
         ("vars/one.yml", "d: {b: 2}\n"),
         ("vars/two.yml", "d: {c: '{{ 1 + 2 }}'}\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "merge: a=ok\nsee: a=123\n");
+    assert_eq!(site.run("a\n").normalized().text(), "merge: a=ok\nsee: a=123\n");
 }
 
 #[test]
@@ -282,11 +282,11 @@ ini: a=a
 all: a=a b
 cased: a=b
 "#;
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 #[test]
-fn links_of_the_operators_machine_stay() {
+fn first_found_and_fetch_keep_symlinks() {
     let site = Site::new(&[
         (
             "site.yml",
@@ -301,7 +301,7 @@ fn links_of_the_operators_machine_stay() {
         ("new", "new"),
     ]);
     std::os::unix::fs::symlink("target", site.path("files/link")).unwrap();
-    assert_eq!(site.run("a\n").plain().text(), "first: a=link\nfetch: a=changed\n");
+    assert_eq!(site.run("a\n").normalized().text(), "first: a=link\nfetch: a=changed\n");
     assert_eq!(read(&site, "files/target"), "new");
 }
 
@@ -330,7 +330,7 @@ fn folders_are_copied_with_links_or_their_targets() {
 }
 
 #[test]
-fn files_whose_names_cannot_be_sent_are_errors() {
+fn copying_a_file_with_a_non_utf8_name_is_an_error() {
     use std::os::unix::ffi::OsStrExt as _;
     let site = Site::new(&[
         (
@@ -346,12 +346,12 @@ fn files_whose_names_cannot_be_sent_are_errors() {
     ]);
     let name = std::ffi::OsStr::from_bytes(b"caf\xe9");
     std::fs::write(site.path("files/all").join(name), "x").unwrap();
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     assert!(text.starts_with("folder: a=failed(") && text.contains("not UTF-8"), "{text}");
 }
 
 #[test]
-fn other_files_beside_own_modules_are_ignored() {
+fn non_module_files_in_library_are_ignored() {
     let module = |text: &str| format!("#!/bin/sh\n# WANT_JSON\necho '{{\"msg\": \"{text}\"}}'\n");
     let site = Site::new(&[
         (
@@ -369,12 +369,12 @@ fn other_files_beside_own_modules_are_ignored() {
         ("library/probe.md", "# Probe\n"),
         ("library/probe.ps1", "exit 1\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "run: a=ok\nsee: a=new\n");
+    assert_eq!(site.run("a\n").normalized().text(), "run: a=ok\nsee: a=new\n");
 }
 
 /// Lossy decoding would corrupt such files.
 #[test]
-fn only_text_can_be_the_content_of_a_file() {
+fn file_and_pipe_lookups_refuse_non_utf8_data() {
     let site = Site::new(&[
         (
             "site.yml",
@@ -388,13 +388,13 @@ fn only_text_can_be_the_content_of_a_file() {
         ("files/x", ""),
     ]);
     std::fs::write(site.path("files/x"), b"p\xe4ss").unwrap();
-    assert_eq!(site.run("a\n").plain().text(), "file: a=ignored\npipe: a=ignored\n");
+    assert_eq!(site.run("a\n").normalized().text(), "file: a=ignored\npipe: a=ignored\n");
     assert!(!site.path("out").exists());
 }
 
 /// The server is on this machine, and answers one request.
 #[test]
-fn texts_of_urls_are_lists_of_lines() {
+fn url_lookup_returns_lines() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let server = std::thread::spawn(move || {
@@ -411,13 +411,13 @@ fn texts_of_urls_are_lists_of_lines() {
   - {{name: url, debug: {{msg: "{{{{ lookup('url', 'http://{address}/', use_proxy=false) }}}}"}}}}
 "#
     );
-    assert_eq!(Site::new(&[("site.yml", &play)]).run("a\n").plain().text(), "url: a=a,b\n");
+    assert_eq!(Site::new(&[("site.yml", &play)]).run("a\n").normalized().text(), "url: a=a,b\n");
     server.join().unwrap();
 }
 
 /// The server is on this machine, and returns the body that it receives.
 #[test]
-fn forms_have_files_of_the_operators_machine() {
+fn multipart_forms_upload_files_of_the_operators_machine() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let server = std::thread::spawn(move || {

@@ -24,7 +24,7 @@ restart a: a=a
 restart b: a=b
 of block: a=d
 ";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 #[test]
@@ -33,7 +33,7 @@ fn notify_can_have_items_and_lookups() {
         "  - {name: change, command: echo x, loop: [one, two], notify: \"{{ item }}{{ lookup('env', 'NO_SUCH_VARIABLE') }}\"}\n",
         "  - {name: one, debug: {msg: 1}}\n  - {name: two, debug: {msg: 2}}\n",
     );
-    assert_eq!(site.run("a\n").plain().text(), "change: a=changed\none: a=1\ntwo: a=2\n");
+    assert_eq!(site.run("a\n").normalized().text(), "change: a=changed\none: a=1\ntwo: a=2\n");
 }
 
 #[test]
@@ -46,12 +46,12 @@ fn first_host_decides_whether_the_play_ends() {
 ",
         "  - {name: unused, debug: {msg: x}}\n",
     );
-    assert_eq!(site.run("a\nb\n").plain().text(), "end: \nmore: a=x b=x\nreally: \n");
+    assert_eq!(site.run("a\nb\n").normalized().text(), "end: \nmore: a=x b=x\nreally: \n");
 }
 
 /// Without a valid time, `pause` would ask the operator to continue, and not wait if there is no terminal.
 #[test]
-fn times_of_pauses_are_numbers() {
+fn pause_refuses_invalid_durations() {
     let site = Site::with_handlers(
         "  - {name: soon, pause: {seconds: soon}, ignore_errors: yes}
   - {name: both, pause: {seconds: 0, minutes: 0}, ignore_errors: yes}
@@ -59,7 +59,7 @@ fn times_of_pauses_are_numbers() {
 ",
         "  - {name: unused, debug: {msg: x}}\n",
     );
-    assert_eq!(site.run("a\n").plain().text(), "soon: a=ignored\nboth: a=ignored\nshort: a=ok\n");
+    assert_eq!(site.run("a\n").normalized().text(), "soon: a=ignored\nboth: a=ignored\nshort: a=ok\n");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn conditions_of_imported_playbooks_apply_to_gathering_facts() {
         ("site.yml", "- {import_playbook: other.yml, when: enabled | default(false)}\n"),
         ("other.yml", "- {hosts: all, tasks: [{name: task, debug: {msg: x}}]}\n"),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     assert_eq!(text, "Gathering Facts: a=skipped\ntask: a=skipped\n");
 }
 
@@ -83,12 +83,13 @@ fn old_playbooks_name_the_package_manager_by_a_variable() {
   - {name: install, action: '{{ ansible_pkg_mgr }} name=x state=present', when: false}
 ",
     )]);
-    assert_eq!(site.run("a\n").plain().text(), "install: a=skipped\n");
+    assert_eq!(site.run("a\n").normalized().text(), "install: a=skipped\n");
 }
 
-/// One host creates what the others need. Each host runs all its tasks in one exchange.
+/// Host `a` creates a file that host `b` needs. Each host still runs all its tasks in a single
+/// segment.
 #[test]
-fn hosts_wait_for_tasks_of_some_hosts() {
+fn hosts_wait_after_tasks_with_host_specific_conditions() {
     let play = r#"- hosts: all
   gather_facts: no
   vars: {made: '{{ playbook_dir }}/made', leads: "{{ inventory_hostname == 'a' }}"}
@@ -106,7 +107,7 @@ fn hosts_wait_for_tasks_of_some_hosts() {
         "chosen",
     ] {
         let site = Site::new(&[("site.yml", &play.replace("CONDITION", condition))]);
-        let log = site.run("[first]\na is_first=True\n[second]\nb\n").plain();
+        let log = site.run("[first]\na is_first=True\n[second]\nb\n").normalized();
         let expected = "\
 choose: a=ok b=ok
 create: a=changed b=skipped
@@ -114,7 +115,7 @@ check: a=changed b=skipped
 join: a=skipped b=changed
 ";
         assert_eq!(log.text(), expected, "{condition}");
-        assert_eq!(log.exchanges, 2, "{condition}");
+        assert_eq!(log.segments_sent, 2, "{condition}");
     }
 }
 
@@ -143,7 +144,7 @@ wait: a=changed
 create: a=changed
 join: a=skipped b=changed
 ";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
 #[test]
@@ -161,7 +162,7 @@ fn hosts_wait_after_each_task_with_the_linear_strategy() {
 ",
     )]);
     let expected = "create: a=changed b=changed\ncheck: a=changed b=changed\n";
-    assert_eq!(site.run("a delay=0.2\nb delay=0\n").plain().text(), expected);
+    assert_eq!(site.run("a delay=0.2\nb delay=0\n").normalized().text(), expected);
 }
 
 #[test]
@@ -171,7 +172,7 @@ fn forks_limit_the_hosts_that_work_at_the_same_time() {
         "  - {name: unused, debug: {msg: x}}\n",
     );
     let options = RunOptions { forks: Some(1), ..RunOptions::default() };
-    let text = site.run_with("a\nb\nc\n", options).plain().text();
+    let text = site.run_with("a\nb\nc\n", options).normalized().text();
     assert_eq!(text, "alone: a=changed b=changed c=changed\n");
 }
 
@@ -191,7 +192,7 @@ fn run_once_tasks_run_on_the_first_host() {
   handlers: [{{name: handle, debug: {{msg: x}}}}]
 "
         );
-        let text = Site::new(&[("site.yml", &play)]).run("a\nb\n").plain().text();
+        let text = Site::new(&[("site.yml", &play)]).run("a\nb\n").normalized().text();
         let expected = "\
 before: a=x b=x
 one: a=changed
@@ -217,7 +218,7 @@ fn the_operator_confirms_each_task() {
         "  - {name: handle, debug: {msg: x}}\n  - {name: other, debug: {msg: x}}\n",
     );
     let options = RunOptions { asks_before_tasks: true, ..RunOptions::default() };
-    let log = site.run_with_answers("a\nb\n", options, &["y", "", "yes", "n", "Y", "c"]).plain();
+    let log = site.run_with_answers("a\nb\n", options, &["y", "", "yes", "n", "Y", "c"]).normalized();
     let expected = "one: a=changed b=changed\nthree: a=changed\nend: \nother: a=x b=x\nfour: a=x b=x\nfive: a=x b=x\n";
     assert_eq!(log.text(), expected);
     let question = |task: &str| format!("Perform task: TASK: {task} (N)o/(y)es/(c)ontinue");
@@ -238,7 +239,7 @@ fn end_play_ends_all_batches_and_end_batch_only_one() {
   - {{name: never, debug: {{msg: x}}}}
 "
         );
-        let text = Site::new(&[("site.yml", &play)]).run("a\nb\n").plain().text();
+        let text = Site::new(&[("site.yml", &play)]).run("a\nb\n").normalized().text();
         assert_eq!(text, expected, "{end}");
     }
 }
@@ -257,7 +258,7 @@ fn hosts_delegate_slow_tasks_at_the_same_time() {
     shell: {cmd: 'touch {{ inventory_hostname }}; for n in $(seq 100); do test -e a -a -e b && exit 0; sleep 0.1; done; exit 1', chdir: '{{ playbook_dir }}'}
 ",
     )]);
-    assert_eq!(site.run("a\nb\n").plain().text(), "meet: a=changed b=changed\n");
+    assert_eq!(site.run("a\nb\n").normalized().text(), "meet: a=changed b=changed\n");
 }
 
 #[test]
@@ -271,7 +272,7 @@ fn all_hosts_have_the_results_of_a_run_once_task() {
   tasks: [{name: see, debug: {msg: '{{ r.stdout }}'}}]
 ",
     )]);
-    assert_eq!(site.run("a\nb\n").plain().text(), "once: a=changed\nsee: a=x b=x\n");
+    assert_eq!(site.run("a\nb\n").normalized().text(), "once: a=changed\nsee: a=x b=x\n");
 }
 
 #[test]
@@ -281,7 +282,7 @@ fn keywords_with_omit_have_no_effect() {
         "  - {name: unused, debug: {msg: x}}\n",
     );
     let test_hosts = TestHosts::default();
-    let log = site.run_on("a\nb\n", remote(), &test_hosts).plain();
+    let log = site.run_on("a\nb\n", remote(), &test_hosts).normalized();
     assert_eq!(log.text(), "here: a=changed b=changed\n");
     assert!(test_hosts.calls.lock().unwrap().is_empty(), "the task runs on its own hosts");
 }
@@ -299,7 +300,7 @@ fn keywords_can_have_lookups() {
 "#,
         "  - {name: unused, debug: {msg: x}}\n",
     );
-    let log = site.run("a\nb\n").plain().text();
+    let log = site.run("a\nb\n").normalized().text();
     let expected = "\
 one: a=ignored b=ignored
 items: a=ignored b=ignored
@@ -311,7 +312,7 @@ shown: a=x b=x
 }
 
 #[test]
-fn keywords_of_apply_hold_for_included_tasks() {
+fn included_tasks_inherit_the_keywords_of_apply() {
     let site = Site::new(&[
         (
             "site.yml",
@@ -328,5 +329,5 @@ fn keywords_of_apply_hold_for_included_tasks() {
         ),
         ("more.yml", "- {name: see, debug: }\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "include: a=ok\nsee: a=usual\n");
+    assert_eq!(site.run("a\n").normalized().text(), "include: a=ok\nsee: a=usual\n");
 }

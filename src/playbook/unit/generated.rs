@@ -16,7 +16,8 @@ const HANDLERS: [&str; 2] = ["one", "two"];
 
 struct Generator {
     state: u64,
-    /// The plays contain only what this version knows, and what mesoform does as this version did.
+    /// The plays use only features that this version has, and for which mesoform behaves like this
+    /// version.
     version: Version,
     /// The number of tasks in the current play.
     tasks: usize,
@@ -63,7 +64,8 @@ impl Generator {
             Version::Current => ["failed", "changed", "skipped", "msg"]
                 .map(|name| format!("{result}.{name} | default('none')"))
                 .join(", "),
-            // Results have the fields of the current version in both dialects, so only their meaning is the same.
+            // mesoform returns the result fields of the current version in both dialects, so
+            // compare the outcomes of tests instead of the fields.
             _ => {
                 ["failed", "changed", "skipped"].map(|test| format!("{result} | {test}")).join(", ")
             }
@@ -104,7 +106,7 @@ impl Generator {
             // Ansible 1.9 would run the handler.
             3 if is_1_9 => json!({ "command": "false", "ignore_errors": true }),
             3 => json!({ "command": "false", "ignore_errors": true, "notify": "one" }),
-            // The other host continues: without hosts, no further play would run.
+            // Only one host fails, since no further play would run if all hosts failed.
             4 => json!({ "fail": { "msg": "x" }, "when": "'a' in inventory_hostname" }),
             _ => {
                 let mut block = json!({ "block": self.steps(depth + 1) });
@@ -129,7 +131,7 @@ impl Generator {
 #[derive(Debug, Default, PartialEq)]
 struct HostLog {
     lines: Vec<String>,
-    written: Value,
+    written_file: Value,
     recap: Value,
 }
 
@@ -147,7 +149,7 @@ fn take_host_logs(
     }
     for (host, log) in &mut hosts {
         let text = std::fs::read_to_string(out.join(host)).unwrap_or_default();
-        log.written = serde_json::from_str(&text).unwrap_or_default();
+        log.written_file = serde_json::from_str(&text).unwrap_or_default();
         let counts = &recap[host];
         log.recap = match version {
             Version::Current => counts.clone(),
@@ -171,7 +173,7 @@ fn compare_with(version: Version) {
     let hosts: String = (0..PLAYS).map(|play| format!("h{play}a\nh{play}b\n")).collect();
 
     let load = LoadOptions { dialect: Some(version.dialect()), ..LoadOptions::default() };
-    let log = site.run_with(&hosts, RunOptions { load, ..RunOptions::default() }).plain();
+    let log = site.run_with(&hosts, RunOptions { load, ..RunOptions::default() }).normalized();
     let ours = take_host_logs(lines_of(&log), &json!(log.recap.0), version, out.path());
     let AnsibleLog { mut lines, recap } = ansible.run(&site, &hosts, &[]);
     if version == Version::V2_7 {

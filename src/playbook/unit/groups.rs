@@ -8,7 +8,7 @@ fn play(hosts: &str, tasks: &str) -> String {
     format!("- hosts: '{hosts}'\n  gather_facts: no\n  tasks:\n{tasks}")
 }
 
-/// A task that shows a string.
+/// A `debug` task that prints `text`.
 fn see(name: &str, text: &str) -> String {
     format!("  - {{name: {name}, debug: {{msg: \"{text}\"}}}}\n")
 }
@@ -39,7 +39,7 @@ other: a=apk os_Alpine b=apk os_Alpine
 some: a=x b=skipped
 next: a=apt
 ";
-    assert_eq!(site.run_with_files(RunOptions::default()).plain().text(), expected);
+    assert_eq!(site.run_with_files(RunOptions::default()).normalized().text(), expected);
 }
 
 #[test]
@@ -56,7 +56,7 @@ fn added_hosts_have_variables_of_groups_and_files() {
         ("group_vars/web.yml", "{of_group: 2, kind: group}\n"),
         ("host_vars/new.yml", "kind: file\n"),
     ]);
-    let text = site.run_with_files(RunOptions::default()).plain().text();
+    let text = site.run_with_files(RunOptions::default()).normalized().text();
     assert_eq!(text, "add: a=changed\nsee: new=2 1 file task 2222\n");
 }
 
@@ -84,12 +84,12 @@ see: a=x c=x db=x web=x
         ),
     ] {
         let options = RunOptions { limit: Some(limit.to_owned()), ..RunOptions::default() };
-        assert_eq!(site.run_with_files(options).plain().text(), expected, "{limit}");
+        assert_eq!(site.run_with_files(options).normalized().text(), expected, "{limit}");
     }
 }
 
 #[test]
-fn this_machine_can_be_in_new_groups() {
+fn implicit_localhost_can_be_added_to_groups() {
     let tasks = ["  - {name: group, group_by: {key: here}}\n", &see("see", "{{ x }}")].concat();
     let plays =
         [play("localhost", &tasks), play("here", &see("next", "{{ x }} {{ groups.all | join }}"))];
@@ -98,7 +98,7 @@ fn this_machine_can_be_in_new_groups() {
         ("hosts.ini", "a\n"),
         ("group_vars/here.yml", "x: 1\n"),
     ]);
-    let text = site.run_with_files(RunOptions::default()).plain().text();
+    let text = site.run_with_files(RunOptions::default()).normalized().text();
     assert_eq!(text, "group: localhost=changed\nsee: localhost=1\nnext: localhost=1 a\n");
 }
 
@@ -114,7 +114,7 @@ fn mistakes_in_files_of_new_groups_fail_the_task() {
         ("group_vars/bad.yml", "- x\n"),
         ("group_vars/good.yml", "{x: 1, x: 2}\n"),
     ]);
-    let log = site.run_with_files(RunOptions::default()).plain();
+    let log = site.run_with_files(RunOptions::default()).normalized();
     let text = log.text();
     assert!(text.starts_with("group: a=ignored\nsee: a=bad.yml"), "{text}");
     assert!(text.ends_with("must contain variables as 'key: value', not a list good\n"), "{text}");

@@ -113,8 +113,8 @@ impl Site {
         let lines = recorder.lines.into_inner().unwrap();
         let warnings = recorder.warnings.into_inner().unwrap();
         let questions = recorder.questions.into_inner().unwrap();
-        let exchanges = *test_hosts.exchanges.lock().unwrap();
-        RunLog { lines, warnings, questions, recap: outcome.recap, exchanges }
+        let segments_sent = *test_hosts.segments_sent.lock().unwrap();
+        RunLog { lines, warnings, questions, recap: outcome.recap, segments_sent }
     }
 }
 
@@ -124,15 +124,15 @@ fn inventory(hosts: &str) -> Inventory {
 
 pub struct RunLog {
     /// Tasks with `host=status` for each result, in the order of the output. `debug` has its message in place of `ok`.
-    /// Until [`Self::plain`], the position of a task follows its title.
+    /// Until [`Self::normalized`], the position of a task follows its title.
     pub lines: Vec<(String, Vec<String>)>,
     /// Warnings of modules.
     pub warnings: Vec<String>,
     /// What the operator was asked.
     pub questions: Vec<String>,
     pub recap: crate::run::Recap,
-    /// The number of segments that hosts have received.
-    pub exchanges: usize,
+    /// The number of segments (parts of a play) that were sent to hosts.
+    pub segments_sent: usize,
 }
 
 impl RunLog {
@@ -142,7 +142,7 @@ impl RunLog {
     }
 
     /// The same lines with the hosts sorted, and without the positions that tell tasks of the same name apart.
-    pub fn plain(mut self) -> Self {
+    pub fn normalized(mut self) -> Self {
         for (title, results) in &mut self.lines {
             *title = title.split('\0').next().unwrap().to_owned();
             results.sort();
@@ -210,7 +210,8 @@ impl Observer for Recorder {
     }
 }
 
-/// Options for hosts that run segments and need answers of the operator's machine, as over SSH.
+/// Options that make the hosts behave like SSH hosts, which must request files and lookups from the
+/// operator's machine.
 pub fn remote() -> RunOptions {
     RunOptions { connection: Some("ssh".to_owned()), ..RunOptions::default() }
 }

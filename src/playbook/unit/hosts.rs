@@ -1,4 +1,5 @@
-//! Hosts for tests. All are this machine, but segments and results are sent as to remote hosts.
+//! Hosts for tests. All of them are this machine, but requests and results are serialized as for
+//! remote hosts.
 
 use crate::run::{
     HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, Unreachable,
@@ -11,23 +12,23 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 /// The host (`None`: this machine), module and password of a call.
-pub type OtherCall = (Option<String>, String, Option<String>);
+pub type DirectCall = (Option<String>, String, Option<String>);
 
 /// Hosts that run all modules on this machine. Those whose names begin with `lost` are unreachable.
 #[derive(Default)]
 pub struct TestHosts {
     /// Changes the results that hosts send.
-    pub change: Option<fn(&mut ModuleResult)>,
+    pub modify_result: Option<fn(&mut ModuleResult)>,
     /// The user who logs in. `None`: the user of the tests.
     pub login: Option<&'static str>,
     /// The number of connections that fail before the others succeed.
     pub failing_connections: Mutex<usize>,
-    /// Calls outside of a host's own segments.
-    pub calls: Mutex<Vec<OtherCall>>,
+    /// The calls of [`Hosts::call`], such as delegated tasks and reboots.
+    pub calls: Mutex<Vec<DirectCall>>,
     /// How often the hosts have rebooted.
     pub boots: Mutex<usize>,
-    /// The number of segments that hosts have received.
-    pub exchanges: Mutex<usize>,
+    /// The number of segments (parts of a play) that were sent to hosts.
+    pub segments_sent: Mutex<usize>,
     /// The files that check mode predicts, by host.
     pub predicted: Mutex<BTreeMap<String, Arc<Mutex<Predicted>>>>,
 }
@@ -95,13 +96,13 @@ impl HostLink for Link<'_> {
             return Err(Unreachable("it is lost".to_owned()));
         }
         drop(failing);
-        *self.hosts.exchanges.lock().unwrap() += 1;
+        *self.hosts.segments_sent.lock().unwrap() += 1;
         let login = self.hosts.login.map_or_else(own_user, str::to_owned);
         let segment = serde_json::from_str(&serde_json::to_string(segment).unwrap()).unwrap();
         let worker = Worker::default();
         let runner = LocalRunner { worker: &worker, predicted: Arc::clone(&self.predicted) };
         run_ahead(segment, login, runner, &mut |mut result| {
-            self.hosts.change.iter().for_each(|change| change(&mut result));
+            self.hosts.modify_result.iter().for_each(|modify_result| modify_result(&mut result));
             self.results.push_back(serde_json::to_string(&result).unwrap());
             true
         });

@@ -64,7 +64,7 @@ class FilterModule:
 }
 
 #[test]
-fn playbooks_are_read_as_editors_save_them() {
+fn playbooks_can_have_cr_crlf_a_bom_or_utf16() {
     let text = "- hosts: all\n  tasks:\n  - coppy: {}\n";
     let site = Site::new(&[("site.yml", text)]);
     let expected = site.errors();
@@ -144,7 +144,7 @@ fn names_of_files_can_have_variables() {
         ),
         ("roles/r/tasks/more-one-x.yml", "- {name: see, debug: {msg: '{{ a }} {{ b }}'}}\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "r : see: a=later last\n");
+    assert_eq!(site.run("a\n").normalized().text(), "r : see: a=later last\n");
 }
 
 #[test]
@@ -161,7 +161,7 @@ fn facts_of_plays_with_other_tags_are_not_gathered() {
         let tags = Tags { only: vec![tag.to_owned()], ..Tags::default() };
         let load = LoadOptions { tags, ..LoadOptions::default() };
         let text =
-            site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).plain().text();
+            site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
         assert_eq!(text, format!("Gathering Facts: a=ok\n{tag}: a=x\n"));
     }
 }
@@ -180,7 +180,7 @@ fn facts_are_gathered_as_configured() {
     ] {
         let load = LoadOptions { gathering, ..LoadOptions::default() };
         let options = RunOptions { load, ..RunOptions::default() };
-        assert_eq!(site.run_with("a\n", options).plain().text(), expected, "{gathering:?}");
+        assert_eq!(site.run_with("a\n", options).normalized().text(), expected, "{gathering:?}");
     }
 }
 
@@ -201,10 +201,10 @@ fn defaults_of_modules_can_have_any_name_of_the_module() {
 ",
     )]);
     let expected = "one: a=outer\ntwo: a=own\nthree: a=Hello world!\n";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
-/// The defaults of a module also give arguments that it needs.
+/// `module_defaults` can also provide required arguments, such as `dest` of `copy`.
 #[test]
 fn defaults_of_modules_can_be_templates() {
     let site = Site::new(&[(
@@ -220,7 +220,7 @@ fn defaults_of_modules_can_be_templates() {
   - {name: three, copy: {content: x}}
 ",
     )]);
-    assert_eq!(site.run("a\n").plain().text(), "one: a=usual\ntwo: a=own\nthree: a=changed\n");
+    assert_eq!(site.run("a\n").normalized().text(), "one: a=usual\ntwo: a=own\nthree: a=changed\n");
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn encrypted_texts_can_be_anywhere() {
     let secrets = VaultPasswords::new(Vec::new(), vec!["pw".to_owned()]);
     let load = LoadOptions { secrets, ..LoadOptions::default() };
     let site = Site::new(&[("site.yml", &play)]);
-    let text = site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).plain().text();
+    let text = site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
     assert_eq!(text, "run: a=changed\nsee: a=secret\n");
 }
 
@@ -271,13 +271,13 @@ fn names_of_files_and_roles_can_have_lookups() {
         ),
         ("roles/r/tasks/main.yml", "- {name: see, debug: {msg: x}}\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "r : see: a=x\n");
+    assert_eq!(site.run("a\n").normalized().text(), "r : see: a=x\n");
     let role = |name: &str| {
         let play = format!("- {{hosts: all, roles: [{{role: \"{{{{ lookup({name}) }}}}\"}}]}}\n");
         Site::new(&[("site.yml", &play), ("roles/r/tasks/main.yml", "")]).errors()
     };
     assert!(role("'env', 'NO_SUCH_VARIABLE'").contains("the role's name is empty"));
-    // Commands that only check a playbook must not run those in it.
+    // Checking a playbook must not run the shell commands of its lookups.
     assert!(role("'pipe', 'echo r'").contains("is evaluated only during the run"));
 }
 
@@ -292,7 +292,7 @@ fn playbooks_within_a_role_can_name_it_by_its_path() {
         ("tasks/main.yml", "- {name: see, debug: {msg: x}}\n"),
         ("tests/inner/one/tasks/main.yml", "- {name: see, debug: {msg: y}}\n"),
     ]);
-    let text = site.run_playbooks(&["tests/main.yml"], "a\n").plain().text();
+    let text = site.run_playbooks(&["tests/main.yml"], "a\n").normalized().text();
     assert_eq!(text, "../../ : see: a=x\ninner/one : see: a=y\n");
 }
 
@@ -306,7 +306,7 @@ fn playbooks_of_collections_can_be_imported() {
             "- {hosts: all, gather_facts: no, tasks: [{name: see, debug: {msg: x}}]}\n",
         ),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "see: a=x\n");
+    assert_eq!(site.run("a\n").normalized().text(), "see: a=x\n");
 }
 
 /// As in Ansible, where the variables of missing files are undefined.
@@ -329,13 +329,13 @@ fn vars_files_can_be_missing_or_created_by_an_earlier_play() {
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
     let warnings = playbook.warnings.join("\n");
     assert!(warnings.contains("'new.yml' in vars_files does not exist"), "{warnings}");
-    let log = site.run("a\n").plain();
+    let log = site.run("a\n").normalized();
     assert_eq!(log.text(), "create: a=changed\nsee: a=new\n");
     assert_eq!(log.warnings, ["vars_files: none of these files exists: [\"a.yml\"]"]);
 }
 
 #[test]
-fn tasks_that_do_not_run_need_no_module() {
+fn missing_modules_are_warnings_in_tasks_that_may_be_skipped() {
     let site = Site::new(&[(
         "site.yml",
         "\
@@ -351,7 +351,7 @@ fn tasks_that_do_not_run_need_no_module() {
     )]);
     let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
     assert_eq!(playbook.warnings.len(), 3, "one for each module: {:?}", playbook.warnings);
-    let text = site.run("l\nw\n").plain().text();
+    let text = site.run("l\nw\n").normalized().text();
     let missing = "there is no module 'win_shell'; use Ansible for Windows hosts";
     assert!(text.starts_with(&format!("windows: l=skipped w=failed({missing})\n")), "{text}");
     assert!(text.ends_with("see: l=x\n"), "{text}");
@@ -361,9 +361,9 @@ fn tasks_that_do_not_run_need_no_module() {
         Site::new(&[("site.yml", &play), ("library/own.py", python)])
     };
     assert!(own("{own: {}}").errors().contains("site.yml:1:"), "{}", own("{own: {}}").errors());
-    assert_eq!(own("{name: see, own: {}, when: no}").run("a\n").plain().text(), "see: a=skipped\n");
+    assert_eq!(own("{name: see, own: {}, when: no}").run("a\n").normalized().text(), "see: a=skipped\n");
     let wrong = "{name: see, file: {path: /x, sate: absent}, when: no}";
-    assert_eq!(own(wrong).run("a\n").plain().text(), "see: a=skipped\n");
+    assert_eq!(own(wrong).run("a\n").normalized().text(), "see: a=skipped\n");
     for task in ["{coppy: {}, when: no}", "{ansible.builtin.coppy: {}, when: no}", "{ec2: {}}"] {
         let play = format!("- {{hosts: all, tasks: [{task}]}}\n");
         let errors = Site::new(&[("site.yml", &play)]).errors();
@@ -371,9 +371,9 @@ fn tasks_that_do_not_run_need_no_module() {
     }
 }
 
-/// A template that gives all arguments is rendered during the run.
+/// A template for all arguments is rendered only during the run, but the loader needs the name.
 #[test]
-fn includes_name_their_file_or_role_themselves() {
+fn name_of_an_include_cannot_come_from_templated_args() {
     for (task, key) in
         [("include_role", "name"), ("import_role", "name"), ("include_tasks", "file")]
     {
@@ -399,12 +399,13 @@ fn unknown_arguments_of_actions_are_reported() {
 }
 
 #[test]
-fn missing_roles_are_named() {
+fn error_names_the_missing_role() {
     let errors = Site::new(&[("site.yml", "- {hosts: all, roles: [gone]}\n")]).errors();
     assert!(errors.starts_with("site.yml:1:24: the role 'gone' was not found; "), "{errors}");
 }
 
-/// A site whose task includes a file or a role. Both have `inner`, and the file also includes itself.
+/// A site whose only task is `task`, which includes `more.yml` or the role `r`. The file and the
+/// role both contain the task `inner`, and the file also includes itself.
 fn site_with_include(task: &str, inner: &str) -> Site {
     let again = "- {include_tasks: ./more.yml, when: no}\n";
     Site::new(&[
@@ -433,7 +434,7 @@ fn modules_of_included_files_are_checked_before_the_run() {
 fn old_syntax_in_included_files_sets_the_dialect() {
     for task in ["include_tasks: more.yml", "include_role: {name: r}"] {
         let site = site_with_include(task, "{name: see, debug: {msg: '{{ {} | changed }}'}}");
-        let text = site.run("a\n").plain().text();
+        let text = site.run("a\n").normalized().text();
         assert!(text.contains("see: a=False\n"), "{text}");
     }
 }

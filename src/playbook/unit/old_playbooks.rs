@@ -13,7 +13,7 @@ fn old_play(rest: &str) -> String {
 /// Runs an old play with these tasks, and with the variables `l`, `d` and `n`.
 fn run(tasks: &str) -> RunLog {
     let vars = "  vars: {l: [1, 2], d: {l: [3]}, n: 1}\n  tasks:\n";
-    Site::new(&[("site.yml", &old_play(&format!("{vars}{tasks}")))]).run("a\n").plain()
+    Site::new(&[("site.yml", &old_play(&format!("{vars}{tasks}")))]).run("a\n").normalized()
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn includes_can_have_variables_and_tags_on_their_line() {
         let tags = Tags { only: vec![tag.to_owned()], ..Tags::default() };
         let load = LoadOptions { tags, ..LoadOptions::default() };
         let options = RunOptions { load, ..RunOptions::default() };
-        assert_eq!(site.run_with("a\n", options).plain().text(), expected, "{tag}");
+        assert_eq!(site.run_with("a\n", options).normalized().text(), expected, "{tag}");
     }
 }
 
@@ -124,7 +124,7 @@ fn tasks_with_always_run_also_run_in_check_mode() {
 ";
     let site = Site::new(&[("site.yml", &old_play(tasks))]);
     let options = RunOptions { check: true, ..RunOptions::default() };
-    assert_eq!(site.run_with("a\n", options).plain().text(), "read: a=changed\nwrite: a=skipped\n");
+    assert_eq!(site.run_with("a\n", options).normalized().text(), "read: a=changed\nwrite: a=skipped\n");
 }
 
 /// As in Ansible 1.9 and 2.7.
@@ -164,14 +164,14 @@ fn plays_run_roles_as_often_as_they_name_them() {
             ("roles/r/tasks/main.yml", "- {name: change, command: echo x, notify: handle}\n"),
             ("roles/r/handlers/main.yml", "- {name: handle, debug: {msg: role}}\n"),
         ]);
-        site.run("a\n").plain().text()
+        site.run("a\n").normalized().text()
     };
     let change = "r : change: a=changed\n";
     assert_eq!(run("sudo: no"), format!("{change}{change}r : handle: a=role\nlast: a=x\n"));
     assert_eq!(run("become: no"), format!("{change}handle: a=play\nlast: a=x\n"));
 }
 
-/// As in Ansible 1.9 and 2.7. Current versions refuse all of them.
+/// As in Ansible 1.9 and 2.7. Current versions refuse these arguments.
 #[test]
 fn modules_that_write_files_ignore_common_arguments() {
     let load_old = |task: &str| {
@@ -205,7 +205,7 @@ fn includes_can_have_a_loop() {
         ("site.yml", &old_play(tasks)),
         ("more.yml", "- {name: see, debug: {msg: '{{ x }}'}}\n"),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     assert!(text.ends_with("see: a=1\nsee: a=2\n"), "{text}");
 }
 
@@ -218,7 +218,7 @@ fn loops_over_an_omitted_list_run_once() {
 }
 
 #[test]
-fn handlers_of_failed_tasks_are_reported() {
+fn ignored_failure_with_notify_causes_a_warning() {
     let log = run("  - {name: bad, command: 'false', ignore_errors: yes, notify: handle}\n");
     assert_eq!(log.text(), "bad: a=ignored\n");
     let [warning] = &log.warnings[..] else { panic!("{:?}", log.warnings) };
@@ -253,7 +253,8 @@ esac
 /// Current versions of Ansible call the module for each item.
 #[test]
 fn packages_of_a_loop_are_installed_together() {
-    // The list of installed packages comes from the first package manager that knows any, which must be the fake.
+    // The module uses the first package manager that lists any installed packages. The others are
+    // replaced by empty scripts, so that it uses the fake `apk`.
     let nothing = "#!/bin/sh\n";
     for (keyword, expected) in [("sudo", "add b d\n"), ("become", "add b\nadd d\n")] {
         for options in [RunOptions::default(), remote()] {
@@ -269,7 +270,7 @@ fn packages_of_a_loop_are_installed_together() {
                 std::fs::set_permissions(program.unwrap().path(), permissions).unwrap();
             }
             std::fs::write(site.path("bin/installed"), "a\n").unwrap();
-            let text = site.run_with("a\n", options).plain().text();
+            let text = site.run_with("a\n", options).normalized().text();
             assert_eq!(text, "install: a=changed\nsee: a=bd of 4\n", "{keyword}");
             let log = std::fs::read_to_string(site.path("bin/log")).unwrap();
             assert_eq!(log, expected, "{keyword}");

@@ -43,14 +43,14 @@ fn site(out: &Path) -> Site {
 fn tree(folder: &Path) -> BTreeMap<PathBuf, String> {
     use std::os::unix::fs::PermissionsExt as _;
     let mut files = BTreeMap::new();
-    let mut open = vec![folder.to_owned()];
-    while let Some(folder_here) = open.pop() {
-        for entry in std::fs::read_dir(&folder_here).unwrap() {
+    let mut pending = vec![folder.to_owned()];
+    while let Some(current_folder) = pending.pop() {
+        for entry in std::fs::read_dir(&current_folder).unwrap() {
             let path = entry.unwrap().path();
             let found = std::fs::symlink_metadata(&path).unwrap();
             let mode = found.permissions().mode();
             let content = if found.is_dir() {
-                open.push(path.clone());
+                pending.push(path.clone());
                 String::new()
             } else {
                 std::fs::read_to_string(&path).unwrap()
@@ -66,14 +66,14 @@ fn tree(folder: &Path) -> BTreeMap<PathBuf, String> {
 
 /// The results of a run.
 #[derive(Debug, PartialEq, serde::Serialize, serde::Deserialize)]
-struct Answers {
+struct RunResults {
     lines: Vec<Line>,
     /// The JSON that each play writes at its end.
     results: BTreeMap<String, Value>,
     tree: BTreeMap<PathBuf, String>,
 }
 
-impl Answers {
+impl RunResults {
     fn new(lines: Vec<Line>, out: &Path) -> Self {
         let read = |name: &str| {
             let text = std::fs::read_to_string(out.join(format!("{name}.json")));
@@ -83,7 +83,7 @@ impl Answers {
         Self { lines, results, tree: tree(&out.join("tree")) }
     }
 
-    fn expect(&self, expected: &Self) {
+    fn assert_matches(&self, expected: &Self) {
         let mut wrong = Vec::new();
         for (name, expected) in &expected.results {
             for (key, expected) in expected.as_object().into_iter().flatten() {
@@ -118,7 +118,7 @@ fn assert_same_lines(expected: &str, here: &str) {
     assert!(expected == here, "only in Ansible:{missing}\nonly here:{more}\nall here:\n{here}");
 }
 
-fn recorded() -> PathBuf {
+fn recorded_results_path() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("unit/ansible/answers.json")
 }
 
@@ -126,9 +126,9 @@ fn recorded() -> PathBuf {
 fn plays_do_the_same_as_in_ansible() {
     let out = tempfile::tempdir().unwrap();
     let hosts: String = PLAYS.iter().map(|(name, _)| format!("{name}\n")).collect();
-    let log = site(out.path()).run_with(&hosts, RunOptions::default()).plain();
-    let expected = std::fs::read_to_string(recorded()).unwrap();
-    Answers::new(lines_of(&log), out.path()).expect(&serde_json::from_str(&expected).unwrap());
+    let log = site(out.path()).run_with(&hosts, RunOptions::default()).normalized();
+    let expected = std::fs::read_to_string(recorded_results_path()).unwrap();
+    RunResults::new(lines_of(&log), out.path()).assert_matches(&serde_json::from_str(&expected).unwrap());
 }
 
 /// Ansible takes a minute, so this test needs `MESOFORM_LONG`. `MESOFORM_RECORD_ANSWERS` stores Ansible's results.
@@ -142,11 +142,11 @@ fn ansible_gives_these_answers() {
     let out = tempfile::tempdir().unwrap();
     let site = site(out.path());
     let hosts: String = PLAYS.iter().map(|(name, _)| format!("{name}\n")).collect();
-    let answers = Answers::new(ansible.run(&site, &hosts, &[]).lines, out.path());
+    let answers = RunResults::new(ansible.run(&site, &hosts, &[]).lines, out.path());
     if records {
         let text = serde_json::to_string_pretty(&answers).unwrap();
-        return std::fs::write(recorded(), text + "\n").unwrap();
+        return std::fs::write(recorded_results_path(), text + "\n").unwrap();
     }
-    let known = std::fs::read_to_string(recorded()).unwrap();
-    answers.expect(&serde_json::from_str(&known).unwrap());
+    let known = std::fs::read_to_string(recorded_results_path()).unwrap();
+    answers.assert_matches(&serde_json::from_str(&known).unwrap());
 }

@@ -30,7 +30,7 @@ fn a_play_runs_as_in_ansible() {
         ("roles/r/defaults/main.yml", "{d: default, v: no}\n"),
         ("roles/r/vars/main.yml", "v: var\n"),
     ]);
-    insta::assert_snapshot!(site.run("a\nb\n").plain().text());
+    insta::assert_snapshot!(site.run("a\nb\n").normalized().text());
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn blocks_rescue_and_always_run() {
   - {name: after, debug: {msg: after}}
 ",
     )]);
-    let log = site.run("a\nb\n").plain();
+    let log = site.run("a\nb\n").normalized();
     insta::assert_snapshot!(log.text());
     let b = Counts { ok: 3, changed: 1, failed: 1, skipped: 1, ignored: 1, ..Counts::default() };
     assert_eq!(log.recap.0["b"], b);
@@ -77,7 +77,7 @@ fn hosts_wait_for_each_other_where_it_matters() {
   tasks: [{name: new, debug: {msg: '{{ v }}{{ groups.more }}'}}]
 "#,
     )]);
-    insta::assert_snapshot!(site.run("a port=1\nb\n").plain().text());
+    insta::assert_snapshot!(site.run("a port=1\nb\n").normalized().text());
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn hosts_of_a_play_can_depend_on_groups_and_lookups() {
         ("{{ groups['no'] | default(omit) }}", ""),
         ("{{ [] }}", ""),
     ] {
-        assert_eq!(play_on(pattern).run(hosts).plain().text(), expected, "{pattern}");
+        assert_eq!(play_on(pattern).run(hosts).normalized().text(), expected, "{pattern}");
     }
 }
 
@@ -169,11 +169,11 @@ add: a=changed
 group: a=changed b=changed
 see: a=1 new port_1 b=1 new port_2
 ";
-    assert_eq!(site.run("a port=1\nb port=2\n").plain().text(), expected);
+    assert_eq!(site.run("a port=1\nb port=2\n").normalized().text(), expected);
 }
 
-/// As in Ansible, new variables and groups of a known host are changes, too, and so is a group that `all` contained only
-/// through another one.
+/// As in Ansible, new variables and groups of a known host count as changes. So does `group_by`
+/// with a group that was only an indirect child of `all`.
 #[test]
 fn adding_a_host_again_changes_nothing() {
     let site = Site::new(&[(
@@ -203,7 +203,7 @@ again: a=ok
 see: a=anew 2
 ";
     let hosts = "[web]\na port=1\n[above:children]\nweb\n";
-    assert_eq!(site.run(hosts).plain().text(), expected);
+    assert_eq!(site.run(hosts).normalized().text(), expected);
 }
 
 #[test]
@@ -223,7 +223,7 @@ group: a=changed b=changed
 see: a=ab linux,os-a b=ab linux,os-b
 next: a=x
 ";
-    assert_eq!(site.run("a os=a\nb os=b\n").plain().text(), expected);
+    assert_eq!(site.run("a os=a\nb os=b\n").normalized().text(), expected);
 }
 
 #[test]
@@ -257,7 +257,7 @@ no group: b=x new1=x
 both: a=x
 some: localhost=x new1=x
 ";
-    assert_eq!(site.run("a port=1\nb port=2\n").plain().text(), expected);
+    assert_eq!(site.run("a port=1\nb port=2\n").normalized().text(), expected);
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn later_plays_read_variables_of_localhost() {
 - {hosts: a, gather_facts: no, tasks: [{name: see, debug: {msg: '{{ hostvars.localhost.x }}'}}]}
 ",
     )]);
-    assert_eq!(site.run("a\n").plain().text(), "set: localhost=ok\nsee: a=1\n");
+    assert_eq!(site.run("a\n").normalized().text(), "set: localhost=ok\nsee: a=1\n");
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn delegated_facts_are_those_of_the_other_host() {
 - {hosts: b, gather_facts: no, vars: {x: play}, tasks: [{name: own, debug: {msg: '{{ x }}'}}]}
 "#,
     )]);
-    let text = site.run("a\nb\nc\n").plain().text();
+    let text = site.run("a\nb\nc\n").normalized().text();
     assert_eq!(text, "set: a=ok\nsee: a=none b c\nown: b=b\n");
 }
 
@@ -302,12 +302,12 @@ fn prompted_variables_replace_vars_but_not_facts() {
   - {name: see, debug: {msg: '{{ x }} {{ y }}'}}
 ",
     )]);
-    assert_eq!(site.run("a\n").plain().text(), "set: a=ok\nsee: a=asked set\n");
+    assert_eq!(site.run("a\n").normalized().text(), "set: a=ok\nsee: a=asked set\n");
 }
 
 /// The tests have no terminal, so the defaults are used.
 #[test]
-fn questions_belong_to_their_play() {
+fn prompted_variables_apply_only_to_their_play() {
     let see = "tasks: [{name: see, debug: {msg: '{{ x }}'}}]";
     let play = format!(
         "\
@@ -315,12 +315,12 @@ fn questions_belong_to_their_play() {
 - {{hosts: all, gather_facts: no, vars: {{x: play}}, {see}}}
 "
     );
-    let text = Site::new(&[("site.yml", &play)]).run("a\n").plain().text();
+    let text = Site::new(&[("site.yml", &play)]).run("a\n").normalized().text();
     assert_eq!(text, "see: a=of 1\nsee: a=play\n");
 }
 
 #[test]
-fn each_play_asks_its_own_questions() {
+fn each_play_prompts_for_its_own_variables() {
     let play = |default: &str| {
         let see = "tasks: [{name: see, debug: {msg: '{{ x }}'}}]";
         format!(
@@ -328,7 +328,7 @@ fn each_play_asks_its_own_questions() {
         )
     };
     let site = Site::new(&[("site.yml", &(play("one") + &play("two")))]);
-    assert_eq!(site.run("a\n").plain().text(), "see: a=one\nsee: a=two\n");
+    assert_eq!(site.run("a\n").normalized().text(), "see: a=one\nsee: a=two\n");
 }
 
 #[test]
@@ -353,7 +353,7 @@ fn a_run_starts_at_a_task_of_a_role() {
     ] {
         let start_at_task = Some(title.to_owned());
         let options = RunOptions { start_at_task, ..RunOptions::default() };
-        assert_eq!(site.run_with("a\n", options).plain().text(), expected, "{title}");
+        assert_eq!(site.run_with("a\n", options).normalized().text(), expected, "{title}");
     }
 }
 
@@ -376,7 +376,7 @@ fn tasks_use_files_and_templates_of_the_operators_machine() {
         ("templates/t.j2", "{% for i in [1, 2] %}\n{{ i }}{{ item }}\n{% endfor %}\n"),
         ("files/f", "text\n"),
     ]);
-    let log = site.run("a\n").plain();
+    let log = site.run("a\n").normalized();
     assert_eq!(
         log.text(),
         "\
@@ -389,10 +389,10 @@ fetch: a=changed
     );
     assert_eq!(std::fs::read_to_string(site.path("got/x")).unwrap(), "1x\n2x\n");
     assert_eq!(std::fs::read_to_string(site.path("out/f")).unwrap(), "text\n");
-    let again = site.run("a\n").plain();
+    let again = site.run("a\n").normalized();
     assert_eq!(again.text(), log.text().replace("changed", "ok"));
     std::fs::remove_dir_all(site.path("out")).unwrap();
-    let check = site.run_with("a\n", RunOptions { check: true, ..RunOptions::default() }).plain();
+    let check = site.run_with("a\n", RunOptions { check: true, ..RunOptions::default() }).normalized();
     assert!(
         check.text().starts_with("dir: a=changed\ntemplate: a=changed\ncopy: a=changed\n"),
         "{}",

@@ -7,7 +7,8 @@ use crate::{Dialect, LoadOptions};
 use serde_json::json;
 use std::sync::Mutex;
 
-/// Whatever a host sends is data for the operator's machine, also where templates use it.
+/// The operator's machine treats everything that a host sends as data, even when a template uses
+/// it.
 #[test]
 fn results_cannot_run_anything_on_the_operators_machine() {
     let site = Site::new(&[(
@@ -26,7 +27,7 @@ fn results_cannot_run_anything_on_the_operators_machine() {
 - {hosts: new, gather_facts: no, tasks: [{name: new, debug: {msg: '{{ text }}'}}]}
 "#,
     )]);
-    let change = |result: &mut crate::run::ModuleResult| {
+    let modify_result = |result: &mut crate::run::ModuleResult| {
         let command = "lookup('pipe', 'touch proof')";
         let more = json!({
             "stdout": format!("{{{{ {command} }}}}"), "quoted": format!("' ~ {command} ~ '"), "bare": command,
@@ -35,7 +36,7 @@ fn results_cannot_run_anything_on_the_operators_machine() {
         });
         result.result.extend(more.as_object().cloned().unwrap());
     };
-    let test_hosts = TestHosts { change: Some(change), ..TestHosts::default() };
+    let test_hosts = TestHosts { modify_result: Some(modify_result), ..TestHosts::default() };
     let text = "{{ lookup('pipe', 'touch proof') }}";
     let expected = format!(
         "\
@@ -50,7 +51,7 @@ fetched: a=ignored
 new: new={text}
 "
     );
-    assert_eq!(site.run_on("a\n", remote(), &test_hosts).plain().text(), expected);
+    assert_eq!(site.run_on("a\n", remote(), &test_hosts).normalized().text(), expected);
     assert!(!site.path("proof").exists() && !site.path("got").exists());
     assert!(test_hosts.calls.lock().unwrap().is_empty(), "no task ran on the operator's machine");
 }
@@ -63,10 +64,10 @@ fn results_of_other_tasks_are_refused() {
         "- {hosts: all, gather_facts: no, tasks: [{name: one, ping: {}}, {name: two, ping: {}}]}\n",
     )]);
     let test_hosts = TestHosts {
-        change: Some(|result| result.id.module = "command".to_owned()),
+        modify_result: Some(|result| result.id.module = "command".to_owned()),
         ..TestHosts::default()
     };
-    let log = site.run_on("a\n", remote(), &test_hosts).plain();
+    let log = site.run_on("a\n", remote(), &test_hosts).normalized();
     assert_eq!(log.text(), "one: a=unreachable\n");
     assert_eq!(log.recap.0["a"].unreachable, 1);
 }
@@ -99,7 +100,8 @@ c ansible_become_method=community.general.doas ansible_doas_pass=three ansible_s
     assert_eq!(calls, expected);
 }
 
-/// Ansible 1.9 to 2.7 ignored the keyword. Variables of the task have priority over it in all versions.
+/// Ansible 1.9 to 2.7 ignored the keyword `connection` of delegated tasks. In all versions, the
+/// task's variables have priority over the keyword.
 #[test]
 fn delegated_tasks_use_the_connection_of_their_host_or_the_keyword() {
     let play = "\
@@ -142,7 +144,7 @@ fn plays_continue_after_a_reboot() {
 "#,
     )]);
     let test_hosts = TestHosts::default();
-    let text = site.run_on("a\n", remote(), &test_hosts).plain().text();
+    let text = site.run_on("a\n", remote(), &test_hosts).normalized().text();
     let expected = "\
 before: a=ok
 again: a=changed
@@ -152,7 +154,7 @@ see: a=1 True 0
 ";
     assert_eq!(text, expected);
     assert_eq!(*test_hosts.boots.lock().unwrap(), 1);
-    let local = site.run("a\n").plain().text();
+    let local = site.run("a\n").normalized().text();
     assert!(local.contains("again: a=failed(Running reboot with local connection"), "{local}");
 }
 
@@ -170,7 +172,7 @@ fn unreachable_hosts_end_at_the_next_task_without_ignore_unreachable() {
   - {name: after, debug: {msg: x}}
 ",
     )]);
-    let log = site.run_on("lost\na\n", remote(), &TestHosts::default()).plain();
+    let log = site.run_on("lost\na\n", remote(), &TestHosts::default()).normalized();
     let expected = "\
 ignored: a=ok lost=unreachable
 see: a=False lost=True
@@ -182,8 +184,8 @@ after: a=x
     assert_eq!(log.recap.0["lost"], counts);
 }
 
-/// The process that runs the tasks on the host belongs to root, and must change to this user. In tests it cannot, and
-/// its error names the user.
+/// The process on the host runs as root, and must switch to the login user. In tests the switch
+/// fails, and the error message shows which user was tried.
 #[test]
 fn tasks_run_as_the_user_who_logs_in_after_a_failed_connection() {
     let site = Site::new(&[(
@@ -201,7 +203,7 @@ fn tasks_run_as_the_user_who_logs_in_after_a_failed_connection() {
         failing_connections: Mutex::new(1),
         ..TestHosts::default()
     };
-    let text = site.run_on("a\n", remote(), &test_hosts).plain().text();
+    let text = site.run_on("a\n", remote(), &test_hosts).normalized().text();
     let failed = "failed(cannot run tasks as ann: the path of the mesoform program is unknown)";
     assert_eq!(text, format!("lost: a=unreachable\nagain: a={failed}\n"));
 }
@@ -217,7 +219,7 @@ fn tasks_that_need_their_host_fail_in_local_plays() {
   - {name: here, ping: }
   - {name: there, ping: , connection: ssh}
 ";
-    let text = Site::new(&[("site.yml", play)]).run("a\n").plain().text();
+    let text = Site::new(&[("site.yml", play)]).run("a\n").normalized().text();
     assert!(
         text.starts_with("here: a=ok\nthere: a=failed(the task has the connection ssh, but"),
         "{text}"

@@ -18,17 +18,17 @@ fn items_see_what_earlier_items_have_set() {
 "#,
     );
     let expected = "sum: a=ok\nfirst: a=ignored\nsee: a=123 1\n";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 #[test]
-fn loops_end_when_their_result_says_so() {
+fn break_when_ends_a_loop() {
     let site = site(
         "  - {name: first, command: 'test {{ item }} = 2', loop: [1, 2, 3], register: r, ignore_errors: yes, loop_control: {break_when: r is succeeded}}
   - {name: see, debug: {msg: '{{ r.results | length }}'}}
 ",
     );
-    assert_eq!(site.run("a\n").plain().text(), "first: a=ignored\nsee: a=2\n");
+    assert_eq!(site.run("a\n").normalized().text(), "first: a=ignored\nsee: a=2\n");
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn errors_of_some_items_can_be_ignored() {
         let task = format!(
             "  - {{name: loop, command: 'test {{{{ item }}}} = 1', loop: [1, 2, 3], ignore_errors: '{{{{ item {ignored} }}}}'}}\n"
         );
-        site(&task).run("a\n").plain().text()
+        site(&task).run("a\n").normalized().text()
     };
     assert_eq!(run("> 1"), "loop: a=ignored\n");
     assert_eq!(run("== 2"), "loop: a=failed(One or more items failed)\n");
@@ -50,7 +50,7 @@ fn results_are_kept_if_their_conditions_are_invalid() {
   - {name: see, debug: {msg: '{{ r.stdout }} {{ r.failed }}'}}
 ",
     );
-    assert_eq!(site.run("a\n").plain().text(), "bad: a=ignored\nsee: a=out True\n");
+    assert_eq!(site.run("a\n").normalized().text(), "bad: a=ignored\nsee: a=out True\n");
 }
 
 #[test]
@@ -77,7 +77,7 @@ echo '{"ansible_facts": {"services": {"x": 1}}}'
         ),
     ]);
     assert_eq!(
-        site.run("a\n").plain().text(),
+        site.run("a\n").normalized().text(),
         "tried: a=changed\nservices: a=ok\nonce: a=changed\nsee: a=3\n"
     );
 }
@@ -100,7 +100,7 @@ fn conditions_see_the_variables_that_their_task_sets() {
         ("more.yml", "z: 'v{{ x }}'\n"),
     ]);
     let expected = "set: a=changed\ntried: a=ok\nincluded: a=changed\n";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 /// The host and the operator's machine must agree which items have changed. Otherwise the results do not match the
@@ -125,7 +125,7 @@ fn results_that_are_too_large_to_send_are_errors() {
     );
     // In base64, these 12 MiB take 16 MiB.
     std::fs::write(site.path("big"), vec![0_u8; 12 << 20]).unwrap();
-    let text = site.run_with("a\n", remote()).plain().text();
+    let text = site.run_with("a\n", remote()).normalized().text();
     assert_eq!(text, "big: a=ignored\nmore: a=changed\nsee: a=True\n");
 }
 
@@ -138,7 +138,7 @@ fn equal_warnings_are_reported_once() {
   - {name: see, debug: {msg: '{{ r.warnings | length }}'}}
 ",
     );
-    let log = site.run("a\nb\n").plain();
+    let log = site.run("a\nb\n").normalized();
     assert_eq!(log.text(), "one: a=ok b=ok\nloop: a=ok b=ok\nhidden: a=ok b=ok\nsee: a=1 b=1\n");
     assert_eq!(log.warnings.len(), 2, "{:?}", log.warnings);
     assert!(log.warnings[0].contains("/one'") && log.warnings[1].contains("/two'"));
@@ -146,12 +146,12 @@ fn equal_warnings_are_reported_once() {
 
 /// In check mode, a task sees the files as earlier tasks would have left them.
 #[test]
-fn tasks_with_check_mode_see_real_files_in_other_runs() {
+fn check_mode_tasks_see_real_files_unless_the_run_is_in_check_mode() {
     let copy = "copy: {content: a, dest: '{{ playbook_dir }}/made'}, check_mode: yes";
     let site = site(&format!("  - {{name: one, {copy}}}\n  - {{name: two, {copy}}}\n"));
     for (check, second) in [(true, "ok"), (false, "changed")] {
         let options = RunOptions { check, ..RunOptions::default() };
-        let text = site.run_with("a\n", options).plain().text();
+        let text = site.run_with("a\n", options).normalized().text();
         assert_eq!(text, format!("one: a=changed\ntwo: a={second}\n"), "check: {check}");
     }
 }
@@ -166,7 +166,7 @@ fn cacheable_variables_are_facts() {
   - {name: see, debug: {msg: '{{ hostvars.b.ansible_facts.z }} {{ hostvars.b.z }}'}}
 ",
     );
-    let text = site.run("a\nb\n").plain().text();
+    let text = site.run("a\nb\n").normalized().text();
     let expected = "\
 set: a=ok b=ok
 other: a=ok b=ok
@@ -178,18 +178,18 @@ see: a=4 4 b=4 4
 }
 
 #[test]
-fn results_describe_the_job_of_their_module() {
+fn async_results_have_job_fields() {
     let site = site(
         "  - {name: wait, command: echo x, async: 10, poll: 1, register: r}
   - {name: see, debug: {msg: '{{ r.started }} {{ r.finished }} {{ r.ansible_job_id is defined }}'}}
 ",
     );
-    assert_eq!(site.run("a\n").plain().text(), "wait: a=changed\nsee: a=True True True\n");
+    assert_eq!(site.run("a\n").normalized().text(), "wait: a=changed\nsee: a=True True True\n");
 }
 
 /// In check mode, a task with `poll: 0` starts no job.
 #[test]
-fn jobs_of_check_mode_have_ended() {
+fn async_jobs_count_as_finished_in_check_mode() {
     let site = site(
         "  - {name: start, command: echo x, async: 10, poll: 0, register: job}
   - {name: wait, async_status: {jid: '{{ job.ansible_job_id }}'}, register: r, until: r.finished, retries: 1, delay: 0}
@@ -197,6 +197,6 @@ fn jobs_of_check_mode_have_ended() {
 ",
     );
     let options = RunOptions { check: true, ..RunOptions::default() };
-    let text = site.run_with("a\n", options).plain().text();
+    let text = site.run_with("a\n", options).normalized().text();
     assert_eq!(text, "start: a=skipped\nwait: a=skipped\nsee: a=True\n");
 }

@@ -21,7 +21,7 @@ fn included_roles_replace_their_handlers() {
         ("roles/r/tasks/other.yml", "- {name: other, debug: {msg: x}}\n"),
         ("roles/r/handlers/main.yml", "- {name: handle, debug: {msg: '{{ v }}'}}\n"),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     assert!(text.starts_with("r : change: a=changed\n"), "{text}");
     assert!(text.ends_with("r : other: a=x\nr : handle: a=2\n"), "{text}");
 }
@@ -41,13 +41,14 @@ fn files_of_roles_can_have_the_same_name_in_subfolders() {
         ("roles/r/tasks/sub/both.yml", &see("sub")),
         ("roles/r/tasks/sub/only.yml", &see("only")),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     assert!(text.starts_with("include_role : r: "), "{text}");
     let lines: Vec<&str> = text.lines().filter(|line| line.contains("see")).collect();
     assert_eq!(lines, ["r : see: a=sub", "r : see: a=top", "r : see: a=only"]);
 }
 
-/// The role `common`, on which both others depend, also runs if conditions or tags leave out the first of them.
+/// The roles `one` and `two` both depend on `common`. It also runs if conditions or tags skip
+/// `one`.
 #[test]
 fn each_host_runs_equal_roles_once() {
     let run = |roles: &str, options: RunOptions| {
@@ -62,7 +63,7 @@ fn each_host_runs_equal_roles_once() {
             ("roles/two/meta/main.yml", "dependencies: [common]\n"),
             ("roles/two/tasks/main.yml", "- {name: see, debug: {msg: 2}}\n"),
         ]);
-        site.run_with("a\nb\n", options).plain().text()
+        site.run_with("a\nb\n", options).normalized().text()
     };
     assert_eq!(
         run("{role: one, when: inventory_hostname == 'a'}, two", RunOptions::default()),
@@ -107,7 +108,7 @@ fn end_role_skips_the_rest_of_the_role() {
         ),
     ]);
     let expected = "first : see: a=x\nr : include_tasks: a=ok\nr : end: \nafter: a=x\n";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 #[test]
@@ -127,7 +128,7 @@ fn imported_roles_run_again_unless_duplicates_are_forbidden() {
         ),
         ("roles/r/tasks/main.yml", "- {name: see, debug: {msg: '{{ x | default(1) }}'}}\n"),
     ]);
-    assert_eq!(site.run("a\n").plain().text(), "r : see: a=1\nr : see: a=1\nr : see: a=2\n");
+    assert_eq!(site.run("a\n").normalized().text(), "r : see: a=1\nr : see: a=1\nr : see: a=2\n");
 }
 
 #[test]
@@ -139,7 +140,7 @@ fn included_files_and_the_play_can_use_the_modules_of_a_role() {
         ("roles/r/library/own", "#!/bin/sh\necho '{\"changed\": true}'\n"),
     ]);
     assert_eq!(
-        site.run("a\n").plain().text(),
+        site.run("a\n").normalized().text(),
         "r : include: a=ok\nr : run: a=changed\nown: a=changed\n"
     );
 }

@@ -41,7 +41,7 @@ fn loops_have_the_items_that_they_have_in_ansible() {
         expected.push_str(&format!("loop: a=ok\nsee: a={items}\n"));
     }
     let site = Site::new(&[("site.yml", &play), ("files/one", "1st\n"), ("files/two", "2nd\n")]);
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
 #[test]
@@ -64,11 +64,12 @@ fn actions_and_environments_have_several_forms() {
   - name: see
     debug: {msg: '{{ [r1, r2, r3, r4, r6, r7, r8, r9] | map(attribute="stdout_lines") | flatten | join(" ") }} {{ r5.msg }}'}
 "#;
-    let text = Site::new(&[("site.yml", play)]).run("a\n").plain().text();
+    let text = Site::new(&[("site.yml", play)]).run("a\n").normalized().text();
     assert!(text.ends_with("see: a=play playtask x here / a=b / y playblock2 a\n"), "{text}");
 }
 
-/// Facts cannot name it, since hosts choose them, and the task may be for the operator's machine.
+/// Facts must not name the module, since hosts control their facts, and the task may run on the
+/// operator's machine.
 #[test]
 fn variables_can_name_the_module() {
     let site = Site::new(&[
@@ -105,7 +106,7 @@ set: a=ok b=ok
 changed: a=ignored b=ignored
 of fact: a=ignored b=ignored
 ";
-    assert_eq!(site.run("a tool=command\nb tool=shell\n").plain().text(), expected);
+    assert_eq!(site.run("a tool=command\nb tool=shell\n").normalized().text(), expected);
     assert!(!site.path("proof").exists());
 }
 
@@ -151,7 +152,7 @@ handle: a=x
         let tags = Tags { only, ..Tags::default() };
         let load = LoadOptions { tags, ..LoadOptions::default() };
         let options = RunOptions { load, ..RunOptions::default() };
-        assert_eq!(site.run_with("a\n", options).plain().text(), expected);
+        assert_eq!(site.run_with("a\n", options).normalized().text(), expected);
     }
 }
 
@@ -189,7 +190,7 @@ more: a=ok
 inner: a=x
 last: a=x
 ";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 /// A missing file fails the host, unless a block has a `rescue`. Only errors in the template of a name can be ignored.
@@ -209,7 +210,7 @@ fn errors_in_included_files_cannot_be_ignored() {
   - {name: never, debug: {msg: x}}
 ",
     )]);
-    let text = site.run("a\nb\n").plain().text();
+    let text = site.run("a\nb\n").normalized().text();
     let begin = "\
 template: a=ignored b=ignored
 rescued: a=rescued b=rescued
@@ -230,12 +231,12 @@ fn batches_have_the_sizes_and_the_order_of_the_play() {
   tasks: [{name: see, debug: {msg: "{{ ansible_play_batch | join }}"}}]
 "#,
     )]);
-    let text = site.run("a\nb\nc\nd\ne\n").plain().text();
+    let text = site.run("a\nb\nc\nd\ne\n").normalized().text();
     assert_eq!(text, "see: e=e\nsee: c=dc d=dc\nsee: a=ba b=ba\n");
 }
 
 #[test]
-fn hosts_can_end_a_play_and_run_freely() {
+fn end_host_ends_only_the_current_play() {
     let site = Site::new(&[(
         "site.yml",
         "\
@@ -249,7 +250,7 @@ fn hosts_can_end_a_play_and_run_freely() {
 ",
     )]);
     let expected = "end: \nafter: b=changed\nhandle: b=x\nnext: a=x b=x\n";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
 #[test]
@@ -264,7 +265,7 @@ fn argument_specs_can_have_templates() {
 ",
     )]);
     let cause = "Validation of arguments failed:\nvalue of kind must be one of: a, b, got: c";
-    assert_eq!(site.run("a\n").plain().text(), format!("check: a=failed({cause})\n"));
+    assert_eq!(site.run("a\n").normalized().text(), format!("check: a=failed({cause})\n"));
 }
 
 #[test]
@@ -290,7 +291,7 @@ omitted: a=x
 shown: a=x
 wrong: a=failed(verbosity must be a whole number, not \"high\")
 ";
-    assert_eq!(site.run_with("a\n", options).plain().text(), expected);
+    assert_eq!(site.run_with("a\n", options).normalized().text(), expected);
 }
 
 #[test]
@@ -318,5 +319,5 @@ loop: a=ignored
 items: a=failed({cause})
 "
     );
-    assert_eq!(Site::new(&[("site.yml", &play)]).run("a\n").plain().text(), expected);
+    assert_eq!(Site::new(&[("site.yml", &play)]).run("a\n").normalized().text(), expected);
 }

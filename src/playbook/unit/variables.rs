@@ -6,8 +6,8 @@ use crate::run::RunOptions;
 use serde_json::json;
 use std::sync::Arc;
 
-/// Each name says where the variable is set: `play_set` by the play, and with priority by `set_fact`. Ansible 1.9, 2.7 and
-/// 2.19 have the same priorities.
+/// Each name lists two sources of the variable, and the second must win: `play_set` is set by the
+/// play and by `set_fact`. Ansible 1.9, 2.7 and 2.19 have the same priorities.
 #[test]
 fn variables_have_the_priorities_of_ansible() {
     const NAMES: [&str; 14] = [
@@ -68,7 +68,7 @@ a group_host=high default_host=high host_play=low
 [all:vars]
 group_host=low
 ";
-    let text = site.run_with(hosts, RunOptions { load, ..RunOptions::default() }).plain().text();
+    let text = site.run_with(hosts, RunOptions { load, ..RunOptions::default() }).normalized().text();
     let high = NAMES.map(|name| format!("{name}=high")).join(" ");
     let expected = format!(
         "\
@@ -101,7 +101,7 @@ fn variables_of_included_roles_are_private() {
         ("roles/r/tasks/main.yml", "- {name: own, debug: {msg: '{{ x }}'}}\n"),
         ("roles/r/vars/main.yml", "x: role\n"),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     let lines: Vec<&str> = text.lines().filter(|line| !line.starts_with("include_role")).collect();
     assert_eq!(lines, ["r : own: a=role", "private: a=play", "r : own: a=role", "public: a=role"]);
 }
@@ -123,7 +123,7 @@ fn included_files_render_variables_when_they_use_them() {
             "- {name: set, set_fact: {later: x}}\n- {name: see, debug: {msg: '{{ text }}{{ now }}'}}\n",
         ),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     assert!(text.ends_with("set: a=ok\nsee: a=x!1\n"), "{text}");
 }
 
@@ -146,7 +146,7 @@ b
 urls=['http://{{ inventory_hostname }}/']
 ports={'http': '{{ 80 + 1 }}'}
 ";
-    assert_eq!(site.run(hosts).plain().text(), "urls: a=False True\nports: a=True\n");
+    assert_eq!(site.run(hosts).normalized().text(), "urls: a=False True\nports: a=True\n");
 }
 
 /// Each task sees what other hosts have set before.
@@ -171,7 +171,7 @@ two: a=ok b=ok
 again: a=22 b=22
 none: a=False b=False
 ";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn variables_of_the_command_line_can_have_templates() {
         json!({ "x": "of {{ inventory_hostname }}", "target": "{{ first }}", "first": "a" });
     let extra_vars = Arc::new(extra.as_object().cloned().unwrap());
     let load = LoadOptions { extra_vars, ..LoadOptions::default() };
-    let text = site.run_with("a\nb\n", RunOptions { load, ..RunOptions::default() }).plain().text();
+    let text = site.run_with("a\nb\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
     assert_eq!(text, "see: a=of a of b\n");
 }
 
@@ -204,12 +204,12 @@ fn tasks_see_the_configuration_and_their_folders() {
         inventory_sources: ["/srv/hosts", "a,"].map(str::to_owned).to_vec(),
         ..RunOptions::default()
     };
-    let text = site.run_with("a\n", options).plain().text();
+    let text = site.run_with("a\n", options).normalized().text();
     assert_eq!(text, "files: a=/srv/ansible.cfg /srv/hosts a,\nfolders: a=True\n");
 }
 
 #[test]
-fn tasks_see_the_hosts_that_are_left() {
+fn ansible_play_hosts_omits_failed_hosts() {
     let site = Site::new(&[(
         "site.yml",
         "\
@@ -221,7 +221,7 @@ fn tasks_see_the_hosts_that_are_left() {
 ",
     )]);
     let expected = "one: a=skipped b=failed(x) c=skipped\nsee: a=a-ac-abc c=c-ac-abc\n";
-    assert_eq!(site.run("a\nb\nc\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\nc\n").normalized().text(), expected);
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn localhost_has_the_variables_of_the_group_all() {
         "site.yml",
         "- {hosts: localhost, gather_facts: no, tasks: [{name: see, debug: {msg: '{{ x }}'}}]}\n",
     )]);
-    assert_eq!(site.run("a\n[all:vars]\nx=1\n").plain().text(), "see: localhost=1\n");
+    assert_eq!(site.run("a\n[all:vars]\nx=1\n").normalized().text(), "see: localhost=1\n");
 }
 
 #[test]
@@ -255,11 +255,11 @@ fn roles_of_collections_are_found() {
         ),
     ]);
     let expected = "my.tools.one : first: a=1\ntwo : second: a=2\n";
-    assert_eq!(site.run("a\n").plain().text(), expected);
+    assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
 #[test]
-fn equal_names_of_roles_mean_the_same_role_as_in_ansible() {
+fn roles_of_the_same_name_are_resolved_as_in_ansible() {
     let see = |text: &str| format!("- {{name: see, debug: {{msg: {text}}}}}\n");
     let in_collection = "collections/ansible_collections/my/tools/roles";
     let site = Site::new(&[
@@ -280,7 +280,7 @@ fn equal_names_of_roles_mean_the_same_role_as_in_ansible() {
     ]);
     let roles_path = ["first", "second"].map(|folder| site.path(folder)).to_vec();
     let load = LoadOptions { roles_path, ..LoadOptions::default() };
-    let text = site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).plain().text();
+    let text = site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
     assert_eq!(
         text,
         "\
@@ -310,7 +310,7 @@ one: a=changed b=changed
 see: a=first b=first
 two: a=changed b=changed
 ";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
 #[test]
@@ -327,10 +327,11 @@ fn only_internal_variables_are_hidden() {
 "#,
     )]);
     let expected = "roles: a=__role_packages x\nown: a=False\ndefaults: a=a False False\n";
-    assert_eq!(site.run("a\nb\n").plain().text(), expected);
+    assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
-/// Also if the play does not see these variables, since it includes the role without `public`.
+/// This holds even if the play itself does not see these variables, because it includes the role
+/// without `public`.
 #[test]
 fn roles_see_variables_of_dependencies_and_of_roles_that_include_them() {
     let see = |text: &str| format!("- {{name: see, debug: {{msg: '{text}'}}}}\n");
@@ -349,7 +350,7 @@ fn roles_see_variables_of_dependencies_and_of_roles_that_include_them() {
         ("roles/one/tasks/main.yml", &see("{{ of_outer }} {{ ansible_parent_role_names | join }}")),
         ("roles/two/tasks/main.yml", &see("{{ of_outer }}")),
     ]);
-    let text = site.run("a\n").plain().text();
+    let text = site.run("a\n").normalized().text();
     let lines: Vec<&str> = text.lines().filter(|line| !line.contains("include_role")).collect();
     assert_eq!(lines, ["outer : see: a=2 outer", "one : see: a=1 outer", "two : see: a=1"]);
 }

@@ -154,7 +154,7 @@ fn variables_with_reserved_names_are_reported() {
     assert!(port.contains("site.yml:2:10: Ansible reserves the name 'port'"), "{port}");
 }
 
-/// Such copies are in many public playbooks.
+/// Many public playbooks contain copies of Ansible's Python modules.
 #[test]
 fn python_copies_of_modules_are_replaced() {
     let play = "\
@@ -178,5 +178,5 @@ fn python_copies_of_modules_are_replaced() {
         "{command}"
     );
     assert!(debug.ends_with("mesoform runs its own module 'debug' instead"), "{debug}");
-    assert_eq!(site.run("a\n").plain().text(), "run: a=changed\nsee: a=x\n");
+    assert_eq!(site.run("a\n").normalized().text(), "run: a=changed\nsee: a=x\n");
 }

@@ -50,13 +50,13 @@ struct Writer {
 }
 
 impl Writer {
-    /// Writes an item of a list, or the outermost value. `indent`: that of the list.
+    /// Writes an item of a list, or the outermost value. `indent` is the list's indentation.
     fn item(&mut self, value: &Value, indent: Option<usize>) {
         let is_below_key = false;
         self.node(value, indent, is_below_key);
     }
 
-    /// `indent`: that of the mapping.
+    /// Writes the value of a mapping entry. `indent` is the mapping's indentation.
     fn value_of_key(&mut self, value: &Value, indent: usize) {
         let is_below_key = true;
         self.node(value, Some(indent), is_below_key);
@@ -66,11 +66,11 @@ impl Writer {
         // A key has no further lines that could be indented.
         let (indent, is_key) = (0, true);
         self.text(key, indent, is_key);
-        self.mark(":");
+        self.punctuation(":");
     }
 
-    /// `indent`: that of the list or mapping around the value; `None` for the outermost value. `is_below_key`: it is the
-    /// value of a key.
+    /// Writes a value. `indent` is the indentation of the enclosing list or mapping, or `None` for
+    /// the outermost value. `is_below_key` is true for the value of a mapping entry.
     fn node(&mut self, value: &Value, indent: Option<usize>, is_below_key: bool) {
         let step = self.style.indent;
         // Indentation for the continuation lines of a string or a flow-style collection.
@@ -79,17 +79,17 @@ impl Writer {
         let items_at = indent.map_or(0, |indent| indent + step);
         match value {
             Value::Array(items) if self.is_flow(value) => {
-                self.opening("[");
+                self.opening_bracket("[");
                 self.flow_depth += 1;
                 for (at, item) in items.iter().enumerate() {
                     self.next_in_flow(at, continued);
                     self.item(item, Some(continued));
                 }
                 self.flow_depth -= 1;
-                self.mark("]");
+                self.punctuation("]");
             }
             Value::Object(map) if self.is_flow(value) => {
-                self.opening("{");
+                self.opening_bracket("{");
                 self.flow_depth += 1;
                 for (at, (key, value)) in self.entries(map).into_iter().enumerate() {
                     self.next_in_flow(at, continued);
@@ -97,7 +97,7 @@ impl Writer {
                     self.value_of_key(value, continued);
                 }
                 self.flow_depth -= 1;
-                self.mark("}");
+                self.punctuation("}");
             }
             Value::Array(items) => {
                 // The dashes are below the first letter of the key.
@@ -127,13 +127,13 @@ impl Writer {
     }
 
     fn is_flow(&self, value: &Value) -> bool {
-        let is_list = |value: &Value| matches!(value, Value::Array(_) | Value::Object(_));
-        let (is_empty, has_lists) = match value {
-            Value::Array(items) => (items.is_empty(), items.iter().any(is_list)),
-            Value::Object(map) => (map.is_empty(), map.values().any(is_list)),
+        let is_collection = |value: &Value| matches!(value, Value::Array(_) | Value::Object(_));
+        let (is_empty, has_collections) = match value {
+            Value::Array(items) => (items.is_empty(), items.iter().any(is_collection)),
+            Value::Object(map) => (map.is_empty(), map.values().any(is_collection)),
             _ => (true, false),
         };
-        self.flow_depth > 0 || is_empty || self.style.is_flow.unwrap_or(!has_lists)
+        self.flow_depth > 0 || is_empty || self.style.is_flow.unwrap_or(!has_collections)
     }
 
     fn entries<'v>(&self, map: &'v Map<String, Value>) -> Vec<(&'v String, &'v Value)> {
@@ -147,7 +147,7 @@ impl Writer {
     /// Separates the item from the one before it.
     fn next_in_flow(&mut self, at: usize, indent: usize) {
         if at > 0 {
-            self.mark(",");
+            self.punctuation(",");
         }
         if self.column > self.style.width {
             self.start_line(indent);
@@ -210,11 +210,11 @@ impl Writer {
         if quotes == Quotes::Single && before == Some('\n') {
             self.start_line(indent);
         }
-        self.mark(quote);
+        self.punctuation(quote);
     }
 
     /// Writes an opening bracket. No blank follows it.
-    fn opening(&mut self, bracket: &str) {
+    fn opening_bracket(&mut self, bracket: &str) {
         self.word(bracket);
         self.is_after_blank = true;
     }
@@ -224,20 +224,20 @@ impl Writer {
         if !self.is_after_blank {
             self.put(" ");
         }
-        self.mark(word);
+        self.punctuation(word);
     }
 
     /// Writes a closing bracket or quote, a colon or a comma, without a blank before it.
-    fn mark(&mut self, mark: &str) {
-        self.put(mark);
+    fn punctuation(&mut self, punctuation: &str) {
+        self.put(punctuation);
         self.is_after_blank = false;
         self.is_indentation = false;
     }
 
     /// Moves to the column `indent`, on the next line if the current one has a value.
     fn start_line(&mut self, indent: usize) {
-        let is_behind = self.column > indent || (self.column == indent && !self.is_after_blank);
-        if !self.is_indentation || is_behind {
+        let is_past_indent = self.column > indent || (self.column == indent && !self.is_after_blank);
+        if !self.is_indentation || is_past_indent {
             self.break_line();
         }
         self.put(&" ".repeat(indent.saturating_sub(self.column)));

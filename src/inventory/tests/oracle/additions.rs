@@ -31,7 +31,7 @@ fn host(name: &str, vars: Value, groups: &[&str]) -> Value {
     json!({ "add_host": { "host_name": name, "groups": groups, "host_vars": vars } })
 }
 
-/// Returns whether the result of a task has changed the inventory.
+/// Applies the result of a task to the inventory. Returns whether the inventory has changed.
 fn add(inventory: &mut Inventory, result: &Value) -> bool {
     let names = |names: &Value| -> Vec<String> {
         names.as_array().unwrap().iter().map(|name| name.as_str().unwrap().to_owned()).collect()
@@ -90,7 +90,7 @@ fn added_hosts_and_groups_are_identical() {
         group("free", "os", "linux"),
         group("free", "os", "linux"),
         group("web1", "os", "all"),
-        // `all` contains this group only through another one.
+        // So far, `web` is only an indirect child of `all`, through `site`.
         group("web1", "web", "all"),
         group("web2", "db", "all"),
         group("web2", "site", "all"),
@@ -98,17 +98,17 @@ fn added_hosts_and_groups_are_identical() {
         host("new", json!({ "v_host": "task" }), &["web"]),
         host("web1", json!({ "v_line": "task" }), &["empty"]),
         host("alone", json!({}), &[]),
-        // `db` is deeper then, so its variables have priority over those of more groups.
+        // This makes `db` a deeper group, so its variables override those of more groups.
         group("db1", "db", "linux"),
         group("db1", "empty", "db"),
     ];
     let (hosts, play) = (path("hosts.ini"), path("play"));
     let texts: Vec<String> = results.iter().map(Value::to_string).collect();
-    let question = |count: usize| -> Vec<&str> {
+    let input_with_results = |count: usize| -> Vec<&str> {
         let results = texts[..count].iter().map(String::as_str);
         [hosts.as_str(), play.as_str()].into_iter().chain(results).collect()
     };
-    let questions: Vec<Vec<&str>> = (0..=results.len()).map(question).collect();
+    let inputs: Vec<Vec<&str>> = (0..=results.len()).map(input_with_results).collect();
     let options = LoadOptions {
         sources: vec![hosts.clone()],
         playbook_dir: Some(play.clone().into()),
@@ -116,7 +116,7 @@ fn added_hosts_and_groups_are_identical() {
     };
     let mut inventory = options.load("").unwrap_or_else(|(errors, _)| panic!("{errors}"));
     let mut changed = Vec::new();
-    for (count, theirs) in ansible.ask("add", &questions).iter().enumerate() {
+    for (count, theirs) in ansible.run_oracle("add", &inputs).iter().enumerate() {
         if let Some(last) = count.checked_sub(1) {
             changed.push(add(&mut inventory, &results[last]));
         }

@@ -27,8 +27,9 @@ impl Ansible {
         Some(Self { programs: programs.trim().into(), settings: Vec::new() })
     }
 
-    /// Sends `questions` of one `kind` to `oracle.py`, whose header describes the kinds. One process answers all.
-    pub fn ask(&self, kind: &str, questions: &[Vec<&str>]) -> Vec<Value> {
+    /// Runs the `command` of `oracle.py` once for each list of arguments in `inputs`, all in one
+    /// process, and returns the results. The header of `oracle.py` describes the commands.
+    pub fn run_oracle(&self, command: &str, inputs: &[Vec<&str>]) -> Vec<Value> {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/oracle/oracle.py");
         let mut python = Command::new(self.programs.join("python"));
         // Ansible also reads `group_vars` in the current folder.
@@ -40,20 +41,20 @@ impl Ansible {
         let mut python = python.spawn().unwrap();
         let mut stdin = python.stdin.take().unwrap();
         let lines: Vec<String> =
-            questions.iter().map(|question| json!({ kind: question }).to_string()).collect();
-        let asking = std::thread::spawn(move || writeln!(stdin, "{}", lines.join("\n")).unwrap());
+            inputs.iter().map(|input| json!({ command: input }).to_string()).collect();
+        let writer = std::thread::spawn(move || writeln!(stdin, "{}", lines.join("\n")).unwrap());
         let output = python.wait_with_output().unwrap();
-        asking.join().unwrap();
-        let answers = String::from_utf8(output.stdout).unwrap();
-        let answers: Vec<Value> =
-            answers.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
-        assert_eq!(answers.len(), questions.len());
-        answers
+        writer.join().unwrap();
+        let results = String::from_utf8(output.stdout).unwrap();
+        let results: Vec<Value> =
+            results.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        assert_eq!(results.len(), inputs.len());
+        results
     }
 
     /// Output of `ansible-inventory` for each list of arguments.
     pub fn inventories(&self, arguments: &[Vec<&str>]) -> Vec<String> {
-        let printed = self.ask("inventory", arguments).into_iter().zip(arguments);
+        let printed = self.run_oracle("inventory", arguments).into_iter().zip(arguments);
         let text = |(printed, arguments): (Value, _)| match printed {
             Value::String(text) => text,
             _ => panic!("ansible-inventory {arguments:?} fails"),

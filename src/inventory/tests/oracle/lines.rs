@@ -79,7 +79,7 @@ fn same_lines_are_refused() {
         "[\u{fc}]\nh",
     ];
     /// Ansible accepts these lines, but this crate refuses them.
-    const DIFFERENT: &[&str] = &[
+    const ACCEPTED_ONLY_BY_ANSIBLE: &[&str] = &[
         "h x=1\nh:ssh",
         "x=1 y=2",
         "h:0",
@@ -94,25 +94,26 @@ fn same_lines_are_refused() {
     ];
     let Some(ansible) = Ansible::find() else { return };
     let folder = tempfile::tempdir().unwrap();
-    let texts: Vec<&str> = [REFUSED, ACCEPTED, DIFFERENT].concat();
+    let texts: Vec<&str> = [REFUSED, ACCEPTED, ACCEPTED_ONLY_BY_ANSIBLE].concat();
     let paths: Vec<String> = (0..texts.len())
         .map(|index| folder.path().join(format!("{index}.ini")).to_str().unwrap().to_owned())
         .collect();
     for (path, text) in paths.iter().zip(&texts) {
         std::fs::write(path, text).unwrap();
     }
-    let questions: Vec<Vec<&str>> = paths.iter().map(|path| vec![path.as_str()]).collect();
-    let answers = ansible.ask("select", &questions);
-    let mut wrong = Vec::new();
-    for ((path, text), answer) in paths.iter().zip(&texts).zip(answers) {
-        let wanted = !REFUSED.contains(text);
-        if answer.is_null() == wanted {
-            wrong.push(format!("Ansible: {text:?} is accepted: {}", !answer.is_null()));
+    let inputs: Vec<Vec<&str>> = paths.iter().map(|path| vec![path.as_str()]).collect();
+    // A result is null if Ansible refuses the file.
+    let results = ansible.run_oracle("select", &inputs);
+    let mut mismatches = Vec::new();
+    for ((path, text), result) in paths.iter().zip(&texts).zip(results) {
+        let ansible_accepts = !REFUSED.contains(text);
+        if result.is_null() == ansible_accepts {
+            mismatches.push(format!("Ansible: {text:?} is accepted: {}", !result.is_null()));
         }
         let ours = Inventory::load(path, &ExtraVars::default());
-        if ours.is_ok() != (wanted && !DIFFERENT.contains(text)) {
-            wrong.push(format!("this crate: {text:?} is accepted: {}", ours.is_ok()));
+        if ours.is_ok() != (ansible_accepts && !ACCEPTED_ONLY_BY_ANSIBLE.contains(text)) {
+            mismatches.push(format!("this crate: {text:?} is accepted: {}", ours.is_ok()));
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(mismatches.is_empty(), "{}", mismatches.join("\n"));
 }

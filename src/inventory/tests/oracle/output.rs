@@ -155,11 +155,11 @@ fn host_lists_and_extra_variables_match() {
     let arguments = lists.iter().map(|list| vec!["-i", list, "--list"]);
     let arguments =
         arguments.chain(extras.iter().map(|extra| vec!["-i", "h,", "--host", "h", "-e", extra]));
-    let mut answers = ansible.inventories(&arguments.collect::<Vec<_>>()).into_iter();
-    for (list, theirs) in lists.iter().zip(answers.by_ref()) {
+    let mut outputs = ansible.inventories(&arguments.collect::<Vec<_>>()).into_iter();
+    for (list, theirs) in lists.iter().zip(outputs.by_ref()) {
         assert_same_lines(&load(list, &[]).list_json(), &theirs, list);
     }
-    for (extra, theirs) in extras.iter().zip(answers) {
+    for (extra, theirs) in extras.iter().zip(outputs) {
         let ours = load("h,", &[extra]).host_json("h").unwrap();
         assert_same_lines(&ours, &theirs, extra);
     }

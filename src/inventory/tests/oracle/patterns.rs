@@ -11,14 +11,14 @@ fn patterns_select_same_hosts() {
     let sources: Vec<String> = ["nested.ini", "var_files/hosts.ini", "groups.ini"]
         .map(|name| folder.join("fixtures").join(name).to_str().unwrap().to_owned())
         .into();
-    let questions: Vec<Vec<&str>> = sources
+    let inputs: Vec<Vec<&str>> = sources
         .iter()
         .map(|source| std::iter::once(source.as_str()).chain(patterns.iter().copied()).collect())
         .collect();
-    let answers = ansible.ask("select", &questions);
-    for (source, answers) in sources.iter().zip(answers) {
+    let results = ansible.run_oracle("select", &inputs);
+    for (source, results) in sources.iter().zip(results) {
         let inventory = load(source, &[]);
-        for (pattern, theirs) in patterns.iter().zip(answers.as_array().unwrap()) {
+        for (pattern, theirs) in patterns.iter().zip(results.as_array().unwrap()) {
             // For deeper groups, Ansible's order depends on memory addresses and changes between
             // runs.
             let has_random_order = source.ends_with("nested.ini");

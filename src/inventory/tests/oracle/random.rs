@@ -60,7 +60,7 @@ fn random_groups_match() {
         let ours = load(source, &[]).list_json();
         assert_same_lines(&ours, &theirs, &format!("{source}:\n{text}"));
     }
-    // Some of them in YAML, as Ansible writes it.
+    // Let Ansible convert some of the inventories to YAML, and compare those files as well.
     let sources = &sources[..COUNT / 4];
     let arguments: Vec<_> =
         sources.iter().map(|source| vec!["-i", source, "--list", "--yaml", "--export"]).collect();
@@ -90,7 +90,8 @@ impl Random {
         (self.0 >> 33) as usize % end
     }
 
-    /// Twelve groups that may contain later ones, in random order.
+    /// An inventory with twelve groups, whose sections are in random order. A group can contain
+    /// only groups with a higher number.
     fn inventory(&mut self) -> String {
         let mut sections = Vec::new();
         for group in 0..12 {

@@ -55,7 +55,8 @@ impl Interpreter<'_> {
     }
 }
 
-/// The path below `dest` at which `fetch` stores a file. A host may have chosen `source`, if it is the result of a task.
+/// The path below `dest` at which `fetch` stores a file. `source` is not trusted: if it comes from
+/// a task's result, the host controls it.
 fn destination(args: &Fields, source: &str, host: &str) -> Result<String> {
     let dest = args.get("dest").map(text_of).unwrap_or_default();
     let outside = || {

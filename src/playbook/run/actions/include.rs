@@ -13,7 +13,8 @@ use mesoform_inventory::merged_value;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// The field with the cause if a file cannot be included. As in Ansible, `ignore_errors` has no effect then.
+/// The result field that holds the error if a file cannot be included. As in Ansible,
+/// `ignore_errors` does not apply to such errors.
 pub(in crate::run) const INCLUDE_ERROR: &str = "reason";
 
 impl Interpreter<'_> {
@@ -24,7 +25,7 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
         args: Fields,
     ) -> Result<Fields> {
-        // Variables on the line of `include` in old versions.
+        // The variables of the old syntax `include: f.yml a=1`.
         let include_vars = args.get("vars").and_then(Value::as_object).cloned();
         let (block, path) = match self.answer(ControllerRequest::Include { task: at.task, args }) {
             Ok(Answer::Block { block, path }) => (block, path),
@@ -36,8 +37,8 @@ impl Interpreter<'_> {
             }
             Err(error) => return Err(error),
         };
-        // Variables of the loop and the task are rendered here. Those that need variables of the included tasks are
-        // rendered there.
+        // Render the loop variables and the task's variables now. A variable that cannot be
+        // rendered yet is rendered when an included task uses it.
         let mut vars = include_vars.unwrap_or_default();
         let mut label = None;
         if let Some(looped) = &task.looped {
@@ -65,7 +66,8 @@ impl Interpreter<'_> {
         Ok(fields(json!({ "changed": false, "include": path })))
     }
 
-    /// Reads variables. With `hash_behaviour: merge`, a dictionary also has the entries of the one that it replaces.
+    /// Runs `include_vars`. With `hash_behaviour: merge`, a dictionary is merged into the existing
+    /// variable of the same name.
     pub(super) fn include_vars(
         &self,
         at: &TaskPosition,
@@ -111,7 +113,8 @@ impl Interpreter<'_> {
         match self.answer(ControllerRequest::VarsFiles { files: rendered.clone() })? {
             Answer::Vars { vars, files: paths } => {
                 self.segment.state.file_vars = Arc::new(vars);
-                // As in Ansible, files can be missing. Those without templates in their names were reported before the run.
+                // As in Ansible, files can be missing. Missing files without templates in their
+                // names were already reported before the run.
                 for ((file, names), path) in files.iter().zip(&rendered).zip(&paths) {
                     if path.is_empty() && is_template(&file.to_string()) {
                         let text = format!("vars_files: none of these files exists: {names}");

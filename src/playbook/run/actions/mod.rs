@@ -25,14 +25,14 @@ use super::interpreter::Interpreter;
 use super::task::failed;
 use super::{Answer, ControllerRequest, TaskChanges};
 use crate::load::VARIABLE_PARAMS;
-use crate::template::{EvalError, OMIT, Scope, is_plain, is_template, is_truthy, type_name};
+use crate::template::{EvalError, OMIT, Scope, is_name_or_number, is_template, is_truthy, type_name};
 use crate::words::{RAW, unquote};
 use crate::{Action, Dialect, Task};
 use mesoform_modules::{Call, to_integer};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
-/// Actions that the interpreter carries out, without a module of this name.
+/// Actions that the interpreter implements itself instead of calling a module.
 pub const ACTIONS: &[&str] = &[
     "add_host",
     "assert",
@@ -50,8 +50,8 @@ pub const ACTIONS: &[&str] = &[
     "wait_for_connection",
 ];
 
-/// Further actions, which include files.
-const OTHER_ACTIONS: &[&str] = &["include_role", "include_tasks", "vars_files"];
+/// Further actions of the interpreter, which include files.
+const INCLUDE_ACTIONS: &[&str] = &["include_role", "include_tasks", "vars_files"];
 
 type Fields = Map<String, Value>;
 type Result<T> = std::result::Result<T, EvalError>;
@@ -68,7 +68,7 @@ impl Interpreter<'_> {
             return self.run_action(&task, at, scope);
         }
         let name = task.action.name();
-        let is_action = ACTIONS.contains(&name) || OTHER_ACTIONS.contains(&name);
+        let is_action = ACTIONS.contains(&name) || INCLUDE_ACTIONS.contains(&name);
         if !is_action || matches!(task.action, Action::Custom(_)) {
             return self.run_module(task, at, scope);
         }
@@ -92,7 +92,7 @@ impl Interpreter<'_> {
                 match self.delegate_host(task, scope)? {
                     Some(host) if task.flag(scope, "delegate_facts")? => {
                         let args = json!({ "host": host, "vars": vars, "are_facts": are_facts });
-                        self.control("set_fact", fields(args))
+                        self.request_global_action("set_fact", fields(args))
                     }
                     _ => {
                         if are_facts {
@@ -107,16 +107,16 @@ impl Interpreter<'_> {
             "include_vars" => self.include_vars(at, scope, args),
             "vars_files" => self.read_vars_files(at, scope),
             "include_tasks" | "include_role" => self.include(task, at, scope, args),
-            "add_host" | "group_by" | "pause" => self.control(name, args),
+            "add_host" | "group_by" | "pause" => self.request_global_action(name, args),
             "fetch" => self.fetch(task, at, scope, args),
             "reboot" | "wait_for_connection" => self.reboot_or_wait(task, at, scope, args),
-            // `set_stats`, whose values Ansible does not show by default, either.
+            // `set_stats` does nothing. Ansible does not show its values by default, either.
             _ => Ok(fields(json!({ "changed": false }))),
         }
     }
 
-    /// Returns the cached answer. If there is none, the task stops, and is evaluated again once the answer is
-    /// available.
+    /// Returns the cached answer to a request to the operator's machine. If there is none, the task
+    /// stops, and is evaluated again once the answer is available.
     fn answer(&self, request: ControllerRequest) -> Result<Answer> {
         match self.segment.answers.get(&request) {
             Some(Answer::Failed(cause)) => Err(EvalError::Failed(cause)),
@@ -127,11 +127,11 @@ impl Interpreter<'_> {
     }
 
     /// Requests an action that concerns other hosts or the whole run, such as `add_host`.
-    pub(super) fn control(&self, action: &str, args: Fields) -> Result<Fields> {
+    pub(super) fn request_global_action(&self, action: &str, args: Fields) -> Result<Fields> {
         self.action_result(ControllerRequest::GlobalAction { action: action.to_owned(), args })
     }
 
-    /// The answer to a request about an action, which is the result of the task.
+    /// Requests an action from the operator's machine, and returns the answer as the task's result.
     fn action_result(&self, request: ControllerRequest) -> Result<Fields> {
         match self.answer(request)? {
             Answer::Value(Value::Object(result)) => Ok(result),
@@ -209,7 +209,7 @@ fn variable(var: &Value, scope: &Arc<Scope>) -> Result<(String, Value)> {
         }
         _ => match or_undefined(scope.render(var))? {
             // The text may come from a host, so only a plain name is evaluated.
-            Value::String(name) if is_plain(&name) => {
+            Value::String(name) if is_name_or_number(&name) => {
                 let value = or_undefined(scope.expression(&name))?;
                 Ok((name, value))
             }
@@ -225,7 +225,8 @@ fn arguments(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
         Value::Object(args) => args,
         _ => Fields::new(),
     };
-    // Templates that give all arguments: those of the task first, and then its `module_defaults`.
+    // These values each provide a whole mapping of arguments. The task's own comes first, followed
+    // by those of its `module_defaults`.
     let more = match args.remove(VARIABLE_PARAMS) {
         Some(Value::Array(more)) => more,
         Some(one) => vec![one],
@@ -253,7 +254,7 @@ fn assert(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
     let Some(that) = task.args.get("that").or_else(|| task.args.get(RAW)) else {
         return Ok(failed("conditional required in \"that\" string".to_owned()));
     };
-    match scope.false_part(that)? {
+    match scope.first_false_condition(that)? {
         None => {
             let message = text(&["success_msg"])?.unwrap_or_else(|| json!("All assertions passed"));
             Ok(fields(json!({ "changed": false, "msg": message })))

@@ -28,7 +28,8 @@ impl Interpreter<'_> {
         let module = module_name(&task.action);
         let runs_on_host = self.delegate_host(task, scope)?.is_none()
             && !self.is_for_operators_machine(task, scope)?;
-        // A host that runs ahead has already run the module, so use its result.
+        // The host evaluates the same tasks without waiting for the operator's machine. If it has
+        // already started this module, use its result.
         if runs_on_host
             && let Some(result) = self.runner.receive_result(&self.call_id(at, &module))?
         {
@@ -165,7 +166,7 @@ impl Interpreter<'_> {
         call: Call,
     ) -> Result<Fields> {
         if let Some(host) = self.delegate_host(task, scope)? {
-            let elevation = self.elevation(task, scope)?;
+            let elevation = self.become_options(task, scope)?;
             let connection = task.connection_of_delegate(scope)?;
             let user = RemoteUser::Delegated { task: at.task, elevation, connection };
             let delegate_facts = task.flag(scope, "delegate_facts")?;
@@ -177,7 +178,7 @@ impl Interpreter<'_> {
             });
         }
         if self.is_for_operators_machine(task, scope)? {
-            let user = RemoteUser::LocalConnection(self.elevation(task, scope)?.for_host(scope)?);
+            let user = RemoteUser::LocalConnection(self.become_options(task, scope)?.for_host(scope)?);
             let (host, call) = ("localhost".to_owned(), Box::new(call));
             return self.action_result(ControllerRequest::RunModule {
                 host,
@@ -191,9 +192,9 @@ impl Interpreter<'_> {
         Ok(self.runner.run(&self.segment, &id, call, user.as_ref())?)
     }
 
-    /// The host that a task is delegated to, if it is another one.
+    /// The host that a task is delegated to, unless that is the task's own host.
     pub(super) fn delegate_host(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<String>> {
-        let host = task.word(scope, "delegate_to")?;
+        let host = task.text_keyword(scope, "delegate_to")?;
         Ok(host.filter(|host| *host != self.segment.host))
     }
 
@@ -204,7 +205,7 @@ impl Interpreter<'_> {
     fn is_for_operators_machine(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
         let connection = match scope.raw("ansible_connection") {
             Some(_) => Some(text_of(&scope.value("ansible_connection")?)),
-            None => task.word(scope, "connection")?,
+            None => task.text_keyword(scope, "connection")?,
         };
         let Some(connection) = connection else { return Ok(false) };
         let is_local = connection.rsplit('.').next() == Some("local");

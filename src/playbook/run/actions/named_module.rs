@@ -13,10 +13,11 @@ use serde_json::json;
 use std::sync::Arc;
 
 impl Interpreter<'_> {
-    /// The task with the module that its template names. `None`: the task names its module without a template.
+    /// Renders the module's name, and returns a copy of the task with that module. Returns `None`
+    /// if the name is not a template.
     ///
-    /// A module can run on the operator's machine, so hosts must not choose it. The name must follow from variables of the
-    /// playbook, its files and the inventory, without facts and results.
+    /// A module can run on the operator's machine, so hosts must not choose it. The name may depend
+    /// only on variables from the playbook, its files and the inventory, not on facts or results.
     pub(in crate::run) fn with_named_module(
         &self,
         task: &Task,

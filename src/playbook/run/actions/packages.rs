@@ -1,5 +1,6 @@
-//! Loops over packages in old playbooks. Ansible 1.9 to 2.10 passed the packages of all items to one call of the module, and
-//! the package manager changed them in one transaction. Here, each item also has its own result, as in current versions.
+//! Loops over packages in old playbooks. Ansible 1.9 to 2.10 passed the packages of all items to
+//! one call of the module, and the package manager changed them in one transaction. mesoform does
+//! the same, but gives each item its own result, as current versions do.
 
 use super::{Fields, Result, arguments};
 use crate::run::cursor::TaskPosition;
@@ -16,7 +17,8 @@ use std::sync::Arc;
 const PACKAGE_MODULES: &[&str] = &["apk", "apt", "dnf", "package", "pacman", "yum", "zypper"];
 
 impl Interpreter<'_> {
-    /// Changes the packages of all items of a loop, and stores the results for the items. Other loops stay as they are.
+    /// Calls the package module once for all items of a loop, and stores a result for each item.
+    /// Does nothing if the items cannot share a call.
     pub(in crate::run) fn change_packages(
         &mut self,
         task: &Task,
@@ -37,7 +39,8 @@ impl Interpreter<'_> {
         Ok(())
     }
 
-    /// The result of each item, in their order. `None`, or no results: the item needs a call of its own.
+    /// Returns the results of the items, in order. An item whose result is `None` or missing needs
+    /// its own module call.
     fn results_of_packages(
         &mut self,
         task: &Task,
@@ -46,9 +49,10 @@ impl Interpreter<'_> {
         items: &[Value],
         scope: &Arc<Scope>,
     ) -> Result<Vec<Option<Fields>>> {
-        // Random values must be the same when the arguments are rendered again, after an answer or on the host.
+        // Random values must be the same when the arguments are rendered again, either on the host
+        // or after a request to the operator's machine.
         self.restart_random(scope);
-        let mut chosen = Vec::new();
+        let mut packages_by_item = Vec::new();
         let mut common: Option<(Arc<Scope>, Fields)> = None;
         for (index, item) in items.iter().enumerate() {
             let scope = scope.with(loop_vars(looped, items, index, item));
@@ -59,23 +63,23 @@ impl Interpreter<'_> {
             let name = PACKAGE_ARGUMENTS.iter().find_map(|name| arguments.shift_remove(*name));
             let Some(Value::String(names)) = name else { return Ok(Vec::new()) };
             let names = names.split(',').map(|name| name.trim().to_owned());
-            chosen.push((index, names.collect::<Vec<String>>()));
+            packages_by_item.push((index, names.collect::<Vec<String>>()));
             let (_, first) = common.get_or_insert_with(|| (scope, arguments.clone()));
             if *first != arguments {
                 return Ok(Vec::new());
             }
         }
-        let Some((scope, mut arguments)) = common.filter(|_| chosen.len() > 1) else {
+        let Some((scope, mut arguments)) = common.filter(|_| packages_by_item.len() > 1) else {
             return Ok(Vec::new());
         };
-        let names: Vec<&String> = chosen.iter().flat_map(|(_, names)| names).collect();
+        let names: Vec<&String> = packages_by_item.iter().flat_map(|(_, names)| names).collect();
         arguments.insert("name".to_owned(), json!(names));
         let lists_packages = true;
         let result = match self.run_module_with(task, at, &scope, arguments, lists_packages) {
             Err(error @ EvalError::Unreachable(_)) => unreachable(error.to_string()),
             result => result?,
         };
-        Ok(results_of_items(result, &chosen, items.len()))
+        Ok(results_of_items(result, &packages_by_item, items.len()))
     }
 }
 
@@ -89,16 +93,16 @@ fn can_share_call(task: &Task, looped: &Loop, scope: &Scope) -> bool {
         && !json!([task.settings, task.environment]).to_string().contains(variable)
 }
 
-/// Splits the result of the combined call into one result per loop item. `chosen` has the index and the packages of
-/// each item that was part of the call.
+/// Splits the result of the combined call into one result per loop item. `packages_by_item`
+/// has the index and the packages of each item that was part of the call.
 fn results_of_items(
     mut result: Fields,
-    chosen: &[(usize, Vec<String>)],
+    packages_by_item: &[(usize, Vec<String>)],
     item_count: usize,
 ) -> Vec<Option<Fields>> {
     let changed = result.shift_remove(CHANGED_PACKAGES);
     let mut results = vec![None; item_count];
-    for (index, names) in chosen {
+    for (index, names) in packages_by_item {
         let mut item_result = result.clone();
         if let Some(Value::Array(changed)) = &changed {
             let is_changed = names.iter().any(|name| changed.contains(&json!(name)));

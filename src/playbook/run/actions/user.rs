@@ -11,44 +11,46 @@ use serde_json::json;
 use std::sync::Arc;
 
 impl Interpreter<'_> {
-    /// The user that a task names for its own host. `None`: the user who logs in there; for tasks of the operator's
-    /// machine, the user of this process.
+    /// The user that runs a task on the task's own host. `None` means the login user, or the user
+    /// of this process if the task runs on the operator's machine.
     pub(super) fn user(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<Become>> {
-        match self.elevation(task, scope)?.for_host(scope)? {
+        match self.become_options(task, scope)?.for_host(scope)? {
             Some(user) => Ok(Some(user)),
             None => self.remote_user(task, scope),
         }
     }
 
     /// The options for `become`: keywords have priority over the command line.
-    pub(super) fn elevation(&self, task: &Task, scope: &Arc<Scope>) -> Result<BecomeOptions> {
+    pub(super) fn become_options(&self, task: &Task, scope: &Arc<Scope>) -> Result<BecomeOptions> {
         let command_line = &self.segment.common.elevation;
         let is_on = match task.settings.contains_key("become") {
             true => task.flag(scope, "become")?,
             false => command_line.is_on,
         };
-        // Without `become`, these only matter if a variable of the host turns it on, so they may be undefined.
-        let word = |name| match task.word(scope, name) {
+        // If `become` is off, `become_user` and `become_method` may use undefined variables. They
+        // then only matter if a host variable turns `become` on.
+        let text_keyword = |name| match task.text_keyword(scope, name) {
             Err(EvalError::Undefined(_)) if !is_on => Ok(None),
             other => other,
         };
-        let user = word("become_user")?.or_else(|| command_line.user.clone());
-        let method = word("become_method")?.or_else(|| command_line.method.clone());
+        let user = text_keyword("become_user")?.or_else(|| command_line.user.clone());
+        let method = text_keyword("become_method")?.or_else(|| command_line.method.clone());
         Ok(BecomeOptions { is_on, user, method, password: command_line.password.clone() })
     }
 
-    /// The keyword `remote_user`, unless a variable names the user who logs in.
+    /// The user from the keyword `remote_user`, unless a variable sets the login user.
     fn remote_user(&self, task: &Task, scope: &Arc<Scope>) -> Result<Option<Become>> {
         let variables = ["ansible_user", "ansible_ssh_user"];
         if self.segment.common.is_local || variables.iter().any(|name| scope.raw(name).is_some()) {
             return Ok(None);
         }
-        Ok(task.word(scope, "remote_user")?.map(Become::login))
+        Ok(task.text_keyword(scope, "remote_user")?.map(Become::login))
     }
 }
 
 impl BecomeOptions {
-    /// How to become the user on a host, whose variables have priority over these options. `None`: without `become`.
+    /// Combines these options with the host's variables, which have priority. Returns `None` if
+    /// `become` is off.
     ///
     /// # Errors
     /// A variable cannot be rendered.

@@ -16,7 +16,7 @@ const MAX_SIZE_PER_HOST: usize = 128 * 1024;
 impl Controller<'_> {
     /// Reads the small files of unconditional tasks into a cache for each host. Stops at the first task that may change
     /// files of the operator's machine, since later tasks must read the changed files.
-    pub fn expected_files(&self, host_count: usize) -> Answers {
+    pub fn prefetch_files(&self, host_count: usize) -> Answers {
         let (program, answers) = (self.program(), Answers::default());
         let mut handlers = program.handlers.iter().filter_map(|task| program.tasks.get(*task));
         // Handlers and lookups can run at any time.
@@ -31,7 +31,7 @@ impl Controller<'_> {
             if files_may_change_during(task) {
                 break;
             }
-            for (kind, name) in files_of(task, &program) {
+            for (kind, name) in static_files_of(task, &program) {
                 if let Some(answer) = self.small_file(number, kind, &name, remaining_bytes) {
                     remaining_bytes -= answer.size();
                     answers.add(ControllerRequest::File { task: number, kind, name }, answer);
@@ -41,7 +41,7 @@ impl Controller<'_> {
         answers
     }
 
-    /// `None`: the file is missing, a folder, or larger than `limit` bytes.
+    /// Reads a file. Returns `None` if it is missing, a folder, or larger than `limit` bytes.
     fn small_file(&self, task: usize, kind: FileKind, name: &str, limit: usize) -> Option<Answer> {
         let folder = if kind == FileKind::Template { "templates" } else { "files" };
         let found = self.find_path(task, folder, name).ok()?.metadata().ok()?;
@@ -71,8 +71,9 @@ fn runs_commands(program: &Program) -> bool {
     serde_json::to_string(program).is_ok_and(|text| is_in(&text, "lines") || is_in(&text, "pipe"))
 }
 
-/// The files that the operator sends for a task, if their names depend on nothing but the items of its loop.
-fn files_of(task: &Task, program: &Program) -> Vec<(FileKind, String)> {
+/// The source files of an unconditional `copy` or `template` task, if their names depend on nothing
+/// but the items of its loop.
+fn static_files_of(task: &Task, program: &Program) -> Vec<(FileKind, String)> {
     let kind = match task.action.name() {
         "template" => FileKind::Template,
         "copy" if !["content", "remote_src"].iter().any(|arg| task.args.contains_key(*arg)) => {
@@ -120,7 +121,7 @@ mod tests {
         for (text, expected) in [
             ("{{ lookup('lines', 'make') }}", true),
             ("{{ q(\"ansible.builtin.pipe\", 'make') }}", true),
-            // The name in `with_lines`.
+            // A loop `with_lines` stores this lookup name.
             ("lines", true),
             ("{{ result['stdout_lines'] }}", false),
         ] {

@@ -129,8 +129,8 @@ fn local_time(second: Option<f64>) -> Value {
     json!({ "second": second, "offset": offset })
 }
 
-/// The variables that describe a template's source file. `terms`: the path, and the setting `ansible_managed`, whose
-/// `{file}` is replaced when the template is rendered.
+/// The variables that describe a template's source file. `terms`: the path, and the setting
+/// `ansible_managed`, in which `{file}` is replaced later, when the template is rendered.
 fn template_file_vars(terms: &[String]) -> Result<Value> {
     let [path, managed] = terms else { return Err("a path and a text are needed".to_owned()) };
     let file = fs::metadata(path).map_err(|error| format!("{path}: {error}"))?;

@@ -1,4 +1,5 @@
-//! Answers the requests of tasks on the operator's machine: files, variables, included tasks, and `lookups`.
+//! Runs on the operator's machine, and answers the requests of tasks for files, variables, included
+//! tasks and lookups.
 
 mod expected_files;
 mod file_lookups;
@@ -24,7 +25,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// Maximum depth of folders that are sent to hosts.
 const MAX_DEPTH: usize = 64;
 
-/// A task that includes a file, its arguments, and the block of the file.
+/// The index of an including task, its arguments, and the index of the block with the included
+/// tasks.
 type Included = (usize, Map<String, Value>, usize);
 
 /// The operator's machine, which answers the requests of tasks for all hosts of a play.
@@ -52,7 +54,7 @@ impl<'a> Controller<'a> {
         Arc::clone(&lock(&self.program))
     }
 
-    /// The answer to a request that depends on no other host.
+    /// Answers a request that does not depend on other hosts.
     pub fn answer(&self, request: &ControllerRequest) -> Answer {
         let answer = match request {
             ControllerRequest::File { task, kind, name } => self.read_files(*task, *kind, name),
@@ -79,9 +81,9 @@ impl<'a> Controller<'a> {
     fn add_included(&self, task: usize, args: &Map<String, Value>) -> Result<Answer> {
         let mut included = lock(&self.included);
         let name = args.get("file").or_else(|| args.get("name")).map(text_of).unwrap_or_default();
-        let existing = included.iter().find(|(id, given, _)| *id == task && given == args);
+        let existing = included.iter().find(|(id, known_args, _)| *id == task && known_args == args);
         if let Some((.., block)) = existing {
-            return Ok(Answer::Block { block: *block, path: self.shown_path(task, &name) });
+            return Ok(Answer::Block { block: *block, path: self.display_path(task, &name) });
         }
         let mut program = lock(&self.program);
         let mut new = (**program).clone();
@@ -94,11 +96,11 @@ impl<'a> Controller<'a> {
         *program = Arc::new(new);
         drop(program);
         included.push((task, args.clone(), block));
-        Ok(Answer::Block { block, path: self.shown_path(task, &name) })
+        Ok(Answer::Block { block, path: self.display_path(task, &name) })
     }
 
     /// The path of an included file, or the name of a role, for the output.
-    fn shown_path(&self, task: usize, name: &str) -> String {
+    fn display_path(&self, task: usize, name: &str) -> String {
         let program = self.program();
         let Some(including) = program.tasks.get(task) else { return name.to_owned() };
         if including.action.name() == "include_role" {

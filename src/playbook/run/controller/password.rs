@@ -16,8 +16,8 @@ static PASSWORD_FILES: Mutex<()> = Mutex::new(());
 /// `path length=12 chars=ascii_letters,digits encrypt=sha512_crypt`: the password in the file, which is created if it is
 /// missing. With `/dev/null`, each call returns a new password.
 pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) -> Result<Value> {
-    let (path, given) = key_and_options(term, options)?;
-    let option = |name: &str| given.get(name).filter(|value| !value.is_null()).map(text_of);
+    let (path, all_options) = key_and_options(term, options)?;
+    let option = |name: &str| all_options.get(name).filter(|value| !value.is_null()).map(text_of);
     if option("seed").is_some() {
         return Err("the option seed is not supported".to_owned());
     }
@@ -40,7 +40,7 @@ pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) 
         }
         None => {
             let length = option("length").and_then(|text| text.parse().ok()).unwrap_or(20);
-            (random_text(&letters(given.get("chars")), length)?, String::new())
+            (random_text(&letters(all_options.get("chars")), length)?, String::new())
         }
     };
     let kind = option("encrypt");
@@ -97,21 +97,21 @@ mod tests {
     #[test]
     fn passwords_are_kept_in_their_files() {
         let folder = tempfile::tempdir().unwrap();
-        let make = |term: &str, options: Value| -> String {
+        let look_up = |term: &str, options: Value| -> String {
             let options: Map<String, Value> = options.as_object().cloned().unwrap();
             let generated = password(term, &options, folder.path()).unwrap();
             generated.as_str().unwrap().to_owned()
         };
-        let first = make("keys/db length=12 chars=digits", json!({}));
+        let first = look_up("keys/db length=12 chars=digits", json!({}));
         assert!(first.len() == 12 && first.bytes().all(|byte| byte.is_ascii_digit()), "{first}");
-        assert_eq!(make("keys/db", json!({})), first);
-        let hash = make("keys/db encrypt=sha512_crypt", json!({}));
-        let kept = std::fs::read_to_string(folder.path().join("keys/db")).unwrap();
-        assert_eq!(kept, format!("{first} salt={}\n", hash.split('$').nth(3).unwrap()), "{hash}");
-        assert_eq!(make("keys/db", json!({})), first);
+        assert_eq!(look_up("keys/db", json!({})), first);
+        let hash = look_up("keys/db encrypt=sha512_crypt", json!({}));
+        let file_content = std::fs::read_to_string(folder.path().join("keys/db")).unwrap();
+        assert_eq!(file_content, format!("{first} salt={}\n", hash.split('$').nth(3).unwrap()), "{hash}");
+        assert_eq!(look_up("keys/db", json!({})), first);
         std::fs::write(folder.path().join("blank"), "\n").unwrap();
-        assert_eq!(make("blank", json!({})).len(), 20);
-        let new = || make("/dev/null", json!({"length": 30, "chars": ["ascii_letters"]}));
+        assert_eq!(look_up("blank", json!({})).len(), 20);
+        let new = || look_up("/dev/null", json!({"length": 30, "chars": ["ascii_letters"]}));
         assert!(new().len() == 30 && new() != new());
     }
 

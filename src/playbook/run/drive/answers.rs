@@ -1,4 +1,5 @@
-//! Answers that depend on several hosts or on the operator: `hostvars`, `delegate_to`, `add_host`, `group_by`, `pause`.
+//! Answers those requests of tasks that depend on several hosts or on the operator: `hostvars`,
+//! `delegate_to`, `add_host`, `group_by`, `pause`.
 
 use super::additions::{FactsByHost, groups_of};
 use super::batch::BatchHost;
@@ -31,7 +32,8 @@ impl Run<'_> {
         let states: HashMap<&str, &HostState> =
             hosts.iter().map(|host| (host.name.as_str(), &host.state)).collect();
         let empty = HostState::default();
-        // Hosts receive these variables, but not the passwords of other hosts.
+        // These variables are sent to remote hosts, which must not learn the passwords of other
+        // hosts.
         let includes_passwords = hosts.iter().all(|host| host.common.is_local);
         let names = inventory.hosts().map(|host| host.name()).chain(["localhost"]);
         let entry = |host: &str| -> (String, HostVars) {
@@ -72,7 +74,8 @@ impl Run<'_> {
         other.map(|other| &other.state).or_else(|| self.states.get(host))
     }
 
-    /// Answers a request that depends on other hosts, when all have reached the task.
+    /// Answers a request that depends on other hosts. It is called when all hosts have reached the
+    /// task.
     pub(super) fn answer(
         &self,
         request: &ControllerRequest,
@@ -83,7 +86,7 @@ impl Run<'_> {
     ) -> Answer {
         match request {
             ControllerRequest::GlobalAction { action, args } => {
-                self.control(&hosts[host].name, action, args, facts)
+                self.run_global_action(&hosts[host].name, action, args, facts)
             }
             other => self.run_delegated(other, host, hosts, facts, controller),
         }
@@ -121,7 +124,7 @@ impl Run<'_> {
         facts: &FactsByHost,
         controller: &Controller<'_>,
     ) -> Result<(Option<Become>, bool), String> {
-        let (task, elevation, keyword) = match remote_user {
+        let (task, elevation, connection_keyword) = match remote_user {
             RemoteUser::LocalConnection(user) => return Ok((user.clone(), true)),
             RemoteUser::Delegated { task, elevation, connection } => (*task, elevation, connection),
         };
@@ -155,7 +158,7 @@ impl Run<'_> {
         // The task and the play can set this variable, too.
         let mut vars = (*vars).clone();
         vars.extend(connection.map(|connection| ("ansible_connection".to_owned(), connection)));
-        Ok((user, is_local(other, &vars, keyword.as_deref(), self.options)))
+        Ok((user, is_local(other, &vars, connection_keyword.as_deref(), self.options)))
     }
 
     /// Runs a module call as `user`: on the host that the task is delegated to, or on this machine.
@@ -186,7 +189,7 @@ impl Run<'_> {
     }
 
     /// Runs an action that changes the variables of other hosts, or that pauses the run.
-    fn control(
+    fn run_global_action(
         &self,
         host: &str,
         action: &str,

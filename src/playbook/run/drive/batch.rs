@@ -29,11 +29,12 @@ pub struct BatchHost {
     pub request: Option<ControllerRequest>,
     /// The position of the task that made the host's last request.
     pub asked_at: Position,
-    /// The task that the host ran last, if each task waits for all hosts.
+    /// The position of the task that the host ran last, and the cursor before that task. Set only
+    /// if each task waits for all hosts.
     pub last_task: (Position, Cursor),
 }
 
-/// Passes reports to the observer in the order of the tasks, and counts them.
+/// Passes reports to the observer in the order of the tasks, and counts them for the recap.
 pub struct ReportSink<'a> {
     queue: Mutex<(ReportQueue, Recap)>,
     observer: &'a dyn Observer,
@@ -95,7 +96,7 @@ pub struct HostRunner<'a> {
 type Ended = (usize, EndReason);
 
 impl HostRunner<'_> {
-    /// Runs each of these hosts until it depends on other hosts or ends.
+    /// Runs each host in `runs` until it must wait for other hosts or has ended the play.
     pub fn run(&self, hosts: &mut [BatchHost], runs: Vec<(usize, Permit)>) -> Vec<Ended> {
         let mut permits: BTreeMap<usize, Permit> = runs.into_iter().collect();
         self.sink.start(permits.keys().map(|host| hosts[*host].name.as_str()));
@@ -140,7 +141,7 @@ impl HostRunner<'_> {
             let mut forward =
                 |report: Report| self.sink.forward(|queue| queue.add(&host.name, report));
             let SegmentEnd { state, reason } =
-                self.slots.within(|| interpret(segment, &mut *runner, &mut forward));
+                self.slots.run_in_slot(|| interpret(segment, &mut *runner, &mut forward));
             host.state = state;
             let (position, request) = match reason {
                 EndReason::Ask { position, request } => (position, request),
@@ -175,7 +176,7 @@ impl HostRunner<'_> {
             other => self.controller.answer(other),
         };
         if let ControllerRequest::StoreFetchedFile { content, .. } = &mut request {
-            // The host does not need its file back.
+            // The request is cached and sent to the host, which does not need the file's content.
             content.clear();
             host.answers.mark_outdated();
         }
@@ -201,7 +202,7 @@ impl Slots {
     }
 
     /// Waits for a free slot, and runs `work` in it.
-    pub fn within<T>(&self, work: impl FnOnce() -> T) -> T {
+    pub fn run_in_slot<T>(&self, work: impl FnOnce() -> T) -> T {
         let mut free = self.free.lock().unwrap_or_else(PoisonError::into_inner);
         while *free == 0 {
             free = self.freed.wait(free).unwrap_or_else(PoisonError::into_inner);

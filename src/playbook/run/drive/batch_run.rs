@@ -80,7 +80,8 @@ impl<'a> BatchRun<'a> {
         }
     }
 
-    /// Carries out the actions. Hosts do not run here, but are returned with their permits.
+    /// Carries out all actions except `Run`. Returns the hosts of the `Run` actions with their
+    /// permits, for the caller to run.
     fn apply_actions(&mut self, actions: Vec<HostAction>, slots: &Slots) -> Vec<(usize, Permit)> {
         let mut delegated = self.run_slow_modules(&actions, slots);
         let (mut runs, mut host_vars) = (Vec::new(), None);
@@ -128,7 +129,7 @@ impl<'a> BatchRun<'a> {
                 }
             }
         }
-        // Only once, since each of the hosts may have added something.
+        // Publish once after all actions, since each host may have added facts, hosts or groups.
         if !self.facts.is_empty() {
             self.publish_facts();
         }
@@ -138,13 +139,14 @@ impl<'a> BatchRun<'a> {
         runs
     }
 
-    /// Fails a task on all hosts, after it has failed on one of them. As in Ansible, they continue with the same
-    /// `rescue` or `always`. Hosts that did not run the rescued block continue with their next task.
+    /// Fails a task on all hosts, after it has failed on one of them. As in Ansible, all hosts
+    /// continue with the same `rescue` or `always`. Hosts that did not run the rescued block
+    /// continue with their next task.
     fn fail_all(&mut self, error: &FatalError) {
         let program = self.controller.program();
         for (number, host) in self.hosts.iter_mut().enumerate() {
-            let has_failed_itself = host.state.fatal_error.take().is_some();
-            if has_failed_itself || self.director.is_failed(number) {
+            let has_own_fatal_error = host.state.fatal_error.take().is_some();
+            if has_own_fatal_error || self.director.is_failed(number) {
                 continue;
             }
             let (position, cursor) = &host.last_task;
@@ -152,19 +154,21 @@ impl<'a> BatchRun<'a> {
                 Some(block) => cursor.is_within(block),
                 None => true,
             };
-            // The other hosts have completed the play if this task was its last one.
+            // If the failed task was the last one, this host has already completed the play. Its
+            // cursor is then moved back only to run a `rescue`.
             let has_completed = self.director.has_completed(number);
-            let can_return = error.rescued_by.is_some() && *position == error.position;
-            if is_affected && (!has_completed || can_return) {
+            let can_rewind = error.rescued_by.is_some() && *position == error.position;
+            if is_affected && (!has_completed || can_rewind) {
                 host.state.cursor = cursor.clone();
-                // The failed task can be a handler that this host did not run. Its last block has ended then, so that
-                // no `rescue` follows. Without a position, another host became unreachable between two tasks.
+                // The failed task can be a handler that this host did not run. The block of this
+                // host's last task has then already ended, so its `rescue` must not run. An empty
+                // position means that another host became unreachable between two tasks.
                 if !error.position.is_empty() {
                     host.state.cursor.leave_other_blocks(&error.position);
                 }
                 host.state.cursor.fail(&program);
                 host.state.progress = Default::default();
-                self.director.moved(number);
+                self.director.cursor_moved(number);
             }
         }
     }
@@ -187,7 +191,7 @@ impl<'a> BatchRun<'a> {
             let mut threads = Vec::new();
             for (host, request) in asking.filter(|(_, request)| is_slow(request)) {
                 let work = move || {
-                    slots.within(|| run.run_delegated(request, host, hosts, facts, controller))
+                    slots.run_in_slot(|| run.run_delegated(request, host, hosts, facts, controller))
                 };
                 let thread = std::thread::Builder::new().stack_size(STACK_SIZE);
                 threads.push((host, thread.spawn_scoped(scope, work)));

@@ -8,11 +8,13 @@ use std::path::PathBuf;
 
 /// The hosts of a run.
 pub trait Hosts: Sync {
-    /// The runner for the modules of a host. `is_local`: they run on this machine.
+    /// Returns the runner for the modules of a host. With `is_local`, the modules run on this
+    /// machine.
     fn runner(&self, host: &str, is_local: bool) -> Box<dyn ModuleRunner + '_>;
 
-    /// Runs one module call on a host. `None`: on this machine. Without `user`, the call runs as the user who logs in to
-    /// the host, and on this machine as the user of this process.
+    /// Runs one module call on `host`, or on this machine if `host` is `None`. Without `user`, the
+    /// call runs as the user who logs in to the host, and on this machine as the user of this
+    /// process.
     ///
     /// # Errors
     /// The host cannot be reached.
@@ -72,8 +74,8 @@ pub struct RunOptions {
     pub forks: Option<usize>,
     pub force_handlers: bool,
     pub elevation: BecomeOptions,
-    /// The pattern of `--limit`, with the lines of its files. Each play evaluates it, since tasks may have added hosts and
-    /// groups.
+    /// The pattern of `--limit`, with each `@file` replaced by its lines. Each play evaluates it,
+    /// since tasks may have added hosts and groups.
     pub limit: Option<String>,
     /// `--limit` as it was typed.
     pub limit_pattern: Option<String>,

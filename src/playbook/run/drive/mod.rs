@@ -7,7 +7,8 @@
 //! - `additions`: hosts, groups and facts that tasks add.
 //! - `batch`, `batch_run`: run the hosts of a batch in parallel, as the director decides.
 //! - `steps`: asks the operator before each task.
-//! - `answers`, `connection`: answers that depend on several hosts, and reboots.
+//! - `answers`: answers the requests of tasks that depend on several hosts.
+//! - `connection`: `reboot` and `wait_for_connection`.
 
 mod additions;
 mod answers;
@@ -101,9 +102,9 @@ struct Run<'a> {
     prompted: Map<String, Value>,
     /// Warnings of modules that were reported.
     warnings: Mutex<BTreeSet<String>>,
-    /// The hosts of the last play, also those that had failed before it.
+    /// The hosts that the last play selected, including those that failed in earlier plays.
     last_hosts: Vec<String>,
-    /// `--step`, until the operator wants no more questions.
+    /// Set by `--step`. Cleared when the operator answers `continue`.
     asks_before_tasks: AtomicBool,
 }
 
@@ -170,7 +171,8 @@ impl Run<'_> {
         PlayKeywords { play, inventory, options, prompted, lookups: Lookups::All }
     }
 
-    /// The hosts that the play's pattern and `--limit` select, also those that tasks have added.
+    /// The hosts that the play's pattern and `--limit` select, including hosts that tasks have
+    /// added.
     fn hosts_of(&self, play: &Play) -> Result<Vec<String>, String> {
         hosts_of(&self.keywords(play, &self.inventory.current()))
     }
@@ -234,8 +236,8 @@ impl Run<'_> {
         }
     }
 
-    /// Runs a play on a batch of its hosts. `selected`: the hosts of the play, and those that had failed before it. Returns
-    /// whether the run goes on.
+    /// Runs a play on a batch of its hosts. `selected` holds all hosts that the play selects,
+    /// including those that failed in earlier plays. Returns whether the run goes on.
     fn run_batch(
         &mut self,
         play: &Play,
@@ -257,7 +259,7 @@ impl Run<'_> {
         let controller = Controller::new(&self.options.load, Arc::clone(program), &select);
         // Tasks of local hosts may change files of the operator's machine at any time.
         if batch_hosts.iter().all(|host| !host.common.is_local) {
-            let files = controller.expected_files(batch_hosts.len());
+            let files = controller.prefetch_files(batch_hosts.len());
             batch_hosts.iter_mut().for_each(|host| host.answers = Arc::new(files.clone()));
         }
         let recap = std::mem::take(&mut self.recap);
@@ -370,9 +372,11 @@ impl Run<'_> {
             }
             None => None,
         };
-        // With fewer forks than hosts, some hosts could complete the play before others start it.
+        // With fewer forks than hosts, each task must wait for all hosts. Otherwise some hosts
+        // could complete the play before others start it.
         let has_few_forks = self.options.forks.is_some_and(|forks| forks < count);
-        // Hosts run ahead of each other unless a playbook asks for Ansible's default strategy.
+        // Unlike in Ansible, hosts wait for each other after every task only if the play names the
+        // strategy explicitly.
         let is_linear = matches!(play.strategy.as_deref(), Some("debug" | "linear"));
         let asks_before_tasks = self.asks_before_tasks.load(Ordering::Relaxed);
         let is_stepwise = has_fatal_tasks

@@ -69,7 +69,8 @@ impl<'a> PlayKeywords<'a> {
     /// The patterns of `hosts`. An empty list selects no hosts.
     ///
     /// # Errors
-    /// A pattern cannot be rendered, or is empty: for the inventory, this would mean all hosts.
+    /// A pattern cannot be rendered, or is empty. The inventory would read an empty pattern as all
+    /// hosts.
     pub fn patterns(&self) -> Result<Vec<String>, String> {
         let fail = |cause: &str| format!("{}: hosts: {cause}", self.play.location);
         let patterns: Vec<String> =

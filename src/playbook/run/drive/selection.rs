@@ -15,8 +15,9 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Whether tasks for a host run on the operator's machine. The inventory has priority over `connection`, the keyword of
-/// the play or of a delegated task, and the keyword over the command line.
+/// Whether tasks for a host run on the operator's machine. `connection` is the keyword of the play
+/// or of a delegated task. The variable `ansible_connection` has the highest priority, then this
+/// keyword, and then `--connection`.
 pub fn is_local(
     host: &str,
     vars: &Map<String, Value>,
@@ -136,7 +137,7 @@ fn delegate_hosts(
         };
         for item in items.into_iter().flat_map(flat) {
             let scope = scope.with(Map::from_iter([(variable.clone(), item)]));
-            let Ok(Some(host)) = task.word(&scope, "delegate_to") else { continue };
+            let Ok(Some(host)) = task.text_keyword(&scope, "delegate_to") else { continue };
             let connection = connection_variable(task, program, &scope)
                 .or_else(|| task.connection_of_delegate(&scope).ok().flatten());
             hosts.insert((host, connection));
@@ -231,14 +232,14 @@ pub fn start_at(program: &mut Program, title: &str) -> bool {
 /// The tasks of a play in the order of its files, including `rescue` and `always`.
 pub fn tasks_in_order(program: &Program) -> Vec<usize> {
     let mut tasks = Vec::new();
-    let mut open = vec![Step::Block(program.root)];
-    while let Some(step) = open.pop() {
+    let mut pending = vec![Step::Block(program.root)];
+    while let Some(step) = pending.pop() {
         match step {
             Step::Task(task) => tasks.push(task),
             Step::Block(block) => {
                 if let Some(block) = program.blocks.get(block) {
                     let steps = block.body.iter().chain(&block.rescue).chain(&block.always);
-                    open.extend(steps.copied().collect::<Vec<_>>().into_iter().rev());
+                    pending.extend(steps.copied().collect::<Vec<_>>().into_iter().rev());
                 }
             }
         }

@@ -12,7 +12,8 @@ use std::sync::atomic::Ordering;
 pub(super) struct ConfirmedTasks(BTreeMap<(Position, usize), bool>);
 
 impl ConfirmedTasks {
-    /// Whether a host runs the task at `position`, at which it waits. Asks the operator once for all hosts.
+    /// Whether the host that waits at `position` should run the task there. Asks the operator once
+    /// for all hosts.
     pub fn confirm(
         &mut self,
         run: &Run<'_>,

@@ -11,7 +11,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The internal variable with lists of hosts that change when hosts fail.
+/// The internal variable that holds `ansible_play_hosts` and similar lists, from which failed hosts
+/// are removed.
 pub(super) const HOSTS_OF_PLAY: &str = "__mesoform_hosts_of_play";
 
 /// `group_names`: the groups of a host without `all`, sorted.
@@ -118,12 +119,13 @@ impl Run<'_> {
             "ansible_check_mode": self.options.check,
             "ansible_diff_mode": self.options.diff,
             "ansible_verbosity": self.options.verbosity,
-            // Without `--forks`, the default of Ansible, and not the number of hosts.
+            // Without `--forks`, report Ansible's default, although mesoform runs all hosts at
+            // once.
             "ansible_forks": self.options.forks.unwrap_or(5),
             "ansible_run_tags": if tags.only.is_empty() { json!(["all"]) } else { json!(tags.only) },
             "ansible_skip_tags": tags.skip,
             "ansible_version": { "full": "2.19.3", "major": 2, "minor": 19, "revision": 3, "string": "2.19.3" },
-            // No Python runs the playbook.
+            // Empty, since mesoform does not use Python.
             "ansible_playbook_python": "",
             VARS_FILES: play.vars_files,
         });

@@ -27,19 +27,19 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("difference", |value, call_args| {
         let other = list(call_args.get(0, "b"));
-        Ok(set(list(Some(&value)).into_iter().filter(|item| !other.contains(item))).into())
+        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| !other.contains(item))).into())
     }),
     ("flatten", |value, call_args| {
         let levels = call_args.number(0, "levels").unwrap_or(i64::MAX);
-        let skip = call_args.get(1, "skip_nulls").is_none_or(is_truthy);
+        let skip_nulls = call_args.get(1, "skip_nulls").is_none_or(is_truthy);
         let mut flat = Vec::new();
-        // One level more, for the list itself.
-        flatten(&value, levels.saturating_add(1), skip, &mut flat);
+        // Add one level for the outer list.
+        flatten(&value, levels.saturating_add(1), skip_nulls, &mut flat);
         Ok(flat.into())
     }),
     ("intersect", |value, call_args| {
         let other = list(call_args.get(0, "b"));
-        Ok(set(list(Some(&value)).into_iter().filter(|item| other.contains(item))).into())
+        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| other.contains(item))).into())
     }),
     ("items2dict", |value, call_args| {
         let name = |at, name: &str, default: &str| {
@@ -101,10 +101,10 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("symmetric_difference", |value, call_args| {
         let (one, other) = (list(Some(&value)), list(call_args.get(0, "b")));
         let only = one.iter().filter(|item| !other.contains(item));
-        Ok(set(only.chain(other.iter().filter(|item| !one.contains(item))).cloned()).into())
+        Ok(without_duplicates(only.chain(other.iter().filter(|item| !one.contains(item))).cloned()).into())
     }),
     ("union", |value, call_args| {
-        Ok(set(list(Some(&value)).into_iter().chain(list(call_args.get(0, "b")))).into())
+        Ok(without_duplicates(list(Some(&value)).into_iter().chain(list(call_args.get(0, "b")))).into())
     }),
     ("unique", |value, call_args| {
         let key = call_args.named.get("attribute").map(text_of);
@@ -204,27 +204,27 @@ fn filter_keys(value: Json, call_args: &Arguments, keeps_targets: bool) -> Resul
 
 /// Removes duplicates. Integers are sorted, since Ansible uses Python's sets, which usually iterate over small
 /// integers in ascending order.
-fn set(items: impl Iterator<Item = Json>) -> Vec<Json> {
-    let mut set = Vec::new();
+fn without_duplicates(items: impl Iterator<Item = Json>) -> Vec<Json> {
+    let mut unique = Vec::new();
     for item in items {
-        if !set.contains(&item) {
-            set.push(item);
+        if !unique.contains(&item) {
+            unique.push(item);
         }
     }
-    if set.iter().all(Json::is_i64) {
-        set.sort_by_key(Json::as_i64);
+    if unique.iter().all(Json::is_i64) {
+        unique.sort_by_key(Json::as_i64);
     }
-    set
+    unique
 }
 
-fn flatten(value: &Json, levels: i64, skip: bool, flat: &mut Vec<Json>) {
+fn flatten(value: &Json, levels: i64, skip_nulls: bool, flat: &mut Vec<Json>) {
     match value {
         Json::Array(items) if levels > 0 => {
-            items.iter().for_each(|item| flatten(item, levels - 1, skip, flat));
+            items.iter().for_each(|item| flatten(item, levels - 1, skip_nulls, flat));
         }
-        Json::Null if skip => {}
+        Json::Null if skip_nulls => {}
         // As in Ansible, these strings count as null.
-        Json::String(text) if skip && matches!(text.as_str(), "None" | "null") => {}
+        Json::String(text) if skip_nulls && matches!(text.as_str(), "None" | "null") => {}
         one => flat.push(one.clone()),
     }
 }

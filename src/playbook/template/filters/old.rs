@@ -43,7 +43,8 @@ pub fn add(environment: &mut Environment<'static>) {
     }
 }
 
-/// Finds the first test that is used as a filter. `is_code`: the text is an expression, and not a string with templates.
+/// Finds the first test that is used as a filter. `is_code` is true if the text is an expression
+/// without `{{ }}`.
 pub fn old_filter(text: &str, is_code: bool) -> Option<&'static str> {
     let names = filter_names(text, is_code);
     names.iter().find_map(|name| NAMES.iter().copied().find(|known| known == name))

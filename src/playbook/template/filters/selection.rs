@@ -69,7 +69,7 @@ fn map(
     Ok(results)
 }
 
-/// Whether an item passes a test, or is true without one.
+/// Whether an item passes the test that `args` names. Without a test, whether the item is truthy.
 fn is_true(
     state: &mut State<'_, '_>,
     item: Value,
@@ -94,7 +94,7 @@ fn arguments(item: Value, args: &[Value], kwargs: &Kwargs) -> Vec<Value> {
 /// The items of a list, or the error of an undefined one.
 fn items(value: &Value) -> Result<impl Iterator<Item = Result<Value, Error>>, Error> {
     if value.is_undefined() {
-        // Any access returns the engine's error, which names the value.
+        // Accessing an undefined value returns minijinja's error, which names the variable.
         value.get_item(&Value::from(0))?;
     }
     value.try_iter().map(ValueIter::checked)

@@ -158,7 +158,7 @@ fn is_true(value: &Value) -> bool {
     value.is_number() || crate::template::values::is_truthy(value)
 }
 
-/// Whether values are equal. 1 and 1.0 are.
+/// Whether values are equal. 1 equals 1.0.
 fn is_equal(left: &Value, right: &Value) -> bool {
     left == right || order(left, right) == Some(Ordering::Equal)
 }

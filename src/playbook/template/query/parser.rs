@@ -111,7 +111,7 @@ impl Parser {
 
     /// Reads an expression up to an operator that does not bind more strongly than `power`.
     fn expression(&mut self, power: u8) -> Result<Expression> {
-        let mut left = self.first()?;
+        let mut left = self.operand()?;
         while power < binding_power(self.mark()) {
             left = self.operation(left)?;
         }
@@ -127,7 +127,7 @@ impl Parser {
     }
 
     /// Reads an operand, with the operators before it.
-    fn first(&mut self) -> Result<Expression> {
+    fn operand(&mut self) -> Result<Expression> {
         self.count_part()?;
         let token = self.tokens.get(self.at).cloned();
         self.at += 1;
@@ -136,11 +136,11 @@ impl Parser {
             Some(Token::Name(name)) => Expression::Field(name),
             Some(Token::Mark("@")) => Expression::Current,
             Some(Token::Mark("*")) => {
-                self.projection(Items::OfMapping, Expression::Current, STAR)?
+                self.projection(Items::OfMapping, Expression::Current, STAR_POWER)?
             }
             Some(Token::Mark("&")) => Expression::Reference(Box::new(self.expression(0)?)),
             // `!` binds more tightly than a dot: `!a.b` is `(!a).b`.
-            Some(Token::Mark("!")) => Expression::Not(Box::new(self.expression(NOT)?)),
+            Some(Token::Mark("!")) => Expression::Not(Box::new(self.expression(NOT_POWER)?)),
             Some(Token::Mark("(")) => {
                 let inner = self.expression(0)?;
                 self.expect(")")?;
@@ -186,7 +186,7 @@ impl Parser {
         }
         if self.skip("*") {
             self.expect("]")?;
-            return self.projection(Items::OfList, Expression::Current, STAR);
+            return self.projection(Items::OfList, Expression::Current, STAR_POWER);
         }
         let is_number = matches!(self.tokens.get(self.at), Some(Token::Number(_)));
         if !is_number && self.mark() != ":" {
@@ -207,11 +207,12 @@ impl Parser {
         self.expect("]")?;
         match (count, numbers[0]) {
             (0, Some(index)) => Ok(Expression::Index(index)),
-            _ => self.projection(Items::OfList, Expression::Slice(numbers), STAR),
+            _ => self.projection(Items::OfList, Expression::Slice(numbers), STAR_POWER),
         }
     }
 
-    /// Reads what is applied to each item. An operator that binds weakly ends it.
+    /// Reads the right side of a projection: the expression that is applied to each item. It ends
+    /// at an operator that does not bind more strongly than `power`.
     fn projection(&mut self, items: Items, source: Expression, power: u8) -> Result<Expression> {
         let each = match self.mark() {
             "." => {
@@ -255,8 +256,8 @@ impl Parser {
 }
 
 /// The binding powers of the `*` projection and of `!`. [`binding_power`] has the other operators.
-const STAR: u8 = 20;
-const NOT: u8 = 45;
+const STAR_POWER: u8 = 20;
+const NOT_POWER: u8 = 45;
 
 /// The binding power of an operator, as in jmespath.py. 0 for other tokens, which end an expression.
 fn binding_power(mark: &str) -> u8 {
