@@ -80,7 +80,7 @@ impl Host {
     }
 
     /// Makes the host like an image of a cloud provider: without authorized keys and host keys.
-    pub(crate) fn forget_operator(&self) {
+    pub(crate) fn remove_ssh_keys(&self) {
         for home in ["root", "home/admin", "home/guarded"] {
             let _ = std::fs::remove_dir_all(self.root().join(home).join(".ssh"));
         }

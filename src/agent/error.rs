@@ -44,5 +44,5 @@ pub enum AgentError {
     )]
     ShutDown { reason: String },
     #[error("{part} ended unexpectedly; this is a bug")]
-    PartEnded { part: &'static str },
+    ComponentExited { part: &'static str },
 }

@@ -124,10 +124,10 @@ pub async fn run_with(
     tokio::spawn(show_status(connection_state, disk_error, notifier.clone(), shutdown.clone()));
     notifier.ready();
     let result = tokio::select! {
-        result = agent_loop => result.unwrap_or(Err(AgentError::PartEnded { part: "the agent's main loop" })),
+        result = agent_loop => result.unwrap_or(Err(AgentError::ComponentExited { part: "the agent's main loop" })),
         result = api => match result {
             Ok(()) => Ok(()),
-            Err(_) => Err(AgentError::PartEnded { part: "the agent's API" }),
+            Err(_) => Err(AgentError::ComponentExited { part: "the agent's API" }),
         },
     };
     notifier.stopping();

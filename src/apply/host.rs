@@ -23,8 +23,8 @@ impl Host {
     ///
     /// # Errors
     /// `/` cannot be opened.
-    pub fn real() -> Result<Self> {
-        Ok(Self::new(RootFs::real()?, Box::new(SystemCommands)))
+    pub fn of_this_machine() -> Result<Self> {
+        Ok(Self::new(RootFs::of_this_machine()?, Box::new(SystemCommands)))
     }
 
     /// Uses the folder `root` as `/`, and `commands` to run programs.

@@ -23,7 +23,7 @@ const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(2);
 pub fn job(dir: &Path, documents: &dyn DocumentExecutor) -> Result<Outcome> {
     // The error is ignored: the process of a systemd unit already leads a session.
     let _ = nix::unistd::setsid();
-    run_job(&mut Host::real()?, Some(documents), dir)
+    run_job(&mut Host::of_this_machine()?, Some(documents), dir)
 }
 
 /// Same as [`job`], for any machine. Without `documents`, only plans can be applied.

@@ -44,10 +44,10 @@ impl JoiningHost {
     ///
     /// # Errors
     /// The join file is malformed, or does not match the CA certificate on the host.
-    pub fn real(
+    pub fn of_this_machine(
         identify: impl FnOnce(&[String]) -> io::Result<(String, IpAddr)>,
     ) -> Result<Option<Self>> {
-        Self::read(Host::real()?, StateDir::new(Path::new("/")), identify)
+        Self::read(Host::of_this_machine()?, StateDir::new(Path::new("/")), identify)
     }
 
     fn read(
@@ -265,7 +265,8 @@ impl JoiningHost {
     fn record_inputs(&mut self, observed: &HostState) -> Result<()> {
         for step in &self.plan.steps {
             let Step::Unit { name, enabled: true, inputs } = step else { continue };
-            let started = observed.units.get(name).and_then(|unit| unit.started_inputs.as_ref());
+            let started =
+                observed.units.get(name).and_then(|unit| unit.inputs_at_last_start.as_ref());
             if let (None, Some(inputs)) = (started, fingerprint(inputs, observed)) {
                 self.host.record_inputs(name, Some(&inputs))?;
             }
@@ -301,7 +302,7 @@ impl Certificate<'_> {
         if (info.dns.as_slice(), info.ips.as_slice()) == (self.dns, self.ips) {
             return Ok(());
         }
-        let cause = "it has other names than this host".to_owned();
+        let cause = "its DNS names or IP addresses differ from those of this host".to_owned();
         Err(ApplyError::InvalidChain { step: self.step, cause })
     }
 }

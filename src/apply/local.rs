@@ -20,7 +20,7 @@ pub fn apply_local<E: std::fmt::Display>(
 ) -> Result<Vec<Change>> {
     plan.validate()?;
     refuse_privileged_steps(plan)?;
-    let mut host = Host::real()?;
+    let mut host = Host::of_this_machine()?;
     let todo = changes(plan, &host.observe(&state_query(plan))?, jiff::Timestamp::now());
     let mut plan_secrets = PlanSecrets { secrets: secrets.clone(), ..PlanSecrets::default() };
     for (request, key_pem) in create_signing_requests(plan, &todo)? {

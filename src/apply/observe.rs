@@ -28,8 +28,8 @@ pub fn observe(host: &Host, query: &StateQuery) -> Result<HostState> {
     observed.users = query.users.iter().filter(|name| accounts.has_user(name)).cloned().collect();
     let units: Vec<String> = query.units.iter().cloned().collect();
     for (unit, status) in host.systemd().show(&units)? {
-        let started_inputs = started_inputs(&host.tree, &unit)?;
-        observed.units.insert(unit, UnitState { started_inputs, ..status.state });
+        let inputs_at_last_start = inputs_at_last_start(&host.tree, &unit)?;
+        observed.units.insert(unit, UnitState { inputs_at_last_start, ..status.state });
     }
     observed.cluster_name = cluster_name(&host.tree)?;
     if let Some(at) = &query.versions {
@@ -62,7 +62,7 @@ fn path_state(
     Ok(PathState { kind: entry.kind, user, group, mode: entry.mode, sha256, target, text })
 }
 
-fn started_inputs(tree: &RootFs, unit: &str) -> Result<Option<String>> {
+fn inputs_at_last_start(tree: &RootFs, unit: &str) -> Result<Option<String>> {
     let text = tree.text(&inputs_file(unit), MAX_TEXT)?;
     Ok(text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
 }

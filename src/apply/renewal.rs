@@ -64,8 +64,13 @@ impl<'a> CertificateRenewal<'a> {
     ///
     /// # Errors
     /// `/` cannot be opened.
-    pub fn real(cluster: &'a str, pki: &'a Path) -> Result<Self> {
-        Ok(Self { host: Host::real()?, state: StateDir::new(Path::new("/")), cluster, pki })
+    pub fn of_this_machine(cluster: &'a str, pki: &'a Path) -> Result<Self> {
+        Ok(Self {
+            host: Host::of_this_machine()?,
+            state: StateDir::new(Path::new("/")),
+            cluster,
+            pki,
+        })
     }
 
     #[cfg(test)]
@@ -152,7 +157,7 @@ impl<'a> CertificateRenewal<'a> {
         let held_lock = HeldLock::take_without_operator(&self.state, OWNER, &run_id)?;
         let changed = self.host.observe(&self.query(role)).and_then(|found| {
             if found != *observed {
-                let cause = "another process has changed it at the same time".to_owned();
+                let cause = "another process changed it during the renewal".to_owned();
                 return Err(ApplyError::Signing { role: role.to_string(), cause });
             }
             change(&mut self.host)

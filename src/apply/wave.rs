@@ -62,7 +62,7 @@ impl Wave {
             let status = statuses.get(&unit.name).cloned().unwrap_or_default();
             let state = observed.units.get(&unit.name).cloned().unwrap_or_default();
             let inputs = fingerprint(&unit.inputs, observed);
-            let has_current_inputs = inputs.is_some() && state.started_inputs == inputs;
+            let has_current_inputs = inputs.is_some() && state.inputs_at_last_start == inputs;
             let action = match state.is_up() {
                 false => StartAction::Start,
                 true if restart || !has_current_inputs => StartAction::Restart,

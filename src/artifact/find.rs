@@ -1,6 +1,7 @@
 use crate::checkout::{BuildEvent, Checkout, MissingTools, Profile, Tools};
 use crate::{
-    Artifact, ArtifactError, NamedBinaries, ReleaseServer, Target, binary_name, elf, static_target,
+    Artifact, ArtifactError, ExplicitBinaries, ReleaseServer, Target, binary_name, elf,
+    static_target,
 };
 use object::read::ReadCache;
 use std::fs::File;
@@ -22,7 +23,7 @@ pub enum SearchScope {
 /// Where to search for the binaries for hosts, in addition to the fixed places in [`Self::find`].
 #[derive(Debug, Clone, Copy)]
 pub struct Search<'a> {
-    pub named: &'a NamedBinaries,
+    pub named: &'a ExplicitBinaries,
     /// Where to download the binary if [`Self::scope`] allows it.
     pub remote: Option<&'a ReleaseServer>,
     pub scope: SearchScope,
@@ -56,7 +57,8 @@ impl Search<'_> {
         let executable = std::env::current_exe().ok();
         let checkout = executable.as_deref().and_then(Checkout::of);
         let target = static_target(arch).parse::<Target>().ok();
-        let beside_executable = executable.as_deref().and_then(Path::parent).map(|folder| folder.join(&name));
+        let beside_executable =
+            executable.as_deref().and_then(Path::parent).map(|folder| folder.join(&name));
         let in_dist = checkout.as_ref().map(|checkout| checkout.dist().join(&name));
         let paths = [beside_executable, in_dist, executable].into_iter().flatten();
         if let Some(found) = first_for_arch(arch, paths).await? {

@@ -22,6 +22,6 @@ pub use checkout::{BuildEvent, Checkout};
 pub use error::ArtifactError;
 pub use fetch::ReleaseServer;
 pub use find::{Search, SearchScope};
-pub use named::NamedBinaries;
+pub use named::ExplicitBinaries;
 pub use target::{Target, binary_name, static_target};
 pub use version_marker::VERSION_MARKER;

@@ -3,14 +3,14 @@ use std::path::{Path, PathBuf};
 
 /// Binaries that were given explicitly. They take precedence over the search.
 #[derive(Debug, Clone, Default)]
-pub struct NamedBinaries {
+pub struct ExplicitBinaries {
     /// The binaries passed with `--binary`. If there are any, the search is skipped.
     named: Vec<Artifact>,
     /// The binary that was preinstalled on the disks of new machines.
     installed: Option<Artifact>,
 }
 
-impl NamedBinaries {
+impl ExplicitBinaries {
     /// # Errors
     /// A file is not a static binary of this version. The error lists all such files, with the reasons.
     pub async fn load(files: &[PathBuf]) -> Result<Self, ArtifactError> {
@@ -82,14 +82,14 @@ mod tests {
     async fn each_host_gets_the_binary_of_its_architecture() {
         let folder = tempfile::tempdir().unwrap();
         let file = write(folder.path(), "x86", X86_64, VERSION_MARKER);
-        let named = NamedBinaries::load(std::slice::from_ref(&file)).await.unwrap();
+        let named = ExplicitBinaries::load(std::slice::from_ref(&file)).await.unwrap();
         assert_eq!(named.get("x86_64").unwrap().unwrap().binary.path(), file);
         let error = named.get("aarch64").unwrap().unwrap_err().to_string();
         assert!(error.contains("x86 (x86_64)") && error.contains("aarch64 hosts"), "{error}");
-        assert!(NamedBinaries::default().get("x86_64").is_none());
+        assert!(ExplicitBinaries::default().get("x86_64").is_none());
 
         let artifact = named.get("x86_64").unwrap().unwrap();
-        let installed = NamedBinaries::default().with_installed(artifact);
+        let installed = ExplicitBinaries::default().with_installed(artifact);
         assert_eq!(installed.get("x86_64").unwrap().unwrap().binary.path(), file);
         assert!(installed.get("aarch64").is_none(), "a binary for other hosts is searched");
     }
@@ -103,7 +103,7 @@ mod tests {
             "/bin/sh".into(),
             folder.path().join("none"),
         ];
-        let error = NamedBinaries::load(&files).await.unwrap_err().to_string();
+        let error = ExplicitBinaries::load(&files).await.unwrap_err().to_string();
         let causes = ["is not mesoform", "not a Linux executable", "dynamically linked", "No such"];
         for (file, cause) in files.iter().zip(causes) {
             let file = file.display().to_string();

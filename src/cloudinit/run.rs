@@ -116,7 +116,8 @@ impl Progress {
         context: &mut ApplyContext<'_>,
         record: &mut Record,
     ) -> Result<bool> {
-        let (mut needs_save, mut first_error, mut failed_resources) = (false, None, BTreeSet::new());
+        let (mut needs_save, mut first_error, mut failed_resources) =
+            (false, None, BTreeSet::new());
         for step in module.deferred_steps() {
             if failed_resources.contains(step.resource_name()) {
                 continue;
@@ -153,7 +154,9 @@ impl Progress {
             }
             match self.apply_action(module_index, action, context, record) {
                 Ok(changed) => has_changed |= changed,
-                Err(error) if action.continues_on_error() => first_error = first_error.or(Some(error)),
+                Err(error) if action.continues_on_error() => {
+                    first_error = first_error.or(Some(error))
+                }
                 Err(error) => return Err(error),
             }
         }

@@ -3,7 +3,7 @@
 use crate::spec::ArtifactUrl;
 use crate::{RunEvent, RunObserver};
 use mesoform_artifact::{
-    Artifact, ArtifactError, BuildEvent, NamedBinaries, ReleaseServer, Search, SearchScope,
+    Artifact, ArtifactError, BuildEvent, ExplicitBinaries, ReleaseServer, Search, SearchScope,
 };
 use std::path::PathBuf;
 
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 /// Same as [`Search::find`].
 pub async fn find_artifact(
     arch: &str,
-    named: &NamedBinaries,
+    named: &ExplicitBinaries,
     url: Option<&ArtifactUrl>,
     scope: SearchScope,
     observer: &dyn RunObserver,

@@ -16,7 +16,7 @@ mod members;
 pub(crate) use baseline::HealthBaseline;
 pub(crate) use competing_quorums::{CompetingQuorums, competing_quorums};
 pub use etcd::etcd_members;
-pub use lost::LostQuorum;
+pub use lost::AllVoterDataLost;
 
 use crate::report::{
     AgentView, HostReport, MasterView, QuorumView, Reports, SchedulerView, ServiceReport, View,
@@ -247,7 +247,7 @@ impl Health {
 
     fn check_quorum(&mut self, spec: &ClusterSpec, views: &Views) {
         let all = || views.quorum.iter().map(|(_, view)| *view);
-        self.voters_ready = all().filter(|view| view.is_led(all())).count();
+        self.voters_ready = all().filter(|view| view.has_active_leader(all())).count();
         self.quorum_leader = views.quorum_leader().map(str::to_owned);
         let voters = || spec.hosts_with(Service::Quorum).map(|h| h.name.as_str());
         if self.voters_ready > 0 || !voters().any(|host| views.queried.contains(&host)) {
@@ -261,8 +261,8 @@ impl Health {
             // Drop the advice to run `up`, which refuses to start these voters.
             self.problems
                 .retain(|problem| problem.service != Some(Service::Quorum) || !problem.stopped);
-            let lost = LostQuorum(voters().map(str::to_owned).collect());
-            let problem = HealthProblem::new(lost.message(), LostQuorum::REMEDY);
+            let lost = AllVoterDataLost(voters().map(str::to_owned).collect());
+            let problem = HealthProblem::new(lost.message(), AllVoterDataLost::REMEDY);
             self.problems.push(problem.with_service(Service::Quorum).made_permanent());
         } else if let Some(problem) = lost::lost_majority(views) {
             self.problems.push(problem.with_service(Service::Quorum));
@@ -313,7 +313,7 @@ impl<'a> Views<'a> {
         if let Some(&(host, _)) = self.quorum.iter().find(leads) {
             return Some(host);
         }
-        let leader_id = all().find(|view| view.is_led(all()))?.leader_id;
+        let leader_id = all().find(|view| view.has_active_leader(all()))?.leader_id;
         let member = all().flat_map(|view| &view.roster).find(|member| member.id == leader_id)?;
         Some(&member.name)
     }

@@ -99,7 +99,8 @@ mod tests {
             [Role::Quorum, Role::Master, Role::Scheduler, Role::Agent, Role::Issuer].to_vec();
         assert_eq!((one.roles, one.expires_at), (roles, 1));
         assert_ne!(one.id, other.id);
-        let without_certificates = join_claims(&Plan::new("c", "h", Vec::new()), JoinServer::Operator, 1);
+        let without_certificates =
+            join_claims(&Plan::new("c", "h", Vec::new()), JoinServer::Operator, 1);
         assert!(matches!(without_certificates, Err(JoinClaimsError::NoCertificate(_))));
     }
 }

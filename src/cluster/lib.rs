@@ -29,7 +29,7 @@ mod spec;
 pub use artifact::{build_reporter, find_artifact};
 pub use error::HostPlanError;
 pub use graph::{GraphError, UnitDependencies, service_dependencies, waves};
-pub use health::{Health, HealthProblem, LostQuorum, etcd_members};
+pub use health::{AllVoterDataLost, Health, HealthProblem, etcd_members};
 pub use host_paths::HostPaths;
 pub use hostplan::{BinaryRef, PlanBuilder, removal_plan};
 pub use join_claims::{JoinClaimsError, join_claims, join_claims_for_new_hosts};

@@ -82,7 +82,7 @@ impl OperatorDir {
 
     /// Whether the operator's certificate is missing or has to be renewed.
     pub(crate) fn is_renewal_due(&self) -> bool {
-        !self.authority.has_valid_operator(&self.dir)
+        !self.authority.has_valid_operator_certificate(&self.dir)
     }
 
     /// Placeholders for a run of `mesoform adopt`, which fills the folder later.

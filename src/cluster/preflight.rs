@@ -64,7 +64,7 @@ pub enum PreflightProblem {
          (mesoform_quorum_endpoints); apps and other data are not copied; remove that variable, \
          or save the app definitions (GET /v2/apps), run `mesoform down`, then `up`"
     )]
-    QuorumWasOwn { etcd: String },
+    StoreWasBundled { etcd: String },
     #[error(
         "the cluster uses an external etcd (see /etc/mesoform/etcd there), but the inventory \
          selects mesoform's own quorum; apps and other data are not copied; set \

@@ -15,7 +15,7 @@ pub enum WriteError {
     #[error("nothing was written, the quorum is not available: {cause}")]
     Unavailable { cause: String },
     /// Nothing was written: the quorum has rejected the transaction.
-    #[error("nothing was written, the quorum refuses it: {cause}")]
+    #[error("nothing was written, since the quorum refuses the write: {cause}")]
     Refused { cause: String },
     #[error("nothing was written: {ops} operations are more than the {max} of one transaction")]
     TooManyOps { ops: usize, max: usize },

@@ -86,11 +86,17 @@ pub async fn exchange(
 }
 
 /// Reads until the end of the headers, and possibly a part of the body.
-async fn read_headers(stream: &mut (impl AsyncRead + Unpin), received: &mut Vec<u8>) -> io::Result<()> {
+async fn read_headers(
+    stream: &mut (impl AsyncRead + Unpin),
+    received: &mut Vec<u8>,
+) -> io::Result<()> {
     let has_all_headers = |bytes: &[u8]| {
         bytes.windows(4).any(|end| end == b"\r\n\r\n") || bytes.windows(2).any(|end| end == b"\n\n")
     };
-    while !has_all_headers(received) && received.len() < MAX_DRAIN_BYTES && stream.read_buf(received).await? > 0 {}
+    while !has_all_headers(received)
+        && received.len() < MAX_DRAIN_BYTES
+        && stream.read_buf(received).await? > 0
+    {}
     Ok(())
 }
 

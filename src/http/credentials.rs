@@ -104,7 +104,7 @@ fn parse_entry(line: &str) -> Result<Entry, &'static str> {
     let (Some(user), Some(salt), Some(hash), None) =
         (parts.next(), parts.next(), parts.next(), parts.next())
     else {
-        return Err("there are not three parts");
+        return Err("expected three fields separated by colons");
     };
     if user.is_empty() {
         return Err("the user has no name");

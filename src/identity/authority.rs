@@ -248,14 +248,14 @@ impl Authority {
     /// A file cannot be written.
     pub fn issue_operator(&self, dir: &Path) -> Result<PkiPaths> {
         let paths = PkiPaths::in_dir(dir, Role::Operator.as_str());
-        if !self.can_sign() || self.has_valid_operator(dir) {
+        if !self.can_sign() || self.has_valid_operator_certificate(dir) {
             return Ok(paths);
         }
         self.issue(dir, &Grant::new(Role::Operator, "operator"))
     }
 
     /// Whether the operator's certificate in `dir` is usable, and has more than half its lifetime left.
-    pub fn has_valid_operator(&self, dir: &Path) -> bool {
+    pub fn has_valid_operator_certificate(&self, dir: &Path) -> bool {
         let paths = PkiPaths::in_dir(dir, Role::Operator.as_str());
         let half_lifetime = SignedDuration::try_from(crate::LIFETIME / 2).unwrap_or_default();
         let has_time_left = files::read_text(&paths.cert)

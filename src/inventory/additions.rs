@@ -133,8 +133,10 @@ impl Inventory {
             _ => group == parent.as_str(),
         };
         let Some(parent) = parents.iter().find(is_below) else { return Ok(()) };
-        let kind =
-            InventoryErrorKind::ParentBelow { group: group.to_owned(), parent: parent.clone() };
+        let kind = InventoryErrorKind::ParentIsDescendant {
+            group: group.to_owned(),
+            parent: parent.clone(),
+        };
         Err(InventoryError { origin: Origin::option("group_by"), kind }.into())
     }
 

@@ -139,7 +139,7 @@ pub enum InventoryErrorKind {
     #[error(
         "'{parent}' cannot be a parent of the group '{group}', which contains it; name another parent"
     )]
-    ParentBelow { group: String, parent: String },
+    ParentIsDescendant { group: String, parent: String },
     #[error("ansible_group_priority must be a whole number, not {found}")]
     Priority { found: String },
     #[error(

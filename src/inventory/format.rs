@@ -219,7 +219,12 @@ impl InventoryReader<'_> {
         }
         if groups.iter().any(|group| group.key == "_meta") {
             let groups = groups.into_iter().map(|group| (group.key, group.node.into_value()));
-            return script::add_saved_output(groups.collect(), origin, self.draft, self.diagnostics);
+            return script::add_saved_output(
+                groups.collect(),
+                origin,
+                self.draft,
+                self.diagnostics,
+            );
         }
         GroupTree { origin, draft: self.draft, diagnostics: self.diagnostics }.read(groups);
     }

@@ -48,7 +48,9 @@ impl HashBehaviour {
         }
         match self {
             Self::Replace => {
-                vars.extend(overrides.iter().map(|(name, var)| (Arc::clone(name), Arc::clone(var))));
+                vars.extend(
+                    overrides.iter().map(|(name, var)| (Arc::clone(name), Arc::clone(var))),
+                );
             }
             Self::Merge => overrides.iter().for_each(|(name, var)| self.set(vars, name, var)),
         }

@@ -74,7 +74,7 @@ pub use literal::value as python_literal;
 pub use load::{LoadOptions, LoadResult};
 pub use notice::{Notice, NoticeKind};
 pub use origin::{Origin, OriginSource};
-pub use pattern::{Selection, inline_pattern_files, matches_glob};
+pub use pattern::{LOCALHOST, Selection, inline_pattern_files, matches_glob};
 pub use source::{Source, decode_text};
 pub use templates::TemplateEngine;
 pub use user_path::expand_env_vars;

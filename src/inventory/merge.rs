@@ -72,7 +72,9 @@ pub(crate) fn host_vars(
     let from_files = sources.files.iter().filter_map(|files| files.of_host(name));
     let extra = sources.extra.vars();
     match sources.hash_behaviour {
-        HashBehaviour::Replace => HostVars::new(own_vars(inventory_vars, from_files, extra), shared),
+        HashBehaviour::Replace => {
+            HostVars::new(own_vars(inventory_vars, from_files, extra), shared)
+        }
         HashBehaviour::Merge => {
             let own = merged_own_vars(&inventory_vars, from_files, extra, &shared);
             HostVars::new(own, shared).with_inventory_vars(inventory_vars)
@@ -81,7 +83,11 @@ pub(crate) fn host_vars(
 }
 
 /// The host's variables from the inventory and from `host_vars` files that `-e` does not override.
-fn own_vars<'a>(mut inventory_vars: Vars, files: impl Iterator<Item = &'a Vars>, extra: &Vars) -> Vars {
+fn own_vars<'a>(
+    mut inventory_vars: Vars,
+    files: impl Iterator<Item = &'a Vars>,
+    extra: &Vars,
+) -> Vars {
     files.for_each(|vars| HashBehaviour::Replace.override_vars(&mut inventory_vars, vars));
     if !extra.is_empty() {
         inventory_vars.retain(|name, _| !extra.contains_key(name));

@@ -43,7 +43,7 @@ pub enum NoticeKind {
         first: Origin,
     },
     /// A file with variables that no vault password decrypts.
-    LockedFile {
+    UndecryptableFile {
         cause: String,
     },
     /// A `constructed` inventory has an unknown option.
@@ -112,7 +112,7 @@ impl fmt::Display for Notice {
                 "the key '{key}' is in the same dictionary at {first}, and only the last one counts; \
                  merge the two, or remove one"
             ),
-            NoticeKind::LockedFile { cause } => write!(
+            NoticeKind::UndecryptableFile { cause } => write!(
                 f,
                 "the variables in this file are missing, since it is encrypted with Ansible Vault: \
                  {cause}"

@@ -89,13 +89,14 @@ pub(crate) fn decrypt<'h>(
     for host in hosts {
         host.vars.own.values_mut().for_each(&mut decrypt);
         let shared = &host.vars.shared;
-        let [_, plaintext] = decrypted_shared_vars.entry(Arc::as_ptr(shared)).or_insert_with(|| {
-            let mut plaintext = Arc::clone(shared);
-            if shared.values().any(|var| has_encrypted_text(&var.value)) {
-                Arc::make_mut(&mut plaintext).values_mut().for_each(&mut decrypt);
-            }
-            [Arc::clone(shared), plaintext]
-        });
+        let [_, plaintext] =
+            decrypted_shared_vars.entry(Arc::as_ptr(shared)).or_insert_with(|| {
+                let mut plaintext = Arc::clone(shared);
+                if shared.values().any(|var| has_encrypted_text(&var.value)) {
+                    Arc::make_mut(&mut plaintext).values_mut().for_each(&mut decrypt);
+                }
+                [Arc::clone(shared), plaintext]
+            });
         host.vars.shared = Arc::clone(plaintext);
     }
     common.values_mut().for_each(&mut decrypt);
@@ -117,7 +118,8 @@ fn set_rendered(host: &mut Host, name: Arc<str>, value: Result<Value, String>) {
             let mut new = Var::rendered(value, var.origin.clone());
             // A variable that only refers to another one inherits its source text: with `pin: 0x10`, the password
             // `{{ pin }}` is `0x10`, not `16`.
-            if let Some(source) = alias_target(host, &var).filter(|source| is_scalar(&source.value)) {
+            if let Some(source) = alias_target(host, &var).filter(|source| is_scalar(&source.value))
+            {
                 new = source.at(var.origin.clone());
             }
             host.vars.own.insert(name, Arc::new(new));

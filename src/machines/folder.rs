@@ -67,7 +67,8 @@ impl Folder {
     pub fn lock(&self) -> Result<FolderLock, MachineError> {
         let folder_error = |cause: String| MachineError::Folder { path: self.path.clone(), cause };
         fs::create_dir_all(&self.path).map_err(|error| folder_error(error.to_string()))?;
-        access(&self.path, AccessFlags::W_OK).map_err(|errno| folder_error(errno.desc().to_owned()))?;
+        access(&self.path, AccessFlags::W_OK)
+            .map_err(|errno| folder_error(errno.desc().to_owned()))?;
         let folder = File::open(&self.path).map_err(MachineError::file(&self.path))?;
         match Flock::lock(folder, FlockArg::LockExclusiveNonblock) {
             Ok(lock) => Ok(FolderLock { _lock: lock }),

@@ -107,7 +107,8 @@ impl SavedOptions {
     /// Refuses changes that would have no effect on existing machines.
     fn check_fixed(&self, new: &Self) -> Result<(), MachineError> {
         let refuse = |option, present: String| Err(MachineError::FixedOption { option, present });
-        let or_default = |present: Option<String>| present.unwrap_or_else(|| "the default".to_owned());
+        let or_default =
+            |present: Option<String>| present.unwrap_or_else(|| "the default".to_owned());
         let backend = self.backend();
         if new.backend.is_some_and(|new| new != backend) {
             return refuse("--backend", backend.name().to_owned());

@@ -93,7 +93,8 @@ fn leader_engine(lookup: &LeaderLookup, path: &str) -> HandlerResult<EngineHandl
     match lookup.route() {
         Route::Local(engine) => Ok(engine),
         Route::Remote(leader) => {
-            Err(redirect(&format!("{}{path}", ApiPort::Internal.base_url(&leader.candidate))).into())
+            Err(redirect(&format!("{}{path}", ApiPort::Internal.base_url(&leader.candidate)))
+                .into())
         }
         Route::NoLeader => {
             Err(text(StatusCode::SERVICE_UNAVAILABLE, "no master leads at the moment").into())

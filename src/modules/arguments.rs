@@ -19,7 +19,11 @@ impl Arguments {
     ///
     /// # Errors
     /// An argument is unknown, missing or invalid.
-    pub fn new(module: &dyn Module, task_arguments: Map<String, Value>, home: &str) -> Result<Self> {
+    pub fn new(
+        module: &dyn Module,
+        task_arguments: Map<String, Value>,
+        home: &str,
+    ) -> Result<Self> {
         let declared = module.arguments();
         let mut values = Map::new();
         for (name, value) in task_arguments {
@@ -181,7 +185,10 @@ impl Arguments {
 }
 
 /// Validates argument names, and values that contain no templates. The errors are reported before the playbook runs.
-pub fn static_argument_errors(module: &dyn Module, task_arguments: &Map<String, Value>) -> Vec<String> {
+pub fn static_argument_errors(
+    module: &dyn Module,
+    task_arguments: &Map<String, Value>,
+) -> Vec<String> {
     let may_have_template = |value: &Value| match value {
         Value::String(text) => text.contains("{{") || text.contains("{%"),
         Value::Array(_) | Value::Object(_) => true,
@@ -198,7 +205,8 @@ pub fn static_argument_errors(module: &dyn Module, task_arguments: &Map<String, 
             Some(_) => {}
         }
     }
-    let is_missing = |argument: &&Argument| !task_arguments.keys().any(|name| argument.has_name(name));
+    let is_missing =
+        |argument: &&Argument| !task_arguments.keys().any(|name| argument.has_name(name));
     let missing: Vec<&str> = all_arguments(module.arguments())
         .filter(|argument| argument.is_required)
         .filter(is_missing)

@@ -84,7 +84,7 @@ fn launch(program: &Path, request: &[u8]) -> io::Result<()> {
         input.write_all(request)?;
     }
     let first_output = output.map_or(Ok(()), |mut output| output.read_exact(&mut [0]));
-    first_output.map_err(|_| io::Error::other("the process has ended too early"))
+    first_output.map_err(|_| io::Error::other("the process exited before it started the task"))
 }
 
 /// Stores the result of a finished job.

@@ -43,7 +43,7 @@ pub use pattern::{Pattern, expand_replacement};
 pub use rule::Rule;
 pub use shell_words::split_words;
 pub use substitute::substitute;
-pub use system::{Attachment, Command, Output, Predicted, System, user_name};
+pub use system::{Attachment, Command, Output, PredictedFiles, System, user_name};
 pub use unflushed::UnflushedFiles;
 pub use worker::{Become, Call, Worker, serve};
 

@@ -19,7 +19,7 @@ mod systemd;
 mod users;
 pub mod web;
 
-use crate::{Arguments, Attachment, Call, Predicted, Worker, names};
+use crate::{Arguments, Attachment, Call, PredictedFiles, Worker, names};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::fs;
@@ -37,7 +37,7 @@ fn call(module: &str, arguments: Value) -> Call {
 }
 
 /// Runs a module in check mode. `predicted` has the files as earlier calls would have left them.
-fn check(module: &str, arguments: Value, predicted: &mut Predicted) -> Map<String, Value> {
+fn check(module: &str, arguments: Value, predicted: &mut PredictedFiles) -> Map<String, Value> {
     let predicted_before = std::mem::take(predicted);
     let call = Call { check: true, predicted: predicted_before, ..call(module, arguments) };
     let (result, predicted_after) = Worker::default().run(call, None);
@@ -150,7 +150,8 @@ fn arguments_are_checked() {
 fn list_is_rejected_for_a_string_argument() {
     for module in ["service", "user"] {
         let raw_arguments = Map::from_iter([("name".to_owned(), json!(["a", "b"]))]);
-        let error = Arguments::new(crate::find(module).unwrap(), raw_arguments, "/root").unwrap_err();
+        let error =
+            Arguments::new(crate::find(module).unwrap(), raw_arguments, "/root").unwrap_err();
         let message = "argument 'name' is of type list and cannot be converted to str";
         assert_eq!(error.to_string(), message);
     }
@@ -212,14 +213,14 @@ fn a_background_task_has_begun_when_its_start_is_reported() {
 /// `/etc/hostname`.
 #[test]
 fn a_host_name_that_is_too_long_is_refused() {
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     let result = check("hostname", json!({ "name": "a".repeat(65) }), &mut predicted);
     assert!(result["msg"].to_string().contains("at most 64 characters"), "{result:?}");
 }
 
 #[test]
 fn timezone_rejects_paths_outside_the_zoneinfo_folder() {
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     for name in ["/etc/passwd", "../../../etc/passwd"] {
         let result = check("timezone", json!({"name": name}), &mut predicted);
         assert_eq!(result["failed"], true, "{name}: {result:?}");

@@ -29,7 +29,7 @@ impl UnflushedFiles {
             let taken = std::mem::take(&mut *paths);
             // Further calls can add files meanwhile.
             drop(paths);
-            let flushed = RootFs::real().and_then(|tree| tree.flush(&taken));
+            let flushed = RootFs::of_this_machine().and_then(|tree| tree.flush(&taken));
             *error = flushed.err().map(|error| error.to_string());
         }
         match &*error {

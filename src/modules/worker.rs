@@ -1,7 +1,7 @@
 //! Runs a module call in this process, or in a process of another user.
 
 use crate::package_changes::PackageChanges;
-use crate::system::{Attachment, Predicted, absolute, current_user};
+use crate::system::{Attachment, PredictedFiles, absolute, current_user};
 use crate::{
     Arguments, Command, ModuleError, Outcome, System, UnflushedFiles, background, custom_module,
     find, substitute,
@@ -23,7 +23,7 @@ pub struct Call {
     pub diff: bool,
     pub environment: Vec<(String, String)>,
     pub attachments: Vec<Attachment>,
-    pub predicted: Predicted,
+    pub predicted: PredictedFiles,
     /// Time limit for all commands and requests of the module together, in seconds.
     pub limit: Option<u64>,
     /// The user that a child process, started as root, switches to before it runs the module.
@@ -46,7 +46,7 @@ pub struct Call {
 #[derive(Debug, Serialize, Deserialize)]
 struct Reply {
     result: Map<String, Value>,
-    predicted: Predicted,
+    predicted: PredictedFiles,
 }
 
 /// The user of a task, and the method to become this user.
@@ -117,7 +117,11 @@ pub struct Worker {
 
 impl Worker {
     /// Runs one call. Returns its result, and the files that check mode predicts.
-    pub fn run(&self, mut call: Call, target: Option<&Become>) -> (Map<String, Value>, Predicted) {
+    pub fn run(
+        &self,
+        mut call: Call,
+        target: Option<&Become>,
+    ) -> (Map<String, Value>, PredictedFiles) {
         if !FILE_MODULES.contains(&call.module.as_str())
             && let Err(error) = self.flush()
         {
@@ -196,7 +200,7 @@ fn run_as_current_user(
     call: Call,
     program: Option<&Path>,
     unflushed: Option<&UnflushedFiles>,
-) -> (Map<String, Value>, Predicted) {
+) -> (Map<String, Value>, PredictedFiles) {
     let predicted_before = call.predicted.clone();
     let mut system = match System::new() {
         Ok(system) => system,

@@ -50,8 +50,8 @@ pub struct UnitState {
     #[serde(default)]
     pub needs_reload: bool,
     /// Fingerprint of the unit's input files at its last start. `None` if no start is recorded.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub started_inputs: Option<String>,
+    #[serde(rename = "started_inputs", default, skip_serializing_if = "Option::is_none")]
+    pub inputs_at_last_start: Option<String>,
 }
 
 impl UnitState {

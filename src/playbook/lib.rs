@@ -8,7 +8,7 @@
 //!   errors before a host is contacted.
 //! - `run`: the interpreter. A [`run::Segment`] is a part of a play for one host, with the data
 //!   that the host needs. The host runs it until a task needs the operator's machine (Ansible's
-//!   controller) or must wait for other hosts. [`run::Director`] decides which host runs next.
+//!   controller) or must wait for other hosts. [`run::BatchScheduler`] decides which host runs next.
 //! - `template`: variables and Jinja2.
 //!
 //! Modules are in `mesoform-modules`.

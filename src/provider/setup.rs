@@ -4,7 +4,7 @@
 //! addresses of the hosts, which are unknown before all machines exist. `mesoform up` adds these parts over SSH.
 
 use crate::{FleetError, Order};
-use mesoform_artifact::{NamedBinaries, SearchScope};
+use mesoform_artifact::{ExplicitBinaries, SearchScope};
 use mesoform_cluster::{
     BinaryRef, ClusterSpec, HostPaths, PlanBuilder, RunObserver, find_artifact,
 };
@@ -30,7 +30,7 @@ impl<'a> SetupDocuments<'a> {
     pub async fn for_orders(
         spec: &'a ClusterSpec,
         orders: &[&Order],
-        named: &NamedBinaries,
+        named: &ExplicitBinaries,
         observer: &dyn RunObserver,
     ) -> Result<Option<Self>, FleetError> {
         let hosts = orders.iter().filter(|order| order.sets_itself_up);

@@ -48,7 +48,7 @@ pub enum QuorumError {
     )]
     MissingFile { path: PathBuf },
     #[error(
-        "{}: belongs to the voter {found:x}, but this data directory to the voter {wanted:x}; restore the right file, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
+        "{}: belongs to the voter {found:x}, but this data directory belongs to the voter {wanted:x}; restore the right file, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
         path.display()
     )]
     OtherOwner { path: PathBuf, found: u64, wanted: u64 },

@@ -53,7 +53,8 @@ mod tests {
             )
             .unwrap();
             assert!(
-                results.len() == count && results.iter().enumerate().all(|(n, twice)| n * 2 == *twice)
+                results.len() == count
+                    && results.iter().enumerate().all(|(n, twice)| n * 2 == *twice)
             );
         }
         let mut left = 3;

@@ -56,7 +56,7 @@ pub(crate) fn start(
         events,
         readiness,
         stop_replies: Vec::new(),
-        _lock: lock,
+        lock,
     };
     tokio::spawn(driver.run(command_receiver, input_receiver));
     Ok((commands, result))
@@ -72,7 +72,7 @@ struct Driver {
     readiness: watch::Sender<Readiness>,
     /// Callers that wait for the stop.
     stop_replies: Vec<Reply>,
-    _lock: SupervisorLock,
+    lock: SupervisorLock,
 }
 
 /// A unit and its process.
@@ -228,6 +228,8 @@ impl Driver {
     async fn finish(self, mut commands: mpsc::Receiver<Command>) {
         commands.close();
         let all_ended = self.supervisor_socket.close(LEFTOVER_TIMEOUT).await;
+        // A caller may start the next supervisor as soon as it has the reply.
+        drop(self.lock);
         for reply in self.stop_replies {
             let leftover = SuperviseError::Leftover { waited: LEFTOVER_TIMEOUT };
             let _ = reply.send(if all_ended { Ok(()) } else { Err(leftover) });

@@ -125,7 +125,8 @@ impl Connection {
         let command = sudo::wrap(&shell, sudo, &sudo::prompt(&marker));
         let mut channel = self.transport.start(&command).await?;
         let method = sudo.method();
-        let password_source = sudo.password_from.clone().unwrap_or_else(|| sudo::PASSWORD_VARIABLE.to_owned());
+        let password_source =
+            sudo.password_from.clone().unwrap_or_else(|| sudo::PASSWORD_VARIABLE.to_owned());
         channel.end.sudo_user = Some(SudoUser {
             user: user.clone(),
             method,

@@ -75,7 +75,8 @@ impl SudoUser {
     /// Removes lines that end with the password. Some hosts echo their input.
     pub fn without_password(&self, text: &str) -> String {
         let password = self.password.as_ref().map(Secret::expose).unwrap_or_default();
-        let echoes_password = |line: &str| !password.is_empty() && line.trim_end().ends_with(password);
+        let echoes_password =
+            |line: &str| !password.is_empty() && line.trim_end().ends_with(password);
         text.split_inclusive('\n').filter(|line| !echoes_password(line)).collect()
     }
 }

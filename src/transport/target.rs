@@ -44,7 +44,7 @@ pub struct Target {
     /// The accepted host keys. If there are any, known_hosts is ignored.
     pub host_keys: Vec<String>,
     /// Accept new host keys without recording them, for dry runs.
-    pub record_nothing: bool,
+    pub skip_recording_host_keys: bool,
     /// A command that prints further lines for known_hosts, and its arguments (`KnownHostsCommand`).
     pub known_hosts_command: Vec<String>,
     /// A file with host keys that must not be accepted (`RevokedHostKeys`).
@@ -120,7 +120,7 @@ impl Target {
             known_hosts: Vec::new(),
             global_known_hosts: Vec::new(),
             host_keys: Vec::new(),
-            record_nothing: false,
+            skip_recording_host_keys: false,
             known_hosts_command: Vec::new(),
             revoked_host_keys: None,
             host_key_alias: None,
@@ -142,7 +142,7 @@ impl Target {
 
     /// Sets whether new host keys are recorded, also for jump hosts.
     pub fn record_keys(&mut self, record: bool) {
-        self.record_nothing = !record;
+        self.skip_recording_host_keys = !record;
         self.jump_hosts.iter_mut().for_each(|jump_host| jump_host.record_keys(record));
     }
 

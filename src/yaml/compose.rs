@@ -158,7 +158,10 @@ impl<'a> Composer<'a> {
     /// adds one. This function removes it, since PyYAML adds none.
     fn without_added_break<'t>(&self, text: &'t str, style: ScalarStyle, span: &Span) -> &'t str {
         let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
-        match is_block && self.unterminated_end.is_some() && span.end.byte_offset() == self.unterminated_end {
+        match is_block
+            && self.unterminated_end.is_some()
+            && span.end.byte_offset() == self.unterminated_end
+        {
             true => text.strip_suffix('\n').unwrap_or(text),
             false => text,
         }

@@ -19,7 +19,7 @@ impl Machines {
             Self::Simulated(next) => [192, 0, 2, next.fetch_add(1, Ordering::Relaxed) + 1].into(),
             Self::Hosts(_) => {
                 let host = self.host(hostname);
-                host.forget_operator();
+                host.remove_ssh_keys();
                 host.write_user_data(user_data);
                 host.power_on();
                 host.address()

@@ -185,7 +185,7 @@ impl Metal {
 
     /// Lets the API accept the next order for several machines, although it has no hardware for
     /// `hostname`.
-    pub fn sell_out(&self, hostname: &str) {
+    pub fn fail_batch_for(&self, hostname: &str) {
         *self.inner.sold_out.lock().unwrap() = Some(hostname.to_owned());
     }
 

@@ -68,7 +68,9 @@ fn failure(cloud_init: &Host, name: &str, mesoform_run: &mesoform_tests::Run) ->
         None => mesoform_run.success(),
         Some((_, error)) => !mesoform_run.success() && mesoform_run.stderr.contains(error),
     };
-    (!as_expected).then(|| format!("code {}: {}{}", mesoform_run.code, mesoform_run.stdout, mesoform_run.stderr))
+    (!as_expected).then(|| {
+        format!("code {}: {}{}", mesoform_run.code, mesoform_run.stdout, mesoform_run.stderr)
+    })
 }
 
 fn folder() -> PathBuf {

@@ -283,7 +283,9 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
 /// commands that `status` suggests free the space again.
 fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     host.move_voter_to_small_disk(96);
-    eventually("the cluster is healthy with the small disk", TIMEOUT, || cluster.status().success());
+    eventually("the cluster is healthy with the small disk", TIMEOUT, || {
+        cluster.status().success()
+    });
     cluster.fill_voters(&[host]).expect_output("database space exceeded");
     let commands = commands_for(cluster, "h1: the disk with its voter's data is nearly full");
     let [delete, compact] = &commands[..] else { panic!("{commands:?}") };
@@ -297,7 +299,9 @@ fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     eventually("the cluster is healthy again", TIMEOUT, || cluster.status().success());
     cluster.etcdctl(&[host], &["put", "story", "again"]).expect_success();
     host.move_voter_to_own_disk();
-    eventually("the cluster is healthy with the original disk", TIMEOUT, || cluster.status().success());
+    eventually("the cluster is healthy with the original disk", TIMEOUT, || {
+        cluster.status().success()
+    });
 }
 
 /// First, another program uses the new port. Then the scheduler runs with the old port, as after an interrupted `up`.
@@ -324,7 +328,7 @@ fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
     .expect_output(
         "the last run from this machine failed at h1: port 8090 of its scheduler is in use",
     )
-    .expect_no_output("nobody leads");
+    .expect_no_output("no leader elected");
     cluster.run(&up_with_new_port).expect_success();
     cluster.expect_healthy().expect_output("scheduler: h1 leads");
 }

@@ -63,7 +63,9 @@ fn one_host_is_removed(
     let fewer = rig.cluster(&fewer);
     // The command that `status` suggests for a host that has left the inventory.
     let remove = format!("remove it with `mesoform down -l {name}`");
-    eventually("the status suggests `mesoform down -l`", TIMEOUT, || fewer.status().has_output(&remove));
+    eventually("the status suggests `mesoform down -l`", TIMEOUT, || {
+        fewer.status().has_output(&remove)
+    });
     rig.write_inventory(INVENTORY);
     let running = [one, other].map(services);
     single.expect_no_downtime(|| cluster.run(&["down", "-l", &name, "--yes"]).expect_success());

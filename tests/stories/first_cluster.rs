@@ -22,7 +22,7 @@ fn first_cluster() {
     let web = cluster.create_web("/web", 3);
     web.expect_responding(3);
     let status = cluster.expect_healthy();
-    let status = status.expect_output("agents: 3 of 3").expect_no_output("nobody leads");
+    let status = status.expect_output("agents: 3 of 3").expect_no_output("no leader elected");
     for host in &hosts {
         host.run("systemctl stop watch").expect_success();
     }

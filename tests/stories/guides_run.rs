@@ -132,7 +132,8 @@ fn a_host_dies(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     let tasks = web.expect_running(3);
     let runs_instance = |host: &&Host| tasks.iter().any(|task| task.host == host.name());
     let mut others = hosts.iter().filter(|host| leading != host.name());
-    let failed = others.find(runs_instance).expect("an instance runs on a host without the leading master");
+    let failed =
+        others.find(runs_instance).expect("an instance runs on a host without the leading master");
     failed.kill();
     web.expect("the instances of the failed host run elsewhere", |web: &App<'_>| {
         let answering = web.answering();
@@ -170,7 +171,9 @@ fn a_host_reboots(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host]) {
     // A reboot ends systemd-nspawn, so the test has to start the host again.
     eventually("the host shuts down", SHUTDOWN_TIMEOUT, || !host.has_power());
     host.boot();
-    app.expect("the app has handled SIGTERM, and runs again", |_| has_logged("started\nended\nstarted\n"));
+    app.expect("the app has handled SIGTERM, and runs again", |_| {
+        has_logged("started\nended\nstarted\n")
+    });
     app.expect("the cluster is healthy again", |_| cluster.status().success().then_some(()));
     let web = cluster.app("/web");
     web.expect_responding(3);

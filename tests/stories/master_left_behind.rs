@@ -14,7 +14,8 @@ fn master_left_behind() {
     let all = cluster_of("h1\nh2\nh3");
     all.up().expect_success();
     let leader = leading_host(&all, &hosts, "leading_master").name();
-    let (removed, remaining): (Vec<_>, Vec<_>) = hosts.iter().partition(|host| host.name() == leader);
+    let (removed, remaining): (Vec<_>, Vec<_>) =
+        hosts.iter().partition(|host| host.name() == leader);
     let remaining: Vec<&str> = remaining.iter().map(|host| host.name()).collect();
     rig.log(&format!("{leader} leads, and leaves the inventory"));
 

@@ -80,5 +80,7 @@ fn expect_recovery(cluster: &Cluster<'_>, hosts: &[Host], round: usize) {
         hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())
     });
     let put = ["put", "round", &round.to_string()];
-    eventually("the quorum accepts a write", TIMEOUT, || cluster.etcdctl(&[&hosts[0]], &put).success());
+    eventually("the quorum accepts a write", TIMEOUT, || {
+        cluster.etcdctl(&[&hosts[0]], &put).success()
+    });
 }

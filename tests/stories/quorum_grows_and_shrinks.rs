@@ -46,7 +46,9 @@ fn quorum_grows_and_shrinks() {
         expect_voters(&three, &hosts[0], "h1 h2 h3 h4 h5");
         let advice = "h3 is a member of the quorum, but not a voter in the inventory; \
             `mesoform up --prune` removes it";
-        eventually("the status suggests `up --prune`", TIMEOUT, || three.status().has_output(advice));
+        eventually("the status suggests `up --prune`", TIMEOUT, || {
+            three.status().has_output(advice)
+        });
         hosts[1].run(&format!("mkdir {LAST_COPY}")).expect_success();
         let output = three.run(&["up", "--prune", "--check"]).expect_success();
         for host in ["h2", "h3"] {

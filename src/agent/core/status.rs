@@ -115,7 +115,8 @@ pub fn apply_event(
             // The task may have ended before the agent was connected. Frameworks expect the state
             // RUNNING first.
             let has_run = matches!(exit.outcome, Outcome::Code(_) | Outcome::Signal(_));
-            let running_status = (is_starting && has_run).then(|| new_status(task, TaskState::Running));
+            let running_status =
+                (is_starting && has_run).then(|| new_status(task, TaskState::Running));
             let statuses =
                 running_status.into_iter().chain([final_status(task, exit, boot_id)]).collect();
             task.running = None;

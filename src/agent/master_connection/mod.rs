@@ -290,7 +290,10 @@ mod tests {
         // Each time, the agent begins with another master.
         for error in [&unreachable, &unreachable, &fenced, &fenced, &unreachable] {
             connection.record_failure(error);
-            assert!(!seen.has_changed().unwrap(), "the state stays `Fenced`, so nothing is logged again");
+            assert!(
+                !seen.has_changed().unwrap(),
+                "the state stays `Fenced`, so nothing is logged again"
+            );
         }
         for _ in 0..2 {
             connection.record_failure(&unreachable);

@@ -48,7 +48,7 @@ pub fn command_volumes(
             // The executor creates the folder after fetching files, which may be in it.
             Source::Sandbox(_) | Source::File(_) => {}
             Source::Volume(name) => {
-                return Err(format!("{name}: commands have no volumes of an engine"));
+                return Err(format!("{name}: a task without an image cannot mount a named volume"));
             }
         }
     }

@@ -237,8 +237,12 @@ fn unlisted_host_sends_its_name() {
     let token = fixture.root.sign_join_token(&join_claims).unwrap();
     let placeholder_plan = plan_of(&fixture, "mesoform-unknown-1");
     let servers_send_settings = true;
-    let config =
-        JoinConfig::new(&placeholder_plan, servers_send_settings, token, vec!["https://192.0.2.1:1".into()]);
+    let config = JoinConfig::new(
+        &placeholder_plan,
+        servers_send_settings,
+        token,
+        vec!["https://192.0.2.1:1".into()],
+    );
     fs::write(fixture.test_host.at(paths::JOIN_FILE), config.to_json().unwrap()).unwrap();
     let identify = |endpoints: &[String]| {
         assert_eq!(endpoints.len(), 1);

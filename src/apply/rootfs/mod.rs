@@ -39,7 +39,7 @@ pub struct RootFs {
 
 impl RootFs {
     /// The file system of this machine.
-    pub fn real() -> Result<Self> {
+    pub fn of_this_machine() -> Result<Self> {
         Self::open(Path::new("/"), true)
     }
 

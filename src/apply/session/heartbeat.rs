@@ -28,7 +28,7 @@ impl OperatorHeartbeat {
     }
 
     /// Uses the clock of this machine.
-    pub fn real() -> Arc<Self> {
+    pub fn with_system_clock() -> Arc<Self> {
         let begin = Instant::now();
         Self::new(Arc::new(move || begin.elapsed()))
     }

@@ -45,7 +45,7 @@ impl HeldLock {
     /// Same as [`Self::take`], for changes that the host makes by itself. Fails while a job is
     /// active, since a job can outlive the lock of its session.
     pub fn take_without_operator(state: &StateDir, owner: &str, run_id: &str) -> Result<Self> {
-        let held_lock = Self::take(state, owner, run_id, &OperatorHeartbeat::real())?;
+        let held_lock = Self::take(state, owner, run_id, &OperatorHeartbeat::with_system_clock())?;
         match runs::resolve_last_run(state) {
             Ok(Some(LastRun { id, outcome: None })) => {
                 held_lock.release()?;

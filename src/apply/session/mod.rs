@@ -40,8 +40,9 @@ pub fn session(
     stdout: impl Write + Send + 'static,
     documents: Arc<dyn DocumentExecutor>,
 ) -> Result<()> {
-    let host = Host::real()?;
-    let (input, output) = (Input::new(stdin, OperatorHeartbeat::real()), Output::new(stdout));
+    let host = Host::of_this_machine()?;
+    let (input, output) =
+        (Input::new(stdin, OperatorHeartbeat::with_system_clock()), Output::new(stdout));
     let state = StateDir::new(Path::new("/"));
     let launcher = Box::new(DetachedJobs(documents));
     match serve::Session::new(Box::new(host), state, launcher, input, output).serve() {

@@ -212,7 +212,11 @@ fn last_error(output: &str) -> Option<&str> {
     error_lines(output).next_back().or_else(|| output.lines().next_back())
 }
 
-fn failure(command: String, update_result: &CommandResult, install_result: &CommandResult) -> Failure {
+fn failure(
+    command: String,
+    update_result: &CommandResult,
+    install_result: &CommandResult,
+) -> Failure {
     let exit_reason = match install_result.code {
         Some(code) => format!("exited with code {code}"),
         None => "was killed".to_owned(),

@@ -9,7 +9,7 @@ fn only_trusted_links_are_followed() {
     fs::create_dir(root.join("real")).unwrap();
     symlink("real", root.join("link")).unwrap();
     let write = || {
-        let tree = RootFs::real().unwrap();
+        let tree = RootFs::of_this_machine().unwrap();
         tree.write(&root.join("link/a"), b"a", 0o644, OwnerIds::default())
     };
     fs::set_permissions(&root, PermissionsExt::from_mode(0o755)).unwrap();
@@ -30,7 +30,7 @@ fn mode_change_does_not_follow_links() {
     fs::write(root.join("precious"), "").unwrap();
     fs::set_permissions(root.join("precious"), PermissionsExt::from_mode(0o600)).unwrap();
     symlink("precious", root.join("link")).unwrap();
-    RootFs::real()
+    RootFs::of_this_machine()
         .unwrap()
         .set_mode_and_owner(&root.join("link"), 0o666, OwnerIds::default())
         .unwrap_err();
@@ -43,7 +43,7 @@ fn pipe_instead_of_file_does_not_block() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().canonicalize().unwrap().join("pipe");
     nix::unistd::mkfifo(&path, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let tree = RootFs::real().unwrap();
+    let tree = RootFs::of_this_machine().unwrap();
     assert_eq!(tree.text(&path, 10).unwrap(), None);
     tree.write(&path, b"file", 0o644, OwnerIds::default()).unwrap();
     assert_eq!(fs::read(&path).unwrap(), b"file");
@@ -53,7 +53,7 @@ fn pipe_instead_of_file_does_not_block() {
 fn errors_name_what_is_missing() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().canonicalize().unwrap();
-    let tree = RootFs::real().unwrap();
+    let tree = RootFs::of_this_machine().unwrap();
     let missing_file = tree.sha256(&root.join("a")).unwrap_err().to_string();
     assert!(missing_file.contains("cannot read: it does not exist"), "{missing_file}");
     let path = root.join("folder/a");
@@ -67,7 +67,7 @@ fn deferred_flush_accepts_removed_files() {
     let dir = tempfile::tempdir().unwrap();
     let root = dir.path().canonicalize().unwrap();
     let paths = [root.join("a"), root.join("b")];
-    let tree = RootFs::real().unwrap();
+    let tree = RootFs::of_this_machine().unwrap();
     for path in &paths {
         tree.write_unflushed(path, b"old", 0o644, OwnerIds::default()).unwrap();
         tree.write_unflushed(path, b"new", 0o600, OwnerIds::default()).unwrap();

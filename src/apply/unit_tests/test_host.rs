@@ -70,7 +70,7 @@ impl TestHost {
     }
 
     pub fn session_with(&self, launcher: impl JobLauncher + Send + 'static) -> Client {
-        self.session_with_heartbeat(OperatorHeartbeat::real(), launcher)
+        self.session_with_heartbeat(OperatorHeartbeat::with_system_clock(), launcher)
     }
 
     /// A session that uses `heartbeat` to track the operator.

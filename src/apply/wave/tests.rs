@@ -21,9 +21,9 @@ fn statuses(status: UnitStatus) -> UnitStatuses {
     [("a.service".to_owned(), status)].into()
 }
 
-fn wave(before: UnitStatus, started_inputs: Option<String>, restart: bool) -> Wave {
+fn wave(before: UnitStatus, inputs_at_last_start: Option<String>, restart: bool) -> Wave {
     let mut observed = HostState::default();
-    let state = UnitState { started_inputs, ..before.state.clone() };
+    let state = UnitState { inputs_at_last_start, ..before.state.clone() };
     observed.units.insert("a.service".into(), state);
     let wanted = [StartUnit { name: "a.service".into(), inputs: Vec::new() }];
     Wave::new(&wanted, &observed, &statuses(before), restart)
@@ -82,7 +82,8 @@ fn restart_is_complete_when_new_process_is_active() {
 #[test]
 fn each_status_is_reported_once() {
     let mut wave = wave(status("inactive", ""), NOT_RECORDED, CHANGED_UNITS);
-    let activating = UnitStatus { status: "waiting for 2 of 3".into(), ..status("activating", "1") };
+    let activating =
+        UnitStatus { status: "waiting for 2 of 3".into(), ..status("activating", "1") };
     assert_eq!(wave.update(&statuses(activating.clone())).len(), 1);
     assert_eq!(wave.update(&statuses(activating)).len(), 0);
     assert_eq!(wave.update(&statuses(status("active", "1"))).len(), 1);

@@ -49,7 +49,8 @@ impl Checkout {
         let is_up_to_date =
             targets.iter().all(|target| self.up_to_date_binary(*target, profile).is_some());
         let targets: Vec<String> = targets.iter().map(Target::to_string).collect();
-        let mut args = vec![subcommand, "--locked", "--profile", profile.name(), "--package", "mesoform"];
+        let mut args =
+            vec![subcommand, "--locked", "--profile", profile.name(), "--package", "mesoform"];
         args.extend(targets.iter().flat_map(|target| ["--target", target]));
         let command = format!("cargo {}", args.join(" "));
         let failed = |cause: String| {
@@ -115,9 +116,12 @@ impl Checkout {
     /// Flags that replace local paths in panic messages. rustc applies the last flag that matches a
     /// path.
     fn remap_path_flags(&self) -> Vec<String> {
-        let remap_flag = |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
-        let mut flags =
-            vec![remap_flag(&self.root, "/mesoform"), remap_flag(&self.target_dir, "/mesoform/target")];
+        let remap_flag =
+            |from: &Path, to: &str| format!("--remap-path-prefix={}={to}", from.display());
+        let mut flags = vec![
+            remap_flag(&self.root, "/mesoform"),
+            remap_flag(&self.target_dir, "/mesoform/target"),
+        ];
         let home = std::env::var_os("CARGO_HOME").map(PathBuf::from);
         let home = home.or_else(|| Some(std::env::home_dir()?.join(".cargo")));
         flags.extend(home.map(|home| remap_flag(&home, "/cargo")));

@@ -185,7 +185,8 @@ mod tests {
 
     #[test]
     fn one_command_installs_all_missing_tools() {
-        let without_cargo = Tools { has_cargo: false, ..minimal() }.missing(&[other_arch()]).unwrap();
+        let without_cargo =
+            Tools { has_cargo: false, ..minimal() }.missing(&[other_arch()]).unwrap();
         assert_eq!(without_cargo.remedy, "curl https://sh.rustup.rs | sh");
         let missing = minimal().missing(&[other_arch()]).unwrap();
         assert!(

@@ -33,7 +33,7 @@ impl LocalWriter {
     /// # Errors
     /// `/` cannot be opened, or the folder for the log cannot be created.
     pub fn new() -> Result<Self> {
-        let tree = RootFs::real()?;
+        let tree = RootFs::of_this_machine()?;
         // With a dummy file name, `create_parents` creates STATE_DIR itself.
         parents::create_parents(&tree, &Path::new(STATE_DIR).join("_"))?;
         let root = OwnerIds { uid: Some(0), gid: Some(0) };

@@ -96,7 +96,7 @@ pub fn check_unused(devices: &[Device]) -> Result<()> {
         }
         if number > 0 && device.kind != "part" {
             let cause = format!("it is in use by {} ({})", device.path, device.kind);
-            return Err(CloudInitError::host(&devices[0].path, cause, "remove that first"));
+            return Err(CloudInitError::host(&devices[0].path, cause, "remove that device first"));
         }
     }
     Ok(())

@@ -220,9 +220,13 @@ fn known_client(client: &str, distro: &Distro) -> Client {
             let packages: &[&str] = if is_alpine { &[] } else { &["ntp"] };
             new_client("/etc/ntp.conf", "ntpd", packages, service("ntp"), template("ntp.conf"))
         }
-        "ntpdate" => {
-            new_client("/etc/ntp.conf", "ntpdate", &["ntpdate"], "ntpdate".into(), template("ntp.conf"))
-        }
+        "ntpdate" => new_client(
+            "/etc/ntp.conf",
+            "ntpdate",
+            &["ntpdate"],
+            "ntpdate".into(),
+            template("ntp.conf"),
+        ),
         _ => {
             let path =
                 if is_debian || is_alpine { "/etc/chrony/chrony.conf" } else { "/etc/chrony.conf" };

@@ -139,7 +139,10 @@ fn power_state_condition_is_run_by_the_shell() {
     let (_, outcome) = host.apply(&text);
     assert!(failure_text(&outcome).contains("it fails"));
     let commands = host.take_commands().join("\n");
-    assert!(commands.contains("[ \"$${x}\" = 1 ]") && commands.ends_with("-r now $$HOME"), "{commands}");
+    assert!(
+        commands.contains("[ \"$${x}\" = 1 ]") && commands.ends_with("-r now $$HOME"),
+        "{commands}"
+    );
     host.set_broken("systemd-run", false);
     // The next run schedules the reboot, and the run after it does not repeat that.
     assert_eq!(host.apply(&text).1, Outcome::Done { changed: 1 });

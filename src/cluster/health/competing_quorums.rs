@@ -38,10 +38,12 @@ pub(crate) fn competing_quorums(views: &[(&str, &QuorumView)]) -> Option<Competi
     for (host, view) in views.iter().filter(|(_, view)| view.cluster_id != 0) {
         quorums.entry(view.cluster_id).or_default().push((host, view));
     }
-    let is_led = |members: &Vec<(&str, &QuorumView)>| {
-        members.iter().any(|(_, view)| view.is_led(members.iter().map(|(_, view)| *view)))
+    let has_active_leader = |members: &Vec<(&str, &QuorumView)>| {
+        members
+            .iter()
+            .any(|(_, view)| view.has_active_leader(members.iter().map(|(_, view)| *view)))
     };
-    quorums.retain(|_, members| is_led(members));
+    quorums.retain(|_, members| has_active_leader(members));
     if quorums.len() < 2 {
         return None;
     }

@@ -9,9 +9,9 @@ use std::fmt;
 
 /// Every voter has lost its data. Contains the names of the voters' hosts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LostQuorum(pub Vec<String>);
+pub struct AllVoterDataLost(pub Vec<String>);
 
-impl LostQuorum {
+impl AllVoterDataLost {
     pub(crate) const REMEDY: &str = "restore a backup with `mesoform restore FILE`; without a \
         backup, `mesoform restart quorum` asks for confirmation and starts an empty quorum";
 
@@ -21,7 +21,7 @@ impl LostQuorum {
     }
 }
 
-impl fmt::Display for LostQuorum {
+impl fmt::Display for AllVoterDataLost {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}; {}", self.message(), Self::REMEDY)
     }

@@ -104,12 +104,12 @@ impl Health {
         );
         let remedy = match view.revision {
             Some(revision) if revision > REVISION_BUMP => {
-                "if the first quorum is lost for good, run `mesoform restart agent \
+                "if the first quorum is permanently lost, run `mesoform restart agent \
                  --accept-quorum`; otherwise start that quorum again"
             }
             // A lower revision: the new quorum started empty, not from a backup.
             _ => {
-                "if the first quorum is lost for good, restore its backup (`mesoform restore FILE \
+                "if the first quorum is permanently lost, restore its backup (`mesoform restore FILE \
                  --overwrite`), or, without a backup, run `mesoform restart agent \
                  --accept-quorum`; otherwise start that quorum again"
             }

@@ -298,9 +298,9 @@ fn continue_if_majority_remains(run: &mut Run) -> Result<(), RunError> {
     let can_vote = |host: &&HostRun| {
         let unit = host.observed.units.get(&Service::Quorum.unit());
         // Also count starting voters, which may be waiting for peers, and stopped ones, which this
-        // run starts. A voter with `started_inputs` has run before.
+        // run starts. A voter with `inputs_at_last_start` has run before.
         let can_run =
-            |unit: &UnitState| unit.is_up() || unit.loaded && unit.started_inputs.is_some();
+            |unit: &UnitState| unit.is_up() || unit.loaded && unit.inputs_at_last_start.is_some();
         host.failure.is_none() && unit.is_some_and(can_run)
     };
     let usable = run.hosts.iter().filter(is_voter).filter(can_vote).count();
@@ -372,12 +372,12 @@ mod tests {
         let stopped = UnitState {
             active: "inactive".into(),
             loaded: true,
-            started_inputs: Some("1".into()),
+            inputs_at_last_start: Some("1".into()),
             ..UnitState::default()
         };
         assert!(continues_with(stopped.clone()));
         assert!(
-            !continues_with(UnitState { started_inputs: None, ..stopped }),
+            !continues_with(UnitState { inputs_at_last_start: None, ..stopped }),
             "this voter has never run"
         );
         assert!(!continues_with(UnitState::default()));

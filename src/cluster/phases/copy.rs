@@ -107,7 +107,9 @@ mod tests {
         let mut received = Vec::new();
         let (copied, _host) = tokio::join!(copy_stream(&mut source, &mut received), send);
         assert_eq!(received, b"xxxxx");
-        let Err(IncompleteCopy::Source(error)) = copied else { panic!("the copy did not time out") };
+        let Err(IncompleteCopy::Source(error)) = copied else {
+            panic!("the copy did not time out")
+        };
         assert_eq!(error.to_string(), "no data arrived for 1800 s");
     }
 }

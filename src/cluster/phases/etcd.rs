@@ -64,7 +64,7 @@ pub(super) fn check_quorum_kind(spec: &ClusterSpec, host: &HostRun) -> Option<Pr
         return marker.map(|_| PreflightProblem::QuorumWasEtcd);
     };
     if host.observed.paths.contains_key(&voter_data_dir(&paths)) {
-        return Some(PreflightProblem::QuorumWasOwn { etcd: etcd.urls().join(",") });
+        return Some(PreflightProblem::StoreWasBundled { etcd: etcd.urls().join(",") });
     }
     // The probe script sends the content of the marker file only if it differs from the query.
     let found = marker?.text.as_ref()?.trim().to_owned();

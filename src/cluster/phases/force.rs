@@ -192,7 +192,7 @@ fn voter_with_leader<'v>(reports: &Reports, voters: &'v [String]) -> Option<&'v 
     let views: Vec<(&String, &QuorumView)> =
         quorum_views(reports).filter(|(host, _)| voters.contains(host)).collect();
     let all = || views.iter().map(|(_, view)| *view);
-    let (voter_with_leader, _) = views.iter().find(|(_, view)| view.is_led(all()))?;
+    let (voter_with_leader, _) = views.iter().find(|(_, view)| view.has_active_leader(all()))?;
     voters.iter().find(|voter| voter == voter_with_leader)
 }
 

@@ -208,7 +208,7 @@ async fn remove_former_voter(run: &mut Run, name: &str) -> Result<(), RunError> 
         return remove_services::remove_service(run, name, Service::Quorum).await;
     }
     let message = format!(
-        "{name}: its voter was removed from the quorum; its service is useless and can be stopped \
+        "{name}: its voter was removed from the quorum; its service is no longer needed and can be stopped \
          with `systemctl disable --now {}`",
         Service::Quorum.unit()
     );

@@ -1,7 +1,7 @@
 //! Rolling restart of a service.
 
 use super::{apply, connect, preflight, start, units, voter_data, wait_healthy};
-use crate::health::LostQuorum;
+use crate::health::AllVoterDataLost;
 use crate::report::View;
 use crate::run::{HostRun, Run, RunError, RunSummary};
 use crate::{Reports, Service};
@@ -20,7 +20,7 @@ use std::sync::Arc;
 pub async fn restart(
     run: &mut Run,
     service: Service,
-    confirm: impl AsyncFnOnce(&LostQuorum) -> bool,
+    confirm: impl AsyncFnOnce(&AllVoterDataLost) -> bool,
 ) -> Result<RunSummary, RunError> {
     if service == Service::Quorum {
         run.spec.require_bundled_quorum(

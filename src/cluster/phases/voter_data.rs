@@ -2,7 +2,7 @@
 //! quorum (the key-value store), and a quorum is identified by its Raft cluster id.
 
 use super::host_reports::query_voters;
-use crate::health::LostQuorum;
+use crate::health::AllVoterDataLost;
 use crate::report::{QuorumView, quorum_views};
 use crate::run::{HostRun, Run, RunError};
 use crate::{HostPaths, Service};
@@ -93,13 +93,14 @@ pub(super) async fn read_all(run: &mut Run) -> Result<BTreeMap<String, VoterData
 /// Detects that all data is lost: no voter has data, and a voter that ran before is stopped.
 /// Starting that voter would form a new, empty quorum. Returns `None` if any voter is unreachable,
 /// because that voter may have data, and no new quorum can form without it.
-pub(super) async fn find_lost_quorum(run: &mut Run) -> Result<Option<LostQuorum>, RunError> {
+pub(super) async fn find_lost_quorum(run: &mut Run) -> Result<Option<AllVoterDataLost>, RunError> {
     let voters: Vec<&HostRun> = run.hosts.iter().filter(|host| has_reachable_voter(host)).collect();
     let unit = Service::Quorum.unit();
     // A locked host does not count: another run may be about to start its voter for the first time.
     let is_stopped = |host: &&HostRun| {
         let unit = host.observed.units.get(&unit);
-        let was_started = unit.is_some_and(|unit| unit.started_inputs.is_some() && !unit.is_up());
+        let was_started =
+            unit.is_some_and(|unit| unit.inputs_at_last_start.is_some() && !unit.is_up());
         was_started && host.facts.lock.is_none()
     };
     let are_all_reachable = voters.len() == run.spec.voters().len() && run.spec.etcd.is_none();
@@ -107,7 +108,7 @@ pub(super) async fn find_lost_quorum(run: &mut Run) -> Result<Option<LostQuorum>
         return Ok(None);
     }
     let names = voters.iter().map(|host| host.spec.name.clone()).collect();
-    Ok(read_all(run).await?.is_empty().then_some(LostQuorum(names)))
+    Ok(read_all(run).await?.is_empty().then_some(AllVoterDataLost(names)))
 }
 
 /// Refuses names that are not voters.

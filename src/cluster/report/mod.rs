@@ -156,7 +156,7 @@ impl QuorumView {
     /// Whether the voter knows an active leader. Followers of a leader that has lost its majority
     /// still name it, so `all`, the views of all voters, is checked for a leader that has stepped
     /// down.
-    pub fn is_led<'v>(&self, mut all: impl Iterator<Item = &'v Self>) -> bool {
+    pub fn has_active_leader<'v>(&self, mut all: impl Iterator<Item = &'v Self>) -> bool {
         self.leader_id != 0
             && !all.any(|view| view.member_id == self.leader_id && view.leader_id != view.member_id)
     }

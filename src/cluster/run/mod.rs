@@ -16,7 +16,7 @@ use crate::membership::MembershipChange;
 use crate::{ClusterSpec, EtcdFiles, OperatorDir, RunEvent, RunObserver};
 use futures::StreamExt;
 use futures::future::LocalBoxFuture;
-use mesoform_artifact::{Artifact, NamedBinaries, SearchScope};
+use mesoform_artifact::{Artifact, ExplicitBinaries, SearchScope};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -76,7 +76,7 @@ pub struct Run {
     /// Results of the search for binaries so far, by architecture.
     artifacts: BTreeMap<String, Result<Artifact, RunError>>,
     /// Binaries that are used without a search, such as those of `--binary`.
-    binaries: NamedBinaries,
+    binaries: ExplicitBinaries,
 }
 
 impl Run {
@@ -106,7 +106,7 @@ impl Run {
             drained: Vec::new(),
             newest_format_level: None,
             artifacts: BTreeMap::new(),
-            binaries: NamedBinaries::default(),
+            binaries: ExplicitBinaries::default(),
             spec,
             options,
             observer: Arc::clone(&changes) as Arc<dyn RunObserver>,
@@ -137,7 +137,7 @@ impl Run {
 
     /// Uses these binaries for the hosts, if there are any.
     #[must_use]
-    pub fn with_binaries(self, binaries: NamedBinaries) -> Self {
+    pub fn with_binaries(self, binaries: ExplicitBinaries) -> Self {
         Self { binaries, ..self }
     }
 

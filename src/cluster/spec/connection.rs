@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn host_key_checking_is_on_by_default() {
+    fn host_key_checking_is_read_from_variables() {
         for (vars, expected) in [
             ("", None),
             ("mesoform_host_key_checking=accept-new", Some(HostKeyChecking::AcceptNew)),

@@ -234,7 +234,8 @@ mod tests {
             ..Default::default()
         };
         assert_eq!(cursor.handle(cancelled), Step::Reopen("etcdserver: no leader".into()));
-        let compacted = WatchResponse { canceled: true, compact_revision: 20, ..Default::default() };
+        let compacted =
+            WatchResponse { canceled: true, compact_revision: 20, ..Default::default() };
         assert_eq!(cursor.handle(compacted), Step::End(WatchEvent::Compacted { revision: 20 }));
     }
 }

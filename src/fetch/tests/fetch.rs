@@ -97,7 +97,11 @@ async fn all_mistakes_are_reported_without_credentials() {
     assert_eq!(error.lines().count(), 4, "{error}");
     assert!(error.contains("hdfs://name/app.tgz: hdfs is not supported; use"), "{error}");
     assert!(!error.contains("secret"), "{error}");
-    assert_eq!((server.requests().len(), fixture.files().as_str()), (0, ""), "no download was started");
+    assert_eq!(
+        (server.requests().len(), fixture.files().as_str()),
+        (0, ""),
+        "no download was started"
+    );
 }
 
 #[tokio::test]

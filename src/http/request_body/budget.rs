@@ -48,7 +48,11 @@ impl BodyBudget {
 
     /// An empty reservation, which [`BodyReservation::take`] enlarges while the body is received.
     pub(crate) fn begin_reservation(self: &Arc<Self>, owner: BodyOwner) -> Arc<BodyReservation> {
-        Arc::new(BodyReservation { body_budget: self.clone(), owner, reserved_bytes: Mutex::new(0) })
+        Arc::new(BodyReservation {
+            body_budget: self.clone(),
+            owner,
+            reserved_bytes: Mutex::new(0),
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, BudgetState> {

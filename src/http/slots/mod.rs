@@ -98,7 +98,8 @@ impl Shared {
         match state.table.acquire(address.into(), Instant::now()) {
             Admission::Wait { until } => Err(until),
             Admission::Admitted { id, evicted } => {
-                if let Some(token) = evicted.and_then(|evicted_id| state.tokens.remove(&evicted_id)) {
+                if let Some(token) = evicted.and_then(|evicted_id| state.tokens.remove(&evicted_id))
+                {
                     token.cancel();
                 }
                 let evicted = CancellationToken::new();

@@ -46,7 +46,7 @@ pub enum JoinRefusal {
     )]
     NameTaken { host: String, address: IpAddr, at: Timestamp },
     #[error(
-        "masters have joined with a newer boot configuration: start this host with that one too"
+        "masters have joined with a newer boot configuration: start this host with the newer configuration too"
     )]
     Superseded,
     #[error("a host that is not in the inventory must send its address")]

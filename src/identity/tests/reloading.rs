@@ -58,9 +58,17 @@ fn unusable_certificate_is_not_loaded() {
     let (start, old) = (Instant::now(), key.current_at(Instant::now()));
     let expired = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
     authority.issue(dir.path(), &expired).unwrap();
-    assert_eq!(key.current_at(start + RELOAD_WAIT).cert, old.cert, "the new certificate has expired");
+    assert_eq!(
+        key.current_at(start + RELOAD_WAIT).cert,
+        old.cert,
+        "the new certificate has expired"
+    );
     install(&Authority::create("demo").unwrap(), dir.path(), Role::Agent);
-    assert_eq!(key.current_at(start + 2 * RELOAD_WAIT).cert, old.cert, "the new certificate is from another CA");
+    assert_eq!(
+        key.current_at(start + 2 * RELOAD_WAIT).cert,
+        old.cert,
+        "the new certificate is from another CA"
+    );
     install(&authority, dir.path(), Role::Agent);
     assert_ne!(key.current_at(start + 3 * RELOAD_WAIT).cert, old.cert);
 }

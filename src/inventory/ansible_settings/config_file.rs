@@ -12,11 +12,13 @@ use std::sync::Arc;
 /// this folder if it is world-writable, and skips unreadable files.
 pub(super) fn find(environment: &dyn Fn(&str) -> Option<String>, folder: &Path) -> Option<PathBuf> {
     let from_environment = environment("ANSIBLE_CONFIG").map(|path| resolved(&path, Path::new("")));
-    let from_environment = from_environment.map(|path| if path.is_dir() { path.join("ansible.cfg") } else { path });
+    let from_environment =
+        from_environment.map(|path| if path.is_dir() { path.join("ansible.cfg") } else { path });
     let is_safe = std::fs::metadata(folder).is_ok_and(|it| it.permissions().mode() & 0o002 == 0);
     let in_current_folder = is_safe.then(|| folder.join("ansible.cfg"));
     let in_home = environment("HOME").map(|home| Path::new(&home).join(".ansible.cfg"));
-    let candidates = [from_environment, in_current_folder, in_home, Some("/etc/ansible/ansible.cfg".into())];
+    let candidates =
+        [from_environment, in_current_folder, in_home, Some("/etc/ansible/ansible.cfg".into())];
     candidates.into_iter().flatten().find(|path| path.is_file() && File::open(path).is_ok())
 }
 

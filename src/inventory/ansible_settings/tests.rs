@@ -44,12 +44,14 @@ fn environment_wins_over_the_file() {
 #[test]
 fn the_first_readable_file_wins() {
     let folder = tempfile::tempdir().unwrap();
-    let [in_current_folder, in_home] = ["ansible.cfg", ".ansible.cfg"].map(|name| folder.path().join(name));
+    let [in_current_folder, in_home] =
+        ["ansible.cfg", ".ansible.cfg"].map(|name| folder.path().join(name));
     std::fs::write(&in_home, "").unwrap();
     std::fs::write(&in_current_folder, "").unwrap();
     std::fs::set_permissions(&in_current_folder, Permissions::from_mode(0o0)).unwrap();
     // Root can read the file regardless of its permissions.
-    let expected = if std::fs::read(&in_current_folder).is_ok() { in_current_folder } else { in_home };
+    let expected =
+        if std::fs::read(&in_current_folder).is_ok() { in_current_folder } else { in_home };
     let home = folder.path().display().to_string();
     let environment = |name: &str| (name == "HOME").then(|| home.clone());
     assert_eq!(config_file::find(&environment, folder.path()), Some(expected));

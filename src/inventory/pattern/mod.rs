@@ -17,7 +17,7 @@ pub use glob::matches_glob;
 use std::collections::HashSet;
 
 /// Names of this machine, which need not be in an inventory.
-const LOCALHOST: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
+pub const LOCALHOST: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 
 /// Result of a pattern.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -122,7 +122,7 @@ fn read_optional(path: &Path, vault: &VaultPasswords, diagnostics: &mut Diagnost
     match vault.decrypt(&text) {
         Ok(plaintext) => yaml::variables(&plaintext, &origin, diagnostics),
         Err(cause) => {
-            diagnostics.notice(origin, NoticeKind::LockedFile { cause });
+            diagnostics.notice(origin, NoticeKind::UndecryptableFile { cause });
             Vars::new()
         }
     }

@@ -60,7 +60,10 @@ pub trait Consensus: Clone + Send + Sync + 'static {
     fn check_consensus(&self) -> impl Future<Output = Result<(), ConsensusError>> + Send;
 
     /// Revokes earlier candidacies of this master that still exist, for example after its process was killed.
-    fn revoke_earlier_candidacies(&self, _own_candidate: &Candidate) -> impl Future<Output = ()> + Send {
+    fn revoke_earlier_candidacies(
+        &self,
+        _own_candidate: &Candidate,
+    ) -> impl Future<Output = ()> + Send {
         async {}
     }
 

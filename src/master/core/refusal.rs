@@ -29,7 +29,7 @@ pub enum Refusal {
     BadAgentId,
     #[error("this agent is not registered here; subscribe again")]
     UnknownAgent,
-    #[error("agent {0} is being removed as lost; subscribe again in a few seconds")]
+    #[error("agent {0} has timed out and is being removed; subscribe again in a few seconds")]
     AgentBeingRemoved(AgentId),
     #[error(
         "agent {id} of host {hostname} is registered and connected; stop it first, or start this \
@@ -52,7 +52,7 @@ pub enum Refusal {
 fn fenced_message(accepted: FencingToken, master: FencingToken) -> String {
     let condition = match accepted.quorum == master.quorum {
         true => "if the quorum was restored from an older backup",
-        false => "if the first quorum is lost for good",
+        false => "if the first quorum is permanently lost",
     };
     format!(
         "the agent has accepted messages from masters of {accepted}, but this master leads with {master}; {condition}, \

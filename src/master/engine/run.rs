@@ -56,7 +56,11 @@ pub fn start<L: Leadership>(
 }
 
 impl<L: Leadership> Engine<L> {
-    async fn run(mut self, mut inbox: Inbox, mut completed_writes: mpsc::UnboundedReceiver<RegistryWrite>) {
+    async fn run(
+        mut self,
+        mut inbox: Inbox,
+        mut completed_writes: mpsc::UnboundedReceiver<RegistryWrite>,
+    ) {
         let ended = self.ended.clone();
         loop {
             let sleep = self.core.next_deadline().map_or(MAX_SLEEP, |at| self.clock.until(at));

@@ -78,7 +78,7 @@ async fn mark_used(
             ClaimResult::Conflict(changed) => current = changed,
         }
     }
-    Err(unknown(&"other requests join as this host at the same time"))
+    Err(unknown(&"concurrent join requests use the same host name"))
 }
 
 fn key(host: &str) -> String {

@@ -1,5 +1,5 @@
 use clap::Args;
-use mesoform_artifact::{ArtifactError, NamedBinaries};
+use mesoform_artifact::{ArtifactError, ExplicitBinaries};
 use std::path::PathBuf;
 
 #[derive(Debug, Default, Args)]
@@ -12,7 +12,7 @@ pub struct BinaryOptions {
 impl BinaryOptions {
     /// # Errors
     /// Lists each file that cannot be used as a binary for hosts, with the reason.
-    pub async fn load(&self) -> Result<NamedBinaries, ArtifactError> {
-        NamedBinaries::load(&self.binaries).await
+    pub async fn load(&self) -> Result<ExplicitBinaries, ArtifactError> {
+        ExplicitBinaries::load(&self.binaries).await
     }
 }

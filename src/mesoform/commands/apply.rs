@@ -22,7 +22,11 @@ pub fn run(args: ApplyArgs) -> anyhow::Result<Exit> {
         (None, Some(file)) => return apply_document(&file, args.options),
         // The option is `--session`, since clap requires one of the three options.
         (None, None) => {
-            mesoform_apply::session(std::io::stdin(), std::io::stdout(), Arc::new(AnyDocumentExecutor))?;
+            mesoform_apply::session(
+                std::io::stdin(),
+                std::io::stdout(),
+                Arc::new(AnyDocumentExecutor),
+            )?;
         }
     }
     Ok(Exit::Success)

@@ -155,10 +155,14 @@ async fn drain_agents(
     observer: &Arc<dyn RunObserver>,
 ) -> Option<Run> {
     let settings = RunSettings::new(OperatorDirUse::MayBeMissing).with_timeout(DRAIN_TIMEOUT_SECS);
-    let mut run = cluster_scope.run(&args.hosts, observer.clone(), settings).ok()?;
-    if let Err(error) = drain(&mut run, agents).await {
+    let report = |error: &dyn std::fmt::Display| {
         let message = format!("some instances could not be moved to other hosts: {error}");
         observer.on_event(RunEvent::Notice { message });
+    };
+    let run = cluster_scope.run(&args.hosts, observer.clone(), settings);
+    let mut run = run.inspect_err(|error| report(error)).ok()?;
+    if let Err(error) = drain(&mut run, agents).await {
+        report(&error);
     }
     Some(run)
 }
@@ -221,8 +225,9 @@ fn removal_confirmation(
     selected: Option<&[String]>,
     removals: &Removals,
 ) -> Confirmation {
-    let changes =
-        removals.iter().flat_map(|(host, changes)| changes.iter().map(move |change| (host, change)));
+    let changes = removals
+        .iter()
+        .flat_map(|(host, changes)| changes.iter().map(move |change| (host, change)));
     Confirmation {
         lines: changes.map(|(host, change)| format!("{host}: {change}")).collect(),
         question: match selected {

@@ -34,7 +34,8 @@ pub async fn run(args: HostsArgs) -> anyhow::Result<Exit> {
         HostsAction::Reinstall { hosts, yes, options } => {
             confirm_data_loss(&machines, hosts, *yes, "lose all data on its disks").await?;
             let success_text = "is being installed";
-            change_machines(&machines, hosts, Some(Action::Reinstall), success_text, options).await?;
+            change_machines(&machines, hosts, Some(Action::Reinstall), success_text, options)
+                .await?;
         }
         HostsAction::Delete { hosts, yes, options } => {
             confirm_data_loss(&machines, hosts, *yes, "delete").await?;
@@ -135,7 +136,9 @@ async fn change_machines(
 fn print_change(host: &str, success_text: &str, options: &MachineOptions) -> std::io::Result<()> {
     match options.output.output {
         OutputFormat::Json => {
-            render::json_line(&json!({ "event": "machine-changed", "host": host, "text": success_text }));
+            render::json_line(
+                &json!({ "event": "machine-changed", "host": host, "text": success_text }),
+            );
             Ok(())
         }
         OutputFormat::Text => render::print_result(&format!("{host} {success_text}\n")),

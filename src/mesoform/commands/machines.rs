@@ -3,7 +3,7 @@
 
 use crate::exit::CommandError;
 use anyhow::{Context as _, bail};
-use mesoform_artifact::NamedBinaries;
+use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{ClusterSpec, HostSpec, RunError, RunEvent, RunObserver, resolve};
 use mesoform_inventory::{Host, Inventory};
 use mesoform_provider::{Device, Estimate, Fleet, FleetError, Found, State, Timing};
@@ -85,7 +85,7 @@ impl Machines {
         self,
         creation: CreationOptions,
         has_limit: bool,
-        binaries: &NamedBinaries,
+        binaries: &ExplicitBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<CreationResult> {
         self.report_surplus(observer);
@@ -313,7 +313,8 @@ pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyh
         return error;
     }
     let found = tokio::time::timeout(LIST_TIMEOUT, fleet.find()).await.ok().and_then(Result::ok);
-    let hosts = |found: Found| found.devices().map(|(_, device)| device.labels.host.clone()).collect();
+    let hosts =
+        |found: Found| found.devices().map(|(_, device)| device.labels.host.clone()).collect();
     error_after_changes(&error, found.map(hosts)).into()
 }
 

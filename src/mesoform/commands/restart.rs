@@ -5,7 +5,7 @@ use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, seconds};
 use anyhow::bail;
 use mesoform_cluster::{
-    LostQuorum, NewClusterPreview, QuorumAcceptance, Run, Service, accept_quorum,
+    AllVoterDataLost, NewClusterPreview, QuorumAcceptance, Run, Service, accept_quorum,
     force_new_cluster, restart,
 };
 use serde_json::json;
@@ -47,7 +47,7 @@ pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
             async |run: &mut Run| force_new_cluster(run, host, &without, confirm_change).await;
         until_interrupted(&mut run, force).await?
     } else {
-        let confirm_change = async |lost: &LostQuorum| {
+        let confirm_change = async |lost: &AllVoterDataLost| {
             args.yes || confirm(empty_quorum_confirmation(&cluster, lost)).await
         };
         until_interrupted(&mut run, async |run| restart(run, args.service, confirm_change).await)
@@ -70,7 +70,7 @@ pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
     finish(args.output, &summary, &object, &text)
 }
 
-fn empty_quorum_confirmation(cluster: &str, lost: &LostQuorum) -> Confirmation {
+fn empty_quorum_confirmation(cluster: &str, lost: &AllVoterDataLost) -> Confirmation {
     Confirmation {
         lines: vec![
             format!("all voters have lost the data of the quorum ({})", lost.0.join(", ")),

@@ -66,7 +66,9 @@ fn check_cluster_name(args: &RestoreArgs, info: &BackupInfo, cluster: &str) -> a
     let (file, owner) = (args.file.display(), &info.cluster);
     match &args.from_cluster {
         Some(expected) if expected != owner => {
-            bail!("{file} is a backup of the cluster `{owner}`, but --from-cluster names `{expected}`")
+            bail!(
+                "{file} is a backup of the cluster `{owner}`, but --from-cluster names `{expected}`"
+            )
         }
         None if owner != cluster => bail!(
             "{file} is a backup of the cluster `{owner}`, but the inventory describes `{cluster}`; \

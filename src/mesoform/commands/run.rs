@@ -2,12 +2,12 @@
 
 use super::load::{load, load_with};
 use super::login;
-use super::machines::{CreationResult, CreationOptions, Machines};
+use super::machines::{CreationOptions, CreationResult, Machines};
 use crate::cli::{InventoryOptions, OutputFormat, OutputOptions};
 use crate::exit::{CommandError, Exit};
 use crate::render;
 use anyhow::{Context as _, bail};
-use mesoform_artifact::NamedBinaries;
+use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{
     ClusterSpec, NewHost, OperatorDir, Run, RunError, RunEvent, RunObserver, RunOptions,
     RunSummary, Service, SpecErrors, check_keys, ignored_settings, new_host_lines, resolve,
@@ -171,7 +171,7 @@ impl Scope {
         machines: Option<Machines>,
         options: &InventoryOptions,
         creation: CreationOptions,
-        binaries: &NamedBinaries,
+        binaries: &ExplicitBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<CreatedScope> {
         let Some(machines) = machines else {

@@ -7,7 +7,7 @@ use super::warnings;
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
-use mesoform_artifact::NamedBinaries;
+use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{ClusterSpec, RunObserver, RunSummary, Service, up};
 use mesoform_inventory::Inventory;
 use serde::Serialize;
@@ -21,7 +21,7 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
 }
 
 /// Same as [`run`], with these binaries instead of those that `args` names.
-pub async fn run_with(args: UpArgs, binaries: NamedBinaries) -> anyhow::Result<Exit> {
+pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
     let inventory = checked_inventory(&args.hosts.inventory, &args.hosts.extra_vars, &*observer)?;
     let machines = Machines::find(&inventory).await?;
@@ -35,14 +35,21 @@ pub async fn run_with(args: UpArgs, binaries: NamedBinaries) -> anyhow::Result<E
 /// Creates the missing machines, sets the hosts up, and prints the summary.
 async fn set_up(
     args: UpArgs,
-    binaries: NamedBinaries,
+    binaries: ExplicitBinaries,
     inventory: Inventory,
     machines: Option<Machines>,
     observer: Arc<dyn RunObserver>,
 ) -> anyhow::Result<Exit> {
     let creation = CreationOptions { check: args.check, replace_failed: args.replace_failed };
-    let CreatedScope { cluster, scope, to_create } =
-        Scope::after_creating_machines(inventory, machines, &args.hosts, creation, &binaries, &*observer).await?;
+    let CreatedScope { cluster, scope, to_create } = Scope::after_creating_machines(
+        inventory,
+        machines,
+        &args.hosts,
+        creation,
+        &binaries,
+        &*observer,
+    )
+    .await?;
     let Some(scope) = scope else {
         // Ends the live progress.
         drop(observer);
@@ -90,7 +97,7 @@ async fn set_up(
 /// Runs `up` again if the operator accepts the `moves` of services to other hosts. Otherwise returns `error`.
 async fn retry_with_moves(
     args: UpArgs,
-    binaries: NamedBinaries,
+    binaries: ExplicitBinaries,
     moves: Vec<String>,
     error: anyhow::Error,
 ) -> anyhow::Result<Exit> {

@@ -190,7 +190,10 @@ fn trust_ppa(
     let response = request.send()?;
     let info: Value = serde_json::from_slice(&response.body).unwrap_or_default();
     let Some(fingerprint) = info.get("signing_key_fingerprint") else {
-        let message = format!("{url} does not name the key: HTTP Error {}", response.status);
+        let message = format!(
+            "{url} returned no fingerprint of the signing key: HTTP Error {}",
+            response.status
+        );
         return Err(ModuleError::new(message));
     };
     let key = [
@@ -212,7 +215,7 @@ fn ppa_source_line(archive: &str, arguments: &Arguments) -> Result<String> {
     };
     if value("ID").as_deref() != Some("ubuntu") {
         let message =
-            format!("ppa:{archive} is for Ubuntu alone; name the source as 'deb URL ...'");
+            format!("ppa:{archive} works only on Ubuntu; write the source as 'deb URL ...'");
         return Err(ModuleError::new(message));
     }
     let codename = arguments.text("codename").or_else(|| value("VERSION_CODENAME"));
@@ -280,7 +283,8 @@ mod tests {
         let mut run = |state: &str, exit_code: u8| {
             fs::write(&apt_get, format!("#!/bin/sh\nexit {exit_code}\n")).unwrap();
             fs::set_permissions(&apt_get, fs::Permissions::from_mode(0o755)).unwrap();
-            let raw_arguments = json!({ "repo": "deb http://x y", "filename": "x", "state": state });
+            let raw_arguments =
+                json!({ "repo": "deb http://x y", "filename": "x", "state": state });
             let raw_arguments = raw_arguments.as_object().cloned().unwrap();
             let arguments = Arguments::new(&AptRepository, raw_arguments, "/").unwrap();
             let outcome = apply(folder.path(), &arguments, &mut system);
@@ -317,7 +321,10 @@ mod tests {
         let mut trust = |archive| trust_ppa(&address, archive, true, &mut system);
         trust("joe/php").unwrap();
         let error = trust("joe").unwrap_err();
-        assert!(error.to_string().contains("does not name the key"), "{error}");
+        assert!(
+            error.to_string().contains("returned no fingerprint of the signing key"),
+            "{error}"
+        );
         assert_eq!(server.join().unwrap(), ["/1.0/~joe/+archive/php", "/1.0/~joe/+archive/ppa"]);
     }
 

@@ -272,7 +272,8 @@ fn copy_file(
     }
     let content = file.content.as_deref().unwrap_or_default();
     let old = if exists { system.read(path)? } else { None };
-    let write_result = write_file(path, file, &file_attributes(file, arguments)?, arguments, system)?;
+    let write_result =
+        write_file(path, file, &file_attributes(file, arguments)?, arguments, system)?;
     let dest = path.display().to_string();
     let mut outcome =
         Outcome::new(write_result.changed).with_diff(write_result.diff).with("dest", dest.clone());
@@ -336,7 +337,8 @@ fn write_file(
             other => other,
         })?;
     }
-    let write_result = system.write_with_backup(&path, content, attributes, arguments.flag("backup"))?;
+    let write_result =
+        system.write_with_backup(&path, content, attributes, arguments.flag("backup"))?;
     let diff = write_result.diff.filter(|_| !file.is_secret);
     Ok(WriteResult { diff, ..write_result })
 }

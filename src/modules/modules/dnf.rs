@@ -118,7 +118,8 @@ impl Module for Dnf {
         };
         if !names_to_change.is_empty() {
             let words: Vec<&str> = names_to_change.iter().map(String::as_str).collect();
-            let explicit_names: Vec<&str> = words.iter().copied().filter(|word| *word != "*").collect();
+            let explicit_names: Vec<&str> =
+                words.iter().copied().filter(|word| *word != "*").collect();
             // Without names, `upgrade` and `check-update` apply to all installed packages.
             let upgrade_names = if words.contains(&"*") { &[][..] } else { &explicit_names[..] };
             let verb = if is_removal { "remove" } else { "install" };

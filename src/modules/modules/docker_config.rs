@@ -342,9 +342,8 @@ impl Config {
 pub fn comparison(arguments: &Arguments, name: &str) -> Result<Option<String>> {
     let comparisons = arguments.map("comparisons").unwrap_or_default();
     let declared = SETTING_ARGUMENTS.iter().find(|argument| argument.name == name);
-    let is_name_or_alias = |key: &str| {
-        key == name || declared.is_some_and(|argument| argument.aliases.contains(&key))
-    };
+    let is_name_or_alias =
+        |key: &str| key == name || declared.is_some_and(|argument| argument.aliases.contains(&key));
     let specific =
         comparisons.iter().find(|(key, _)| is_name_or_alias(key)).map(|(_, value)| value);
     let word = specific.or_else(|| comparisons.get("*")).map(text_of);

@@ -320,7 +320,8 @@ mod tests {
         let mut system = System::new().unwrap();
         system.home = home.path().display().to_string();
         let raw_arguments = json!({ "name": "web" }).as_object().cloned().unwrap();
-        let engine = Engine::new(&Arguments::new(&DockerImage, raw_arguments, "/").unwrap(), &system);
+        let engine =
+            Engine::new(&Arguments::new(&DockerImage, raw_arguments, "/").unwrap(), &system);
         for (image, user) in [
             ("nginx:1", "joe"),
             ("docker.io/library/nginx", "joe"),

@@ -202,7 +202,8 @@ pub fn mount_object(mount: &Value) -> Result<Value> {
             }
             // `[{uid: '1000'}, {noexec: null}]`
             "tmpfs_options" => {
-                let maps = option_value.as_array().into_iter().flatten().filter_map(Value::as_object);
+                let maps =
+                    option_value.as_array().into_iter().flatten().filter_map(Value::as_object);
                 let words = |(name, value): (&String, &Value)| match value {
                     Value::Null => json!([name]),
                     value => json!([name, text_of(value)]),

@@ -78,7 +78,8 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
         }
         _ => {}
     }
-    let resolved_path = if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
+    let resolved_path =
+        if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
     let changed = match state.as_str() {
         "directory" => create_folder(path_text, &resolved_path, &attributes, arguments, system)?,
         "touch" => touch(&resolved_path, &attributes, arguments, system)?,
@@ -99,7 +100,11 @@ fn apply(path_text: &str, arguments: &Arguments, system: &mut System) -> Result<
         }
     };
     let key = if state == "touch" { "dest" } else { "path" };
-    let path_text = if resolved_path == path { path_text.to_owned() } else { resolved_path.display().to_string() };
+    let path_text = if resolved_path == path {
+        path_text.to_owned()
+    } else {
+        resolved_path.display().to_string()
+    };
     let after = system.lstat(&path)?;
     let diff = system.diff.then(|| state_diff(&path, before.as_ref(), after.as_ref()));
     let state = if state == "touch" { "file" } else { &state };

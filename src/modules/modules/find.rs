@@ -59,7 +59,8 @@ impl Module for Find {
             let path = crate::system::expand_path(&path, &system.home);
             if system.stat(&path)?.is_none_or(|file| file.kind != FileKind::Folder) {
                 let path_text = path.display().to_string();
-                skipped.insert(path_text.clone(), format!("'{path_text}' is not a directory").into());
+                skipped
+                    .insert(path_text.clone(), format!("'{path_text}' is not a directory").into());
                 continue;
             }
             let mut pending = vec![(path, 1)];

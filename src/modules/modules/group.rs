@@ -134,7 +134,8 @@ mod tests {
         system.environment = vec![("PATH".to_owned(), folder.path().display().to_string())];
         for is_local in [false, true] {
             let raw_arguments = json!({ "name": "directory-group", "local": is_local });
-            let arguments = Arguments::new(&Group, raw_arguments.as_object().cloned().unwrap(), "/");
+            let arguments =
+                Arguments::new(&Group, raw_arguments.as_object().cloned().unwrap(), "/");
             let outcome = Group.run(&arguments.unwrap(), &mut system).unwrap();
             assert_eq!(outcome.changed, is_local, "{outcome:?}");
         }

@@ -86,9 +86,10 @@ pub fn update_key_file(
             let backup = arguments.flag("backup");
             system.write_with_backup(&path, content, attributes, backup)?
         }
-        None => {
-            WriteResult { changed: system.set_attributes(&path, attributes)?, ..WriteResult::default() }
-        }
+        None => WriteResult {
+            changed: system.set_attributes(&path, attributes)?,
+            ..WriteResult::default()
+        },
     };
     let mut outcome = Outcome::new(new.is_some() || write_result.changed)
         .with("filename", path.display().to_string())

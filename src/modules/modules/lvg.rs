@@ -98,7 +98,8 @@ fn set_devices(
         let [device, group] = &volume[..] else { continue };
         // LVM prefers names such as `/dev/mapper/data`, which are links.
         let resolved_path = std::fs::canonicalize(device);
-        let device = resolved_path.map_or_else(|_| device.clone(), |path| path.display().to_string());
+        let device =
+            resolved_path.map_or_else(|_| device.clone(), |path| path.display().to_string());
         if group == name {
             existing.insert(device);
         } else if devices.contains(&device) && !group.is_empty() {

@@ -122,7 +122,8 @@ impl Mount {
                 (is_fstab_changed || is_mounted || is_removed, backup)
             }
         };
-        let result_field = |name: &str| arguments.text(name).map(|value| (name.to_owned(), value.into()));
+        let result_field =
+            |name: &str| arguments.text(name).map(|value| (name.to_owned(), value.into()));
         let mut outcome = Outcome::new(changed)
             .with("name", mount_point)
             .with("opts", entry.options)
@@ -298,9 +299,12 @@ fn add_and_mount(
         true if is_fstab_changed => fstab.apply(&entry.mount_point, system),
         true => Ok(()),
     };
-    if let (Err(_), Some(old)) = (&mount_result, old) {
+    if mount_result.is_err() {
         // Restore the old fstab, since an entry that cannot be mounted would stop the next boot.
-        system.write(&fstab.path, &old, &Attributes::default())?;
+        match old {
+            Some(old) => drop(system.write(&fstab.path, &old, &Attributes::default())?),
+            None => system.remove(&fstab.path)?,
+        }
     }
     mount_result?;
     Ok((is_fstab_changed || is_folder_new || !is_mounted, backup))

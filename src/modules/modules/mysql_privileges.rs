@@ -39,7 +39,7 @@ pub fn parse_privileges(value: &Value) -> Result<Privileges> {
             };
             map.iter().map(|(object, value)| (object.clone(), list(value))).collect()
         }
-        _ => return Err(ModuleError::new("priv must be a text or a mapping")),
+        _ => return Err(ModuleError::new("priv must be a string or a mapping")),
     };
     let mut privileges = Privileges::new();
     for (object, list) in entries {

@@ -91,7 +91,7 @@ impl Client {
     /// Runs statements, also in check mode. Returns the rows of all results.
     pub fn query(&self, statements: &str, system: &System) -> Result<Vec<Vec<String>>> {
         if statements.contains('\0') {
-            return Err(ModuleError::new("PostgreSQL has no texts with null characters"));
+            return Err(ModuleError::new("PostgreSQL strings cannot contain NUL characters"));
         }
         let command = self
             .program("psql")

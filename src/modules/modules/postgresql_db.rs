@@ -125,7 +125,8 @@ fn change_statements(name: &str, current: &[String], arguments: &Arguments) -> R
     else {
         return Err(ModuleError::new("PostgreSQL has returned an unexpected number of columns"));
     };
-    let non_empty = |argument: &str| Some(arguments.value(argument)).filter(|text| !text.is_empty());
+    let non_empty =
+        |argument: &str| Some(arguments.value(argument)).filter(|text| !text.is_empty());
     for (argument, wanted, current) in [
         ("encoding", non_empty("encoding").map(|_| wanted_encoding.clone()), encoding),
         ("lc_collate", non_empty("lc_collate"), collation),

@@ -55,7 +55,8 @@ impl Module for RpmKey {
         // rpm lists keys as packages that are named after the last digits of their ids.
         let id = first[first.len().saturating_sub(8)..].to_lowercase();
         let installed_keys = system.query(&Command::new("rpm").args(["-q", "gpg-pubkey"]))?.text();
-        let exists = installed_keys.lines().any(|line| line.starts_with(&format!("gpg-pubkey-{id}-")));
+        let exists =
+            installed_keys.lines().any(|line| line.starts_with(&format!("gpg-pubkey-{id}-")));
         if exists == is_wanted {
             return Ok(Outcome::new(false));
         }

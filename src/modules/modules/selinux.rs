@@ -61,7 +61,8 @@ impl Module for Selinux {
                 if state != "disabled" || current == "enforcing" {
                     system.run_change(&Command::new("setenforce").args([mode]))?;
                     let new_mode = if state == "enforcing" { "enforcing" } else { "permissive" };
-                    messages.push(format!("SELinux state changed from '{current}' to '{new_mode}'"));
+                    messages
+                        .push(format!("SELinux state changed from '{current}' to '{new_mode}'"));
                 }
             }
             needs_reboot = !system.has_selinux || state == "disabled";

@@ -178,7 +178,11 @@ mod tests {
     use crate::modules::package::Package;
     use serde_json::json;
 
-    fn passed_on(from: &dyn Module, to: &dyn Module, raw_arguments: serde_json::Value) -> Arguments {
+    fn passed_on(
+        from: &dyn Module,
+        to: &dyn Module,
+        raw_arguments: serde_json::Value,
+    ) -> Arguments {
         let raw_arguments = raw_arguments.as_object().unwrap().clone();
         Arguments::new(from, raw_arguments, "/root").unwrap().for_module(to).unwrap()
     }
@@ -209,7 +213,8 @@ mod tests {
         let arguments = passed_on(&Service, &Systemd, raw_arguments);
         assert!(arguments.flag("daemon_reload"));
         assert_eq!(arguments.value("state"), "restarted");
-        let raw_arguments = json!({ "name": "curl", "update_cache": true, "cache_valid_time": 3600 });
+        let raw_arguments =
+            json!({ "name": "curl", "update_cache": true, "cache_valid_time": 3600 });
         let arguments = passed_on(&Package, &Apt, raw_arguments);
         assert_eq!(arguments.integer("cache_valid_time"), Some(3600));
     }

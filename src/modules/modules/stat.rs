@@ -37,7 +37,8 @@ impl Module for Stat {
         let Some(path) = arguments.path("path") else {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
-        let resolved_path = if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
+        let resolved_path =
+            if arguments.flag("follow") { system.real_path(&path)? } else { path.clone() };
         let Some(file) = system.lstat(&resolved_path)? else {
             return Ok(Outcome::new(false).with("stat", json!({ "exists": false })));
         };
@@ -56,7 +57,12 @@ impl Module for Stat {
             stat.insert("lnk_source".into(), source.display().to_string().into());
         }
         if arguments.flag("get_checksum") && file.kind == FileKind::File {
-            let sum = file_checksum(&arguments.value("checksum_algorithm"), &resolved_path, &file, system)?;
+            let sum = file_checksum(
+                &arguments.value("checksum_algorithm"),
+                &resolved_path,
+                &file,
+                system,
+            )?;
             stat.extend(sum.map(|sum| ("checksum".to_owned(), sum.into())));
         }
         if arguments.flag("get_md5") && file.kind == FileKind::File {
@@ -147,7 +153,7 @@ fn fields(path: &Path, file: &FileState) -> Map<String, Value> {
 /// the fields of the same name from [`fields`].
 fn inode_fields(path: &Path) -> Result<Map<String, Value>> {
     use std::os::unix::fs::FileTypeExt as _;
-    let found = fs::symlink_metadata(path).map_err(ModuleError::io("cannot look at", path))?;
+    let found = fs::symlink_metadata(path).map_err(ModuleError::io("cannot stat", path))?;
     let time = |seconds: i64, nanos: i64| json!(seconds as f64 + nanos as f64 / 1e9);
     let mut fields = Map::new();
     for (name, value) in [

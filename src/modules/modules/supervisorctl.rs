@@ -37,6 +37,10 @@ impl Module for Supervisorctl {
         let state = arguments.value("state");
         let client = Client { arguments };
         let outcome = Outcome::new(false).with("name", name.clone()).with("state", state.clone());
+        if state == "restarted" {
+            // Loads programs that were added to the configuration, so that `status` lists them.
+            system.run_change(&client.command(&["update"]))?;
+        }
         let status = system.query(&client.command(&["status"]))?.text();
         // Without a connection, supervisorctl prints only the cause. Old versions still exit with 0.
         if ["unix://", "http://", "https://", "error:"]
@@ -78,10 +82,7 @@ impl Module for Supervisorctl {
         let signal = arguments.text("signal").unwrap_or_default();
         let signal_command = ["signal", &signal[..]];
         let (verb, affected): (&[&str], Vec<&str>) = match state.as_str() {
-            "restarted" => {
-                system.run_change(&client.command(&["update"]))?;
-                (&["restart"], processes.iter().map(|(process, _)| *process).collect())
-            }
+            "restarted" => (&["restart"], processes.iter().map(|(process, _)| *process).collect()),
             "started" => {
                 let down = processes.iter().filter(|(_, state)| !is_up(state));
                 (&["start"], down.map(|(process, _)| *process).collect())

@@ -52,7 +52,8 @@ pub fn outcome(write_result: WriteResult, message: &str) -> Outcome {
         (true, message) => format!("{message} and {ATTRIBUTES}"),
         (false, message) => message.to_owned(),
     };
-    let outcome = Outcome::new(write_result.changed).with("msg", message).with_diff(write_result.diff);
+    let outcome =
+        Outcome::new(write_result.changed).with("msg", message).with_diff(write_result.diff);
     match write_result.backup {
         Some(path) => outcome.with("backup_file", path.display().to_string()),
         None => outcome,

@@ -54,7 +54,7 @@ impl System {
                 file_state(path, &found).map(Some).map_err(ModuleError::io("cannot read", path))
             }
             Err(error) if is_missing(&error) => Ok(None),
-            Err(error) => Err(ModuleError::io("cannot look at", path)(error)),
+            Err(error) => Err(ModuleError::io("cannot stat", path)(error)),
         }
     }
 
@@ -110,7 +110,7 @@ impl System {
         let fail = ModuleError::io("cannot read", path);
         let file = match fs::metadata(path) {
             Ok(found) if found.is_file() => fs::File::open(path),
-            Ok(_) => Err(io::Error::other("it is no regular file")),
+            Ok(_) => Err(io::Error::other("it is not a regular file")),
             Err(error) if is_missing(&error) => return Ok(None),
             Err(error) => Err(error),
         };

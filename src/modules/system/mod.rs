@@ -18,7 +18,7 @@ pub use command::{CHANGE_TIMEOUT, Command, MAX_OUTPUT, Output};
 pub use extended::Context;
 pub use file_changes::{WriteResult, set_file_times, time_spec, umask};
 pub use files::{FileKind, FileState, file_id};
-pub use predicted::Predicted;
+pub use predicted::PredictedFiles;
 pub use private::private_folder;
 pub use replacement::{MAX_DIFF, validate};
 pub use terminal::{TerminalEvent, TerminalProcess};
@@ -62,7 +62,7 @@ pub struct System {
     created_at: Instant,
     pub attachments: Vec<Attachment>,
     /// The files as earlier tasks would have left them, for check mode.
-    pub predicted: Predicted,
+    pub predicted: PredictedFiles,
     /// Whether SELinux is enabled (enforcing or permissive).
     pub has_selinux: bool,
     tree: RootFs,
@@ -85,9 +85,9 @@ impl System {
             time_limit: None,
             created_at: Instant::now(),
             attachments: Vec::new(),
-            predicted: Predicted::default(),
+            predicted: PredictedFiles::default(),
             has_selinux: Path::new("/sys/fs/selinux/enforce").exists(),
-            tree: RootFs::real()?,
+            tree: RootFs::of_this_machine()?,
             unflushed: BTreeSet::new(),
         })
     }

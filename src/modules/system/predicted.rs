@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 /// The files as earlier tasks would have left them, for check mode.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Predicted {
+pub struct PredictedFiles {
     /// `None` marks a path that a task would have removed.
     #[serde(serialize_with = "serialize_files")]
     files: BTreeMap<PathBuf, Option<Entry>>,
@@ -40,7 +40,7 @@ fn serialize_files<S: Serializer>(
 /// Size limit for predicted contents. Later tasks see larger files as empty.
 const MAX_CONTENT: usize = 4 * 1024 * 1024;
 
-impl Predicted {
+impl PredictedFiles {
     /// The predicted state of a path: `Some(None)` if it would not exist, `None` without a prediction.
     pub fn lstat(&self, path: &Path) -> Option<Option<&FileState>> {
         if let Some(entry) = self.files.get(path) {

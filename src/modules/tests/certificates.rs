@@ -1,7 +1,7 @@
 //! Keys and certificates, with the real `openssl` and `ssh-keygen`.
 
 use super::{call, check, run};
-use crate::{Call, Predicted, Worker, find, static_argument_errors};
+use crate::{Call, PredictedFiles, Worker, find, static_argument_errors};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
@@ -153,7 +153,7 @@ fn certificates_are_shown_as_ansible_shows_them() {
 #[test]
 fn check_mode_creates_no_files() {
     let folder = tempfile::tempdir().unwrap();
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     for (module, arguments) in tasks(folder.path()) {
         let result = check(module, arguments, &mut predicted);
         assert_eq!(result["changed"], true, "{module}: {result:?}");

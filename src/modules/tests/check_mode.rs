@@ -1,7 +1,7 @@
 //! What later tasks see in check mode.
 
 use super::{call, check};
-use crate::{Attachment, Call, Predicted, Worker};
+use crate::{Attachment, Call, PredictedFiles, Worker};
 use serde_json::{Value, json};
 use std::fs;
 
@@ -10,7 +10,7 @@ fn check_mode_sees_the_files_that_earlier_tasks_would_have_made() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("new/conf").display().to_string();
     let parent = folder.path().join("new").display().to_string();
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     let mut check = |module: &str, arguments| check(module, arguments, &mut predicted);
     assert_eq!(check("file", json!({"path": parent, "state": "directory"}))["changed"], true);
     assert_eq!(check("copy", json!({"dest": path, "content": "a=1\n"}))["changed"], true);
@@ -28,7 +28,7 @@ fn check_mode_sees_the_files_that_earlier_tasks_would_have_made() {
 fn tasks_without_check_mode_see_the_real_files() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("conf");
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     let copy = json!({"dest": path, "content": "a"});
     check("copy", copy.clone(), &mut predicted);
     check("shell", json!({"_raw_params": "install it"}), &mut predicted);
@@ -48,7 +48,7 @@ fn tasks_without_check_mode_see_the_real_files() {
 fn check_mode_lists_folders_as_earlier_tasks_would_have_left_them() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     let mut check = |module: &str, arguments| check(module, arguments, &mut predicted);
     check("file", json!({"path": path("logs"), "state": "directory"}));
     for name in ["logs/a.log", "logs/b.log"] {
@@ -73,7 +73,7 @@ fn check_mode_lists_folders_as_earlier_tasks_would_have_left_them() {
 
 #[test]
 fn check_mode_tolerates_missing_files_after_an_unpredictable_task() {
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     let line = json!({"path": "/etc/default/no-such", "line": "x"});
     assert_eq!(check("lineinfile", line.clone(), &mut predicted)["failed"], true);
     let skipped = check("shell", json!({"_raw_params": "install it"}), &mut predicted);
@@ -91,7 +91,7 @@ fn check_mode_predicts_a_change_for_scripts_with_creates_or_removes() {
     let script = |more: Value| {
         let mut arguments = json!({ "_raw_params": "install.sh" });
         arguments.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-        let result = check("script", arguments, &mut Predicted::default());
+        let result = check("script", arguments, &mut PredictedFiles::default());
         (result["changed"] == true, result.get("skipped") == Some(&json!(true)))
     };
     assert_eq!(script(json!({ "creates": "/no-such" })), (true, false));

@@ -1,7 +1,7 @@
 //! Modules that find, link and edit files.
 
 use super::{call, check, run};
-use crate::{Call, Predicted, Worker};
+use crate::{Call, PredictedFiles, Worker};
 use nix::mount::{MsFlags, mount, umount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::Mode;
@@ -189,7 +189,7 @@ fn files_with_non_utf8_names_count_in_recursive_changes() {
     std::os::unix::fs::symlink(&file, path(b"docs/link")).unwrap();
     let group =
         json!({ "path": path(b"docs"), "state": "directory", "recurse": true, "group": "12345" });
-    let mut predicted = Predicted::default();
+    let mut predicted = PredictedFiles::default();
     assert_eq!(check("file", group, &mut predicted)["changed"], true);
     // The prediction is sent with the next task.
     serde_json::to_string(&predicted).unwrap();

@@ -10,6 +10,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 #[derive(Deserialize)]
 struct Case {
@@ -27,11 +28,14 @@ struct Case {
 }
 
 /// Patterns for names and contents that differ in each run, with their placeholders.
-const NONDETERMINISTIC: [(&str, &str); 3] = [
-    (r"\.\d+\.\d{4}-\d\d-\d\d@\d\d:\d\d:\d\d~", ".BACKUP"),
-    (r"\$apr1\$[./0-9A-Za-z]{8}\$[./0-9A-Za-z]{22}", "$apr1$HASH"),
-    (r"DIR/(\w+/)?ansible\.\w{8}", r"DIR/\1ansible.RANDOM"),
-];
+static NONDETERMINISTIC: LazyLock<[(Pattern, &str); 3]> = LazyLock::new(|| {
+    [
+        (r"\.\d+\.\d{4}-\d\d-\d\d@\d\d:\d\d:\d\d~", ".BACKUP"),
+        (r"\$apr1\$[./0-9A-Za-z]{8}\$[./0-9A-Za-z]{22}", "$apr1$HASH"),
+        (r"DIR/(\w+/)?ansible\.\w{8}", r"DIR/\1ansible.RANDOM"),
+    ]
+    .map(|(pattern, placeholder)| (Pattern::new(pattern).unwrap(), placeholder))
+});
 
 /// The folder with the cases and the recorded answers.
 fn data_folder() -> PathBuf {
@@ -112,8 +116,7 @@ fn answers(case: &Case, programs: &str) -> Value {
     let answers = json!({ "check": check, "first": first, "second": second, "tree": files });
     let text = answers.to_string().replace(&folder.path().display().to_string(), "DIR");
     let mut text = text.replace(programs, "PROGRAMS");
-    for (pattern, name) in NONDETERMINISTIC {
-        let pattern = Pattern::new(pattern).unwrap();
+    for (pattern, name) in &*NONDETERMINISTIC {
         text = pattern.replace(&text, name, 0).0;
     }
     serde_json::from_str(&text).unwrap()

@@ -163,3 +163,17 @@ fn an_alternative_with_new_subcommands_keeps_its_priority() {
     let expected = "update-alternatives --install /usr/bin/editor editor /bin/ed 10 --slave";
     assert!(commands.starts_with(expected), "{commands}");
 }
+
+#[test]
+fn supervisorctl_restarts_a_program_that_was_just_configured() {
+    let arguments = json!({ "name": "app", "state": "restarted" });
+    let (result, commands) = run("supervisorctl", &[("added", "app STOPPED\n")], arguments);
+    assert_eq!(commands, "supervisorctl update\nsupervisorctl restart app\n", "{result:?}");
+}
+
+#[test]
+fn assemble_returns_the_path_of_its_backup() {
+    let arguments = json!({ "src": "DIR", "regexp": "part", "dest": "DIR/all", "backup": true });
+    let (result, _) = run("assemble", &[("part", "new\n"), ("all", "old\n")], arguments);
+    assert!(result["backup_file"].as_str().unwrap().ends_with('~'), "{result:?}");
+}

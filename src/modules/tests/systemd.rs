@@ -52,7 +52,8 @@ fn units_can_be_enabled_while_an_image_is_built() {
 
 #[test]
 fn mistakes_in_unit_files_are_reported() {
-    let show_output = "LoadState=bad-setting\nLoadError=BadUnitSetting \"Unit web has a bad setting.\"\n";
+    let show_output =
+        "LoadState=bad-setting\nLoadError=BadUnitSetting \"Unit web has a bad setting.\"\n";
     let message = run(show_output, json!({ "state": "started" })).0["msg"].to_string();
     assert!(message.contains("has a bad setting"), "{message}");
     let missing = run("LoadState=not-found\n", json!({ "state": "started" })).0;

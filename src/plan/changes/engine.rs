@@ -47,14 +47,14 @@ impl ExpectedState<'_> {
         // itself starts or reloads the engine, so the kinds here are `Enable` and `Update`.
         let change = if !state.enabled || !state.is_up() {
             difference(ChangeKind::Enable).with_reasons(stopped_reason(state))
-        } else if has_settings && state.started_inputs != wanted {
+        } else if has_settings && state.inputs_at_last_start != wanted {
             difference(ChangeKind::Update).with_reasons(vec!["its settings changed".to_owned()])
         } else {
             return Vec::new();
         };
         state.enabled = true;
         state.active = "active".to_owned();
-        state.started_inputs = wanted;
+        state.inputs_at_last_start = wanted;
         vec![change]
     }
 }

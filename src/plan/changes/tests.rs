@@ -51,7 +51,7 @@ impl Host {
                     ChangeKind::Disable => unit.enabled = false,
                     _ => {
                         unit.active = "active".into();
-                        unit.started_inputs = inputs;
+                        unit.inputs_at_last_start = inputs;
                     }
                 }
             }
@@ -232,9 +232,13 @@ fn host_with_certificate(ca: &Authority, plan: &Plan) -> Host {
     host.update_path(Path::new("/pki/master.key"), FileKind::File, &owned(0o600), None);
     host.state.certificates.insert("/pki/master.crt".into(), chain);
     let Step::Unit { inputs, .. } = &plan.steps[2] else { panic!("a unit") };
-    let started_inputs = fingerprint(inputs, &host.state);
-    let state =
-        UnitState { enabled: true, active: "active".into(), started_inputs, ..Default::default() };
+    let inputs_at_last_start = fingerprint(inputs, &host.state);
+    let state = UnitState {
+        enabled: true,
+        active: "active".into(),
+        inputs_at_last_start,
+        ..Default::default()
+    };
     host.state.units.insert("a.service".into(), state);
     host
 }

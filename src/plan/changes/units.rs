@@ -18,13 +18,13 @@ impl ExpectedState<'_> {
         // A unit without an `[Install]` section cannot be enabled. Try again if its files change,
         // since the new unit file may have that section.
         let cannot_be_enabled =
-            state.is_static && wanted.is_some() && state.started_inputs == wanted;
+            state.is_static && wanted.is_some() && state.inputs_at_last_start == wanted;
         if state.enabled != enabled && !cannot_be_enabled {
             all.push(difference(if enabled { ChangeKind::Enable } else { ChangeKind::Disable }));
         }
         if enabled && !state.is_up() {
             all.push(difference(ChangeKind::Start).with_reasons(stopped_reason(state)));
-        } else if enabled && (wanted.is_none() || state.started_inputs != wanted) {
+        } else if enabled && (wanted.is_none() || state.inputs_at_last_start != wanted) {
             all.push(
                 difference(ChangeKind::Restart).with_reasons(vec!["its files changed".to_owned()]),
             );
@@ -32,7 +32,7 @@ impl ExpectedState<'_> {
         state.enabled = enabled;
         if enabled {
             state.active = "active".to_owned();
-            state.started_inputs = wanted;
+            state.inputs_at_last_start = wanted;
         }
         all
     }

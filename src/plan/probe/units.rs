@@ -28,7 +28,7 @@ impl Units {
     pub fn finish(mut self) -> BTreeMap<String, UnitState> {
         self.end_block();
         for (unit, inputs) in self.inputs {
-            self.all.entry(unit).or_default().started_inputs = Some(inputs);
+            self.all.entry(unit).or_default().inputs_at_last_start = Some(inputs);
         }
         self.all
     }
@@ -51,7 +51,7 @@ impl UnitState {
             active: value("ActiveState").to_owned(),
             loaded: value("LoadState") == "loaded",
             needs_reload: value("NeedDaemonReload") == "yes",
-            started_inputs: None,
+            inputs_at_last_start: None,
         }
     }
 }

@@ -69,9 +69,10 @@ impl Builder<'_, '_> {
             self.check_included(&task, &name);
             return vec![self.add_task(task)];
         }
+        let alternative = if is_role { "include_role" } else { "include_tasks" };
         if has_loop {
             let cause = format!(
-                "{} cannot have a loop, since it is read before the run; use include_tasks",
+                "{} cannot have a loop, since it is read before the run; use {alternative}",
                 call.name_as_written
             );
             self.loader.report(&call.location, cause);
@@ -96,7 +97,7 @@ impl Builder<'_, '_> {
             }
             Err(error) => {
                 let cause = format!(
-                    "the name '{name}' must be known before the run: {error}; use include_tasks"
+                    "the name '{name}' must be known before the run: {error}; use {alternative}"
                 );
                 self.loader.report(&call.location, cause);
                 Vec::new()

@@ -90,7 +90,8 @@ impl Builder<'_, '_> {
         for name in FILE_ARGUMENTS.iter().copied() {
             if !has(name) && args.shift_remove(name).is_some() {
                 let WrittenCall { location, name_as_written, .. } = call;
-                self.loader.warn_once(format!("{location}: {name_as_written}: '{name}' has no effect"));
+                self.loader
+                    .warn_once(format!("{location}: {name_as_written}: '{name}' has no effect"));
             }
         }
     }

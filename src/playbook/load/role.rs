@@ -86,7 +86,8 @@ impl Builder<'_, '_> {
         let parent = parents.first().and_then(|parent| roles.get(*parent));
         let parent_always_runs = parent.is_none_or(|parent| parent.always_runs);
         if let Some(original) = original.filter(|_| !may_repeat) {
-            let has_run = parent_always_runs && equal_roles.iter().any(|role| roles[*role].always_runs);
+            let has_run =
+                parent_always_runs && equal_roles.iter().any(|role| roles[*role].always_runs);
             let depends_on_itself = equal_roles.iter().any(|role| parents.contains(role));
             if has_run || depends_on_itself {
                 return Some((original, None));

@@ -22,7 +22,11 @@ impl Task {
     }
 
     /// A string keyword. `None` if it is unset or empty.
-    pub(super) fn text_keyword(&self, scope: &Arc<Scope>, name: &str) -> Result<Option<String>, EvalError> {
+    pub(super) fn text_keyword(
+        &self,
+        scope: &Arc<Scope>,
+        name: &str,
+    ) -> Result<Option<String>, EvalError> {
         let value = self.keyword(scope, name)?;
         Ok(value.map(|value| text_of(&value)).filter(|text| !text.is_empty()))
     }

@@ -171,7 +171,9 @@ impl Interpreter<'_> {
         // In old versions, a name without braces is a variable if it exists. Its value is not rendered again, since it may
         // come from a host.
         let one = |item: &Value| match item {
-            Value::String(text) if scope.context.dialect == Dialect::Legacy => legacy_term(text, scope),
+            Value::String(text) if scope.context.dialect == Dialect::Legacy => {
+                legacy_term(text, scope)
+            }
             other => scope.render(other),
         };
         let terms = match items {

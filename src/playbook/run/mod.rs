@@ -1,7 +1,7 @@
 //! Runs plays.
 //!
 //! ```text
-//!   operator's machine   Director ──Permit──▶ Interpreter ──Segment──▶ RemoteRunner
+//!   operator's machine   BatchScheduler ──Permit──▶ Interpreter ──Segment──▶ RemoteRunner
 //!                                                  ▲                     │      ▲
 //!                                                  └────── results ──────┘      │ ModuleResult
 //!   ───────────────────────────────────────────────────────────────────────────┼──────────────
@@ -19,9 +19,9 @@ mod answer;
 mod answers;
 mod argument_spec;
 mod barrier;
+mod batch_scheduler;
 mod controller;
 mod cursor;
-mod director;
 mod drive;
 mod early;
 mod facts;
@@ -43,9 +43,9 @@ mod variables;
 pub use actions::ACTIONS;
 pub use answer::{Answer, ControllerRequest, FileKind, HostVars, RemoteUser};
 pub use answers::{AllHostVars, Answers};
+pub use batch_scheduler::{BatchScheduler, HostAction, Limits};
 pub use controller::Controller;
 pub use cursor::{Cursor, Position, TaskPosition};
-pub use director::{Director, HostAction, Limits};
 pub use drive::{
     Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, groups_of, hosts_of, remote_hosts,
     remote_user, run, tasks_in_order,
@@ -58,5 +58,5 @@ pub use resolve::resolve;
 pub use runner::{
     CallId, HostLink, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Unreachable, run_ahead,
 };
-pub use segment::{BecomeOptions, CommonData, EndReason, Permit, Segment, SegmentEnd, Wait};
+pub use segment::{BecomeOptions, EndReason, Permit, PlayContext, Segment, SegmentEnd, Wait};
 pub use state::{FatalError, HostState, TaskChanges};

@@ -6,7 +6,7 @@
 //! does.
 
 use super::{Position, Segment, interpret};
-use mesoform_modules::{Become, Call, Predicted, Worker};
+use mesoform_modules::{Become, Call, PredictedFiles, Worker};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -79,7 +79,7 @@ pub trait ModuleRunner {
 pub struct LocalRunner<'a> {
     pub worker: &'a Worker,
     /// The files as earlier tasks would have left them, for check mode.
-    pub predicted: Arc<Mutex<Predicted>>,
+    pub predicted: Arc<Mutex<PredictedFiles>>,
 }
 
 impl ModuleRunner for LocalRunner<'_> {
@@ -133,7 +133,8 @@ impl ModuleRunner for SendingRunner<'_> {
         call: Call,
         user: Option<&Become>,
     ) -> Result<Fields, Unreachable> {
-        let closed = || Unreachable("it takes no further results".to_owned());
+        let closed =
+            || Unreachable("the connection to the operator's machine is closed".to_owned());
         if self.is_closed {
             return Err(closed());
         }

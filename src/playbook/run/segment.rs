@@ -11,7 +11,7 @@ pub struct Segment {
     pub host: String,
     pub program: Arc<Program>,
     pub state: HostState,
-    pub common: Arc<CommonData>,
+    pub common: Arc<PlayContext>,
     /// The host's variables of the inventory.
     pub inventory: Vars,
     pub answers: Arc<Answers>,
@@ -20,7 +20,7 @@ pub struct Segment {
 
 /// The settings and variables that all segments of one host in one play share.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
-pub struct CommonData {
+pub struct PlayContext {
     /// `-e`
     pub extra: Vars,
     /// `inventory_hostname` and other names that Ansible defines for each host.

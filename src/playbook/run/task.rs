@@ -80,7 +80,8 @@ impl Interpreter<'_> {
         self.restart_random(scope);
         let is_resumed = self.segment.state.progress.raw.is_some();
         if !is_resumed
-            && let Some(condition) = scope.first_false_condition(&Value::Array(task.when.clone()))?
+            && let Some(condition) =
+                scope.first_false_condition(&Value::Array(task.when.clone()))?
         {
             return Ok(skipped_by(condition));
         }

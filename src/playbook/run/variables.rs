@@ -1,6 +1,6 @@
 //! The variables of a host by priority.
 
-use super::{CommonData, HostState, HostVars};
+use super::{HostState, HostVars, PlayContext};
 use crate::model::Vars;
 use crate::template::{Layer, unsafe_value};
 use crate::{Program, Role, Task};
@@ -14,7 +14,7 @@ pub(super) const VARS_FILES: &str = "__mesoform_vars_files";
 
 pub(super) struct HostVariables<'a> {
     pub state: &'a HostState,
-    pub common: &'a CommonData,
+    pub common: &'a PlayContext,
     pub inventory: &'a Vars,
 }
 

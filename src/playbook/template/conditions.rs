@@ -27,7 +27,10 @@ impl ScopeData {
     ///
     /// # Errors
     /// Same as [`Self::holds`].
-    pub fn first_false_condition(self: &Arc<Self>, condition: &Json) -> Result<Option<Json>, EvalError> {
+    pub fn first_false_condition(
+        self: &Arc<Self>,
+        condition: &Json,
+    ) -> Result<Option<Json>, EvalError> {
         let items = match condition {
             Json::Array(items) => items.as_slice(),
             one => std::slice::from_ref(one),

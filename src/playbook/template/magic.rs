@@ -46,10 +46,11 @@ impl ScopeData {
         if name == "template_run_date" {
             return Some(time::datetime(self, None).unwrap_or_else(Value::from));
         }
-        let file_info = match self.internal_lookup("template file", vec![path.clone(), json!(managed)]) {
-            Ok(file_info) => file_info,
-            Err(error) => return Some(Value::from(error)),
-        };
+        let file_info =
+            match self.internal_lookup("template file", vec![path.clone(), json!(managed)]) {
+                Ok(file_info) => file_info,
+                Err(error) => return Some(Value::from(error)),
+            };
         Some(match (name, file_info.get(name)?) {
             ("template_mtime", second) => {
                 time::datetime(self, second.as_f64()).unwrap_or_else(Value::from)

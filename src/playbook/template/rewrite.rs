@@ -27,7 +27,11 @@ pub fn expression(source: &str) -> String {
 
 /// Rewrites the code in a string with templates.
 pub fn template(source: &str, delimiters: Delimiters<'_>) -> String {
-    if needs_changes(source) { map_code(source, delimiters, rewrite_code) } else { source.to_owned() }
+    if needs_changes(source) {
+        map_code(source, delimiters, rewrite_code)
+    } else {
+        source.to_owned()
+    }
 }
 
 /// Replaces the code in a string with templates by the result of `change`.

@@ -261,7 +261,8 @@ impl ScopeData {
     /// type.
     fn evaluate_text(self: &Arc<Self>, text: &str) -> Result<Value, Error> {
         if let Some(expression) = source::single_expression(text) {
-            let value = self.evaluate_expression(&source::double_backslashes_in_code(expression))?;
+            let value =
+                self.evaluate_expression(&source::double_backslashes_in_code(expression))?;
             if value.is_undefined() {
                 return Err(Error::new(
                     ErrorKind::UndefinedError,

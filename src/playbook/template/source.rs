@@ -1,7 +1,7 @@
 //! Finds expressions in templates, and prepares templates for minijinja.
 
 use super::blocks::{
-    Delimiters, map_blocks, raw_length, with_tuple_parentheses, with_known_length, without_colon,
+    Delimiters, map_blocks, raw_length, with_known_length, with_tuple_parentheses, without_colon,
 };
 use super::{mutable, rewrite, subtraction};
 use crate::words::quote_after;
@@ -123,7 +123,11 @@ pub fn double_backslashes(source: &str) -> String {
             "{%" => raw_length(code, &after[2..], Delimiters::default()),
             _ => 0,
         };
-        out.push_str(&if open == "{{" { double_backslashes_in_code(code) } else { code.to_owned() });
+        out.push_str(&if open == "{{" {
+            double_backslashes_in_code(code)
+        } else {
+            code.to_owned()
+        });
         let (unchanged, after) = after.split_at(2 + raw);
         out.push_str(unchanged);
         rest = after;
@@ -159,7 +163,7 @@ pub fn double_backslashes_in_code(code: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{Part, split_at_templates, double_backslashes, single_expression};
+    use super::{Part, double_backslashes, single_expression, split_at_templates};
 
     #[test]
     fn strings_of_expressions_keep_their_backslashes() {

@@ -37,7 +37,9 @@ fn to_json_at_depth(value: &Value, depth: usize) -> Result<Json, Error> {
         }
         ValueKind::Seq | ValueKind::Iterable => {
             let items = value.try_iter()?.checked();
-            Json::Array(items.map(|item| to_json_at_depth(&item?, depth + 1)).collect::<Result<_, _>>()?)
+            Json::Array(
+                items.map(|item| to_json_at_depth(&item?, depth + 1)).collect::<Result<_, _>>()?,
+            )
         }
         ValueKind::Map => {
             let mut map = Map::new();

@@ -72,7 +72,9 @@ fn without_unsafe_wrappers(value: Value) -> Value {
     match value {
         Value::Object(mut map) => match map.shift_remove("__ansible_unsafe") {
             Some(text) => text,
-            None => map.into_iter().map(|(key, value)| (key, without_unsafe_wrappers(value))).collect(),
+            None => {
+                map.into_iter().map(|(key, value)| (key, without_unsafe_wrappers(value))).collect()
+            }
         },
         Value::Array(items) => items.into_iter().map(without_unsafe_wrappers).collect(),
         other => other,

@@ -59,7 +59,10 @@ fn pause_refuses_invalid_durations() {
 ",
         "  - {name: unused, debug: {msg: x}}\n",
     );
-    assert_eq!(site.run("a\n").normalized().text(), "soon: a=ignored\nboth: a=ignored\nshort: a=ok\n");
+    assert_eq!(
+        site.run("a\n").normalized().text(),
+        "soon: a=ignored\nboth: a=ignored\nshort: a=ok\n"
+    );
 }
 
 #[test]
@@ -218,7 +221,8 @@ fn the_operator_confirms_each_task() {
         "  - {name: handle, debug: {msg: x}}\n  - {name: other, debug: {msg: x}}\n",
     );
     let options = RunOptions { asks_before_tasks: true, ..RunOptions::default() };
-    let log = site.run_with_answers("a\nb\n", options, &["y", "", "yes", "n", "Y", "c"]).normalized();
+    let log =
+        site.run_with_answers("a\nb\n", options, &["y", "", "yes", "n", "Y", "c"]).normalized();
     let expected = "one: a=changed b=changed\nthree: a=changed\nend: \nother: a=x b=x\nfour: a=x b=x\nfive: a=x b=x\n";
     assert_eq!(log.text(), expected);
     let question = |task: &str| format!("Perform task: TASK: {task} (N)o/(y)es/(c)ontinue");

@@ -5,7 +5,7 @@ use crate::run::{
     HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, Unreachable,
     run_ahead,
 };
-use mesoform_modules::{Become, Call, Predicted, Worker};
+use mesoform_modules::{Become, Call, PredictedFiles, Worker};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, VecDeque};
 use std::process::Command;
@@ -30,7 +30,7 @@ pub struct TestHosts {
     /// The number of segments (parts of a play) that were sent to hosts.
     pub segments_sent: Mutex<usize>,
     /// The files that check mode predicts, by host.
-    pub predicted: Mutex<BTreeMap<String, Arc<Mutex<Predicted>>>>,
+    pub predicted: Mutex<BTreeMap<String, Arc<Mutex<PredictedFiles>>>>,
 }
 
 impl Hosts for TestHosts {
@@ -84,7 +84,7 @@ fn own_user() -> String {
 struct Link<'a> {
     hosts: &'a TestHosts,
     is_lost: bool,
-    predicted: Arc<Mutex<Predicted>>,
+    predicted: Arc<Mutex<PredictedFiles>>,
     results: VecDeque<String>,
 }
 

@@ -250,7 +250,8 @@ fn encrypted_texts_can_be_anywhere() {
     let secrets = VaultPasswords::new(Vec::new(), vec!["pw".to_owned()]);
     let load = LoadOptions { secrets, ..LoadOptions::default() };
     let site = Site::new(&[("site.yml", &play)]);
-    let text = site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
+    let text =
+        site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
     assert_eq!(text, "run: a=changed\nsee: a=secret\n");
 }
 
@@ -361,7 +362,10 @@ fn missing_modules_are_warnings_in_tasks_that_may_be_skipped() {
         Site::new(&[("site.yml", &play), ("library/own.py", python)])
     };
     assert!(own("{own: {}}").errors().contains("site.yml:1:"), "{}", own("{own: {}}").errors());
-    assert_eq!(own("{name: see, own: {}, when: no}").run("a\n").normalized().text(), "see: a=skipped\n");
+    assert_eq!(
+        own("{name: see, own: {}, when: no}").run("a\n").normalized().text(),
+        "see: a=skipped\n"
+    );
     let wrong = "{name: see, file: {path: /x, sate: absent}, when: no}";
     assert_eq!(own(wrong).run("a\n").normalized().text(), "see: a=skipped\n");
     for task in ["{coppy: {}, when: no}", "{ansible.builtin.coppy: {}, when: no}", "{ec2: {}}"] {

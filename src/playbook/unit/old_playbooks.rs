@@ -124,7 +124,10 @@ fn tasks_with_always_run_also_run_in_check_mode() {
 ";
     let site = Site::new(&[("site.yml", &old_play(tasks))]);
     let options = RunOptions { check: true, ..RunOptions::default() };
-    assert_eq!(site.run_with("a\n", options).normalized().text(), "read: a=changed\nwrite: a=skipped\n");
+    assert_eq!(
+        site.run_with("a\n", options).normalized().text(),
+        "read: a=changed\nwrite: a=skipped\n"
+    );
 }
 
 /// As in Ansible 1.9 and 2.7.

@@ -128,7 +128,8 @@ fn plays_do_the_same_as_in_ansible() {
     let hosts: String = PLAYS.iter().map(|(name, _)| format!("{name}\n")).collect();
     let log = site(out.path()).run_with(&hosts, RunOptions::default()).normalized();
     let expected = std::fs::read_to_string(recorded_results_path()).unwrap();
-    RunResults::new(lines_of(&log), out.path()).assert_matches(&serde_json::from_str(&expected).unwrap());
+    RunResults::new(lines_of(&log), out.path())
+        .assert_matches(&serde_json::from_str(&expected).unwrap());
 }
 
 /// Ansible takes a minute, so this test needs `MESOFORM_LONG`. `MESOFORM_RECORD_ANSWERS` stores Ansible's results.

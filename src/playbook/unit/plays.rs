@@ -392,7 +392,8 @@ fetch: a=changed
     let again = site.run("a\n").normalized();
     assert_eq!(again.text(), log.text().replace("changed", "ok"));
     std::fs::remove_dir_all(site.path("out")).unwrap();
-    let check = site.run_with("a\n", RunOptions { check: true, ..RunOptions::default() }).normalized();
+    let check =
+        site.run_with("a\n", RunOptions { check: true, ..RunOptions::default() }).normalized();
     assert!(
         check.text().starts_with("dir: a=changed\ntemplate: a=changed\ncopy: a=changed\n"),
         "{}",

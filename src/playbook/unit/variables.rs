@@ -68,7 +68,8 @@ a group_host=high default_host=high host_play=low
 [all:vars]
 group_host=low
 ";
-    let text = site.run_with(hosts, RunOptions { load, ..RunOptions::default() }).normalized().text();
+    let text =
+        site.run_with(hosts, RunOptions { load, ..RunOptions::default() }).normalized().text();
     let high = NAMES.map(|name| format!("{name}=high")).join(" ");
     let expected = format!(
         "\
@@ -184,7 +185,8 @@ fn variables_of_the_command_line_can_have_templates() {
         json!({ "x": "of {{ inventory_hostname }}", "target": "{{ first }}", "first": "a" });
     let extra_vars = Arc::new(extra.as_object().cloned().unwrap());
     let load = LoadOptions { extra_vars, ..LoadOptions::default() };
-    let text = site.run_with("a\nb\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
+    let text =
+        site.run_with("a\nb\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
     assert_eq!(text, "see: a=of a of b\n");
 }
 
@@ -280,7 +282,8 @@ fn roles_of_the_same_name_are_resolved_as_in_ansible() {
     ]);
     let roles_path = ["first", "second"].map(|folder| site.path(folder)).to_vec();
     let load = LoadOptions { roles_path, ..LoadOptions::default() };
-    let text = site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
+    let text =
+        site.run_with("a\n", RunOptions { load, ..RunOptions::default() }).normalized().text();
     assert_eq!(
         text,
         "\

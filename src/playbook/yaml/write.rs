@@ -236,7 +236,8 @@ impl Writer {
 
     /// Moves to the column `indent`, on the next line if the current one has a value.
     fn start_line(&mut self, indent: usize) {
-        let is_past_indent = self.column > indent || (self.column == indent && !self.is_after_blank);
+        let is_past_indent =
+            self.column > indent || (self.column == indent && !self.is_after_blank);
         if !self.is_indentation || is_past_indent {
             self.break_line();
         }

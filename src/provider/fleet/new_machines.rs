@@ -9,7 +9,7 @@ use crate::order::Order;
 use crate::setup::SetupDocuments;
 use crate::{FleetError, NewDevice, ProviderError, login};
 use futures::StreamExt as _;
-use mesoform_artifact::NamedBinaries;
+use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{RunEvent, RunObserver};
 use mesoform_transport::TargetOptions;
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ impl Fleet {
     pub async fn create(
         &self,
         found: &Found,
-        binaries: &NamedBinaries,
+        binaries: &ExplicitBinaries,
         observer: &dyn RunObserver,
     ) -> Result<Found, FleetError> {
         self.check_cluster_id(found)?;
@@ -56,7 +56,7 @@ impl Fleet {
         &self,
         account: &AccountOrders,
         mut creation: Creation,
-        binaries: &NamedBinaries,
+        binaries: &ExplicitBinaries,
         state: &mut FleetState,
         observer: &dyn RunObserver,
     ) -> Result<(), FleetError> {

@@ -71,9 +71,9 @@ impl Retries {
         next: u32,
     ) -> Option<Duration> {
         let is_safe = match failure {
-            AttemptFailure::NotSent | AttemptFailure::RateLimited { .. } | AttemptFailure::Locked => {
-                true
-            }
+            AttemptFailure::NotSent
+            | AttemptFailure::RateLimited { .. }
+            | AttemptFailure::Locked => true,
             AttemptFailure::Lost | AttemptFailure::ServerError => idempotent,
         };
         if !is_safe || next > self.attempts {

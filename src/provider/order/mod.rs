@@ -81,7 +81,8 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
         device.labels.cluster.clone_from(&spec.name);
         host.name().clone_into(&mut device.labels.host);
         let user = host_spec.connection.user.clone().unwrap_or_else(|| DEFAULT_USER.to_owned());
-        let (host, extra_cloud_config) = (host.name().to_owned(), host_spec.extra_cloud_config.clone());
+        let (host, extra_cloud_config) =
+            (host.name().to_owned(), host_spec.extra_cloud_config.clone());
         orders.push(Order {
             host,
             account,

@@ -65,6 +65,10 @@ mod tests {
         let metrics = metrics(&[(2, 7), (3, 9), (4, 8), (5, 9)]);
         assert_eq!(successor(&metrics, Some(2), |_| true), Some(2));
         assert_eq!(successor(&metrics, Some(5), |_| true), None, "a learner cannot lead");
-        assert_eq!(successor(&metrics, Some(1), |_| true), None, "the leader cannot succeed itself");
+        assert_eq!(
+            successor(&metrics, Some(1), |_| true),
+            None,
+            "the leader cannot succeed itself"
+        );
     }
 }

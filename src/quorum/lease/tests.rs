@@ -44,7 +44,10 @@ async fn new_leader_does_not_report_live_leases_as_expired() {
         assert!(renewal.remaining_ms > 50_000, "{} ms", renewal.remaining_ms);
     }
     let unknown_lease = leases.renew_as_leader(8, PEEK).await;
-    assert_eq!((unknown_lease.not_leader, unknown_lease.granted, unknown_lease.remaining_ms), (false, 0, 0));
+    assert_eq!(
+        (unknown_lease.not_leader, unknown_lease.granted, unknown_lease.remaining_ms),
+        (false, 0, 0)
+    );
 }
 
 #[tokio::test(start_paused = true)]

@@ -86,7 +86,10 @@ impl CommittedHint {
 
     /// Returns the buffered id if it is time to write it.
     fn take_due(&mut self) -> Option<LogId> {
-        if self.last_write_at.is_some_and(|last_write_at| last_write_at.elapsed() < COMMITTED_HINT_INTERVAL) {
+        if self
+            .last_write_at
+            .is_some_and(|last_write_at| last_write_at.elapsed() < COMMITTED_HINT_INTERVAL)
+        {
             return None;
         }
         self.last_write_at = self.committed.map(|_| Instant::now());

@@ -97,7 +97,8 @@ impl MembershipManager {
 
     /// Waits until a removed voter knows of its removal. Otherwise it would start elections.
     async fn await_replication(&self, id: u64) {
-        let removal_index = self.peers.leadership.metrics().membership_config.log_id().map(|id| id.index);
+        let removal_index =
+            self.peers.leadership.metrics().membership_config.log_id().map(|id| id.index);
         let deadline = Instant::now() + REPLICATION_TIMEOUT;
         while self.alive_members().contains(&id)
             && self.matching_index(id) < removal_index

@@ -144,8 +144,8 @@ impl Connections {
             let (tls, failures, address) = (tls.clone(), failures.clone(), address.clone());
             async move {
                 let connect_result = tokio::time::timeout(CONNECT_TIMEOUT, open(&tls, &uri)).await;
-                let connect_result =
-                    connect_result.unwrap_or_else(|_| Err(NotConnected::new("the host does not answer")));
+                let connect_result = connect_result
+                    .unwrap_or_else(|_| Err(NotConnected::new("the host does not answer")));
                 if connect_result.is_ok() {
                     forget_failure(&failures, &address);
                 } else {

@@ -49,19 +49,24 @@ impl State {
     /// Records applied entries if a defragmentation needs them.
     pub(super) fn record_for_defragmentation(&self, decoded: DecodedEntries) {
         let mut replay = self.replay_buffer();
-        let Some(replay) = replay.as_mut().filter(|replay| replay.loss_reason.is_none()) else { return };
+        let Some(replay) = replay.as_mut().filter(|replay| replay.loss_reason.is_none()) else {
+            return;
+        };
         replay.bytes += decoded.memory_size();
         replay.batches.push(decoded);
         if replay.bytes > MAX_BYTES {
-            *replay =
-                DefragReplay { loss_reason: Some(LossReason::TooManyWrites), ..DefragReplay::default() };
+            *replay = DefragReplay {
+                loss_reason: Some(LossReason::TooManyWrites),
+                ..DefragReplay::default()
+            };
         }
     }
 
     /// Must be called when a snapshot has replaced the state.
     pub(super) fn mark_replaced(&self) {
         if let Some(replay) = self.replay_buffer().as_mut() {
-            *replay = DefragReplay { loss_reason: Some(LossReason::Replaced), ..DefragReplay::default() };
+            *replay =
+                DefragReplay { loss_reason: Some(LossReason::Replaced), ..DefragReplay::default() };
         }
     }
 

@@ -126,7 +126,8 @@ impl State {
         let (generation, at) = (self.usage.measurements().generation, Instant::now());
         let written_bytes = self.usage.written_bytes.load(Ordering::Relaxed);
         let in_use = mvcc::used_bytes(&self.read()?)?;
-        self.usage.record(generation, Measurement { in_use, written_bytes, at, duration: at.elapsed() });
+        self.usage
+            .record(generation, Measurement { in_use, written_bytes, at, duration: at.elapsed() });
         Ok(in_use)
     }
 
@@ -134,8 +135,9 @@ impl State {
     pub fn reusable(&self) -> u64 {
         let Some(measured) = self.usage.last_measurement() else { return 0 };
         let written_bytes = self.usage.written_bytes.load(Ordering::Relaxed);
-        let max_growth =
-            written_bytes.saturating_sub(measured.written_bytes).saturating_mul(WRITE_AMPLIFICATION);
+        let max_growth = written_bytes
+            .saturating_sub(measured.written_bytes)
+            .saturating_mul(WRITE_AMPLIFICATION);
         self.size().saturating_sub(measured.in_use + max_growth)
     }
 }

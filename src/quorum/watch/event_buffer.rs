@@ -85,7 +85,7 @@ impl Ring {
         while self.revisions.len() > MAX_REVISIONS || self.bytes > MAX_BYTES {
             let Some((revision, events)) = self.revisions.pop_front() else { return };
             self.bytes -= byte_size(&events);
-            self.complete_from = revision + 1;
+            self.complete_from = self.complete_from.max(revision + 1);
         }
     }
 }

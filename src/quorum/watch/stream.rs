@@ -81,6 +81,8 @@ impl WatchStream {
         let Ok(last_slot) = out.clone().try_reserve_owned() else { return };
         let mut tick = tokio::time::interval(self.progress_interval / 4);
         let mut end = pin!(end);
+        // As in etcd, watches continue after the client has closed its side of the stream.
+        let mut is_client_sending = true;
         loop {
             if self.queued_responses.is_empty()
                 && let Err(status) = self.queue_next_events().await
@@ -89,7 +91,7 @@ impl WatchStream {
                 return;
             }
             let is_idle = self.queued_responses.is_empty();
-            let may_read = self.queued_responses.len() < MAX_QUEUED_RESPONSES;
+            let may_read = is_client_sending && self.queued_responses.len() < MAX_QUEUED_RESPONSES;
             tokio::select! {
                 permit = out.reserve(), if !is_idle => match permit {
                     Ok(permit) => permit.send(self.next_batch()),
@@ -101,7 +103,7 @@ impl WatchStream {
                         last_slot.send(vec![Err(reword_decode_error(status))]);
                         return;
                     }
-                    None => return,
+                    None => is_client_sending = false,
                 },
                 changed = self.newest.changed(), if is_idle => {
                     if changed.is_err() {

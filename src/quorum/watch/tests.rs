@@ -4,9 +4,11 @@ use super::watcher::Watcher;
 use super::{ResponseStream, WatchStream};
 use crate::headers::Headers;
 use crate::mvcc::Interval;
+use crate::run::RaftNode;
 use crate::simulation::single_node;
 use bytes::Bytes;
-use mesoform_etcd::pb::{Event, EventType, FilterType, KeyValue, WatchCreateRequest};
+use mesoform_etcd::pb::watch_request::RequestUnion;
+use mesoform_etcd::pb::{Event, EventType, FilterType, KeyValue, WatchCreateRequest, WatchRequest};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio_stream::StreamExt;
@@ -101,17 +103,53 @@ fn memory_is_bounded() {
     assert_eq!(event_buffer.since(oldest, usize::MAX).unwrap().len() as i64, 40_000 - oldest);
 }
 
-#[tokio::test(start_paused = true)]
-async fn client_with_a_full_queue_gets_the_final_status() {
-    let home = tempfile::tempdir().unwrap();
-    let node = single_node(home.path()).await;
+#[test]
+fn compacted_events_stay_unavailable_when_older_ones_are_evicted() {
+    let event_buffer = EventBuffer::new(1);
+    for revision in 2..20_000 {
+        event_buffer.publish(vec![(revision, vec![event("a", revision, EventType::Put)].into())]);
+        if revision == 15_000 {
+            event_buffer.record_compaction(revision);
+        }
+    }
+    assert!(event_buffer.since(14_999, 1).is_none());
+    assert!(event_buffer.since(15_000, 1).is_some());
+}
+
+fn watch_stream(node: &RaftNode) -> WatchStream {
     let headers = Headers {
         member_id: node.peers.own_id,
         directory: node.peers.directory.clone(),
         leadership: node.peers.leadership.clone(),
     };
     let (state, event_buffer) = (node.state.clone(), node.event_buffer.clone());
-    let stream = WatchStream::new(state, event_buffer, headers, Duration::from_secs(600));
+    WatchStream::new(state, event_buffer, headers, Duration::from_secs(600))
+}
+
+#[tokio::test(start_paused = true)]
+async fn watches_continue_after_the_client_has_sent_its_last_request() {
+    let home = tempfile::tempdir().unwrap();
+    let node = single_node(home.path()).await;
+    let create = WatchCreateRequest { key: Bytes::from_static(b"a"), ..Default::default() };
+    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
+    let (out, responses) = mpsc::channel(3);
+    let requests = tokio_stream::once(Ok(request));
+    let running = tokio::spawn(watch_stream(&node).run(requests, out, std::future::pending()));
+    let mut responses = ResponseStream::new(responses);
+    let created = responses.next().await.unwrap().unwrap();
+    let revision = created.header.unwrap().revision + 1;
+    let put = event("a", revision, EventType::Put);
+    node.event_buffer.publish(vec![(revision, vec![put].into())]);
+    assert_eq!(responses.next().await.unwrap().unwrap().events.len(), 1);
+    drop(responses);
+    running.await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn client_with_a_full_queue_gets_the_final_status() {
+    let home = tempfile::tempdir().unwrap();
+    let node = single_node(home.path()).await;
+    let stream = watch_stream(&node);
     let (out, responses) = mpsc::channel(3);
     let queue = out.clone();
     let end = async move {

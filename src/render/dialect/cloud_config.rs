@@ -97,6 +97,7 @@ pub(super) fn write_file(file: &File, gzipped: Option<&Rc<str>>) -> WriteFile {
         encoding: gzipped.map(|_| Encoding::GzipBase64),
         // cloud-init writes files without `defer` before it creates the users.
         defer: has_other_owner,
-        content: gzipped.map_or_else(|| file.content.clone(), |gzipped| gzipped.as_ref().to_owned()),
+        content: gzipped
+            .map_or_else(|| file.content.clone(), |gzipped| gzipped.as_ref().to_owned()),
     }
 }

@@ -11,7 +11,8 @@ use std::fmt;
 /// Reads all apps in `body`. The error lists the validation errors of all of them.
 pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
     let (mut changes, mut problems) = (Vec::new(), Problems::default());
-    let list = AppListVisitor { changes: &mut changes, problems: &mut problems, may_be_response: true };
+    let list =
+        AppListVisitor { changes: &mut changes, problems: &mut problems, may_be_response: true };
     let mut json = serde_json::Deserializer::from_slice(body);
     match list.deserialize(&mut json).and_then(|()| json.end()) {
         Ok(()) => Ok(problems.ok_if_empty(changes)?),

@@ -29,7 +29,10 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
 /// `GET /v2/apps/<group>/*`. As in Marathon, the key of the list in the response is `*`.
 pub fn list_in_group(handle: &LeaderHandle, group: &[&str]) -> Response {
     let group = format!("/{}", group.join("/"));
-    reply::list("*", selected_apps_json(&handle.view(), Embed::SINGLE, |app| app.id.is_within(&group)))
+    reply::list(
+        "*",
+        selected_apps_json(&handle.view(), Embed::SINGLE, |app| app.id.is_within(&group)),
+    )
 }
 
 fn selected_apps_json(

@@ -201,7 +201,8 @@ fn forwarded_headers(headers: &HeaderMap, own_candidate: &Candidate) -> HeaderMa
 /// Removes the hop-by-hop headers.
 fn end_to_end(headers: &HeaderMap) -> HeaderMap {
     let mut kept = headers.clone();
-    let connection_options = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
+    let connection_options =
+        headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
     for name in connection_options.flat_map(|value| value.split(',')).chain(HOP_BY_HOP) {
         kept.remove(name.trim());
     }

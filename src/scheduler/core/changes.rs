@@ -314,7 +314,7 @@ fn check_size(draft: &Draft) -> Result<(), Refusal> {
     let bytes: usize = definitions.map(|app| app.size()).sum();
     if bytes > MAX_BYTES {
         let message = format!(
-            "the change has {bytes} bytes of definitions; {MAX_BYTES} fit into one change, split it"
+            "the change has {bytes} bytes of definitions; {MAX_BYTES} bytes fit into one change; split the request"
         );
         return Err(invalid("/", &message));
     }

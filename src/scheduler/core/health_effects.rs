@@ -20,7 +20,8 @@ impl Core {
     pub(super) fn launched_from(&self, instance: &Instance) -> Option<Arc<AppDefinition>> {
         let versions = self.state.versions.get(&instance.app);
         let launched = versions.and_then(|all| all.get(&instance.version)).cloned();
-        let has_same_config = |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
+        let has_same_config =
+            |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
         launched.or_else(|| self.state.apps.get(&instance.app).cloned().filter(has_same_config))
     }
 

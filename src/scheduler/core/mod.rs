@@ -212,7 +212,13 @@ impl Core {
 
     /// The master has accepted the subscription: records the framework's id, and reconciles all
     /// tasks.
-    fn handle_connected(&mut self, framework_id: String, master: String, now: Now, output: &mut Output) {
+    fn handle_connected(
+        &mut self,
+        framework_id: String,
+        master: String,
+        now: Now,
+        output: &mut Output,
+    ) {
         if self.state.framework_id.as_ref() != Some(&framework_id) {
             output.put_framework(&framework_id);
             self.state.framework_id = Some(framework_id);

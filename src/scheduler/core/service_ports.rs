@@ -102,7 +102,8 @@ impl Core {
     }
 }
 
-const NO_FREE_PORT: &str = "all service ports from 10000 to 20000 are taken; name one yourself";
+const NO_FREE_PORT: &str =
+    "all service ports from 10000 to 20000 are in use; set a service port explicitly";
 
 #[cfg(test)]
 mod tests {

@@ -240,11 +240,14 @@ impl CallQueue {
 /// Waits until a master other than `master` wins the election.
 async fn leader_changed(mut masters: watch::Receiver<Option<Leader>>, master: &str) {
     let revision = |leader: &Option<Leader>| leader.as_ref().map(|leader| leader.revision);
-    let Ok(first_revision) = masters.wait_for(Option::is_some).await.map(|leader| revision(&leader)) else {
+    let Ok(first_revision) =
+        masters.wait_for(Option::is_some).await.map(|leader| revision(&leader))
+    else {
         return std::future::pending().await;
     };
     let is_other = |leader: &Option<Leader>| {
-        let Some(leader) = leader.as_ref().filter(|leader| Some(leader.revision) != first_revision) else {
+        let Some(leader) = leader.as_ref().filter(|leader| Some(leader.revision) != first_revision)
+        else {
             return false;
         };
         // This may be a delayed notification of the election of `master` itself.

@@ -92,7 +92,7 @@ fn check(parts: &[&str]) -> Result<(), String> {
     }
     let length = parts.iter().map(|p| p.len() + 1).sum::<usize>();
     if length > MAX_LENGTH {
-        return Err(format!("is {length} characters long; the longest path has {MAX_LENGTH}"));
+        return Err(format!("is {length} characters long; the limit is {MAX_LENGTH}"));
     }
     Ok(())
 }

@@ -112,7 +112,9 @@ pub fn requested(
     let network = match (docker, ip) {
         (None, None) => return networks,
         (Some(DockerNetwork::Host), _) => Network::with_mode(NetworkMode::Host),
-        (Some(DockerNetwork::Bridge), _) => Network { labels, ..Network::with_mode(NetworkMode::Bridge) },
+        (Some(DockerNetwork::Bridge), _) => {
+            Network { labels, ..Network::with_mode(NetworkMode::Bridge) }
+        }
         (Some(DockerNetwork::None), _) => Network::named(Some(NO_NETWORK.to_owned())),
         (None, Some(ip)) if ip.name.as_deref() == Some(MESOS_BRIDGE) => {
             Network { labels, ..Network::with_mode(NetworkMode::Bridge) }

@@ -215,7 +215,12 @@ async fn run_scenario(dir: &Path, notify_socket: &UnixDatagram) {
     first.stop().await;
     second.wait_until(|status| status["leading"] == true && status["apps"] == 1).await;
     let locked = second.send(Method::PUT, "/v2/apps/web", &json!({ "cmd": "x" })).await;
-    assert_eq!(locked.0, StatusCode::CONFLICT, "the new leader continues the deployment: {}", locked.1);
+    assert_eq!(
+        locked.0,
+        StatusCode::CONFLICT,
+        "the new leader continues the deployment: {}",
+        locked.1
+    );
     let messages = ["READY=1", "standing by; 127.0.0.1:", "leading, waiting for a master"];
     wait_for_notifications(notify_socket, &messages).await;
 

@@ -110,7 +110,8 @@ impl<'a> IdentityList<'a, '_> {
 
     /// Returns the agent's identity for this key: the plain key, or else a certificate.
     fn find_in_agent(&self, key: &PublicKey) -> Option<AgentIdentity> {
-        let mut matching = self.agent.iter().filter(|identity| is_same_key(&identity.public_key(), key));
+        let mut matching =
+            self.agent.iter().filter(|identity| is_same_key(&identity.public_key(), key));
         let plain = |identity: &&AgentIdentity| matches!(identity, AgentIdentity::PublicKey { .. });
         matching.clone().find(plain).or_else(|| matching.next()).cloned()
     }

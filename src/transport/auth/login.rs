@@ -87,7 +87,7 @@ impl Login<'_> {
     async fn try_all(&mut self, keys: &Keys) -> LoginResult {
         let agent_keys = self.agent.as_ref().map_or(&[][..], |agent| &agent.identities[..]);
         let unusable = files_without_private_key(keys, agent_keys).into_iter().map(|file| {
-            format!("key {} (an ssh-agent must have its private half)", file.path.display())
+            format!("key {} (its private key must be in an ssh-agent)", file.path.display())
         });
         self.tried.extend(unusable);
         if let Some(library) = &self.target.pkcs11_provider {

@@ -133,7 +133,8 @@ impl Login<'_> {
                 // The host expects an answer to each prompt, so a missing one is empty.
                 answers.push(answer.map_or_else(String::new, |answer| answer.expose().to_owned()));
             }
-            let request_with_answers = self.handle.authenticate_keyboard_interactive_respond(answers);
+            let request_with_answers =
+                self.handle.authenticate_keyboard_interactive_respond(answers);
             response = with_timeout(RESPONSE_TIMEOUT, request_with_answers).await?;
         }
         // russh ignores other requests until the last message has an answer.

@@ -98,7 +98,8 @@ impl ChannelEnd {
             Ok(outcome) => outcome.clone(),
             Err(_) => None,
         };
-        let outcome = outcome.unwrap_or_else(|| Outcome::Lost("the connection was closed".to_owned()));
+        let outcome =
+            outcome.unwrap_or_else(|| Outcome::Lost("the connection was closed".to_owned()));
         match outcome {
             Outcome::Exit(exit) => self.check_sudo(exit),
             Outcome::Refused(cause) => {

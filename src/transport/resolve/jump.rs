@@ -77,8 +77,9 @@ pub(super) fn parse_proxy_command(
     // Keep the options for the connection, such as `-i`, and drop those for port forwarding, such
     // as `-W`.
     let connection_options = options.into_iter().filter(|(option, _)| "bFIiJlop".contains(*option));
-    let ssh_arguments =
-        connection_options.flat_map(|(option, value)| [format!("-{option}"), tokens.expand(&value)]).collect();
+    let ssh_arguments = connection_options
+        .flat_map(|(option, value)| [format!("-{option}"), tokens.expand(&value)])
+        .collect();
     let host = tokens.expand(host);
     let (user, address) = match host.rsplit_once('@') {
         Some((user, address)) => (Some(user.to_owned()), address.to_owned()),

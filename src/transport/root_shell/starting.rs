@@ -85,7 +85,8 @@ impl StartingShell<'_> {
             let cause = format!("its login shell prints more than {MAX_LOGIN_OUTPUT} bytes");
             return Err(TransportError::CommandRefused { host: self.host.to_owned(), cause });
         }
-        let wait_result = timeout(START_TIMEOUT.saturating_sub(started_at.elapsed()), end.wait()).await;
+        let wait_result =
+            timeout(START_TIMEOUT.saturating_sub(started_at.elapsed()), end.wait()).await;
         let Ok(exit) = wait_result else { return Err(self.timeout_error(end)) };
         let exit = exit?;
         let message =
@@ -140,7 +141,9 @@ impl StartingShell<'_> {
                 host: self.host.to_owned(),
                 user: self.user.to_owned(),
                 message: one_line(message),
-                remedy: obstacle.map(|obstacle| obstacle.remedy("ssh", self.user)).unwrap_or_default(),
+                remedy: obstacle
+                    .map(|obstacle| obstacle.remedy("ssh", self.user))
+                    .unwrap_or_default(),
             },
         }
     }

@@ -97,7 +97,7 @@ async fn copy_output(
     match exit {
         Some(exit) => exit_sender.exited(exit),
         None if refused => exit_sender.refused("the host refused to start the command"),
-        None => exit_sender.lost("the connection ended before the command"),
+        None => exit_sender.lost("the connection closed before the command finished"),
     }
     ended.cancel();
 }

@@ -69,7 +69,10 @@ impl russh::client::Handler for Client {
         &mut self,
         presented: &PublicKeyOrCertificate,
     ) -> Result<bool, ClientError> {
-        self.apply_host_key_settings(presented).await.map_err(Box::new).map_err(ClientError::Host)?;
+        self.apply_host_key_settings(presented)
+            .await
+            .map_err(Box::new)
+            .map_err(ClientError::Host)?;
         let result = match presented {
             PublicKeyOrCertificate::PublicKey { key, .. } => self.check_key(key),
             PublicKeyOrCertificate::Certificate(certificate) => self.check_certificate(certificate),
@@ -182,7 +185,7 @@ impl Client {
         let Some(file) = self.target.known_hosts.first() else {
             return Err(self.unknown_key_error(key));
         };
-        if self.target.record_nothing {
+        if self.target.skip_recording_host_keys {
             return Ok(());
         }
         let name = self.target.lookup_name();

@@ -23,7 +23,8 @@ pub fn check_fence(
         if key_event.key.starts_with(election_prefix) {
             update_candidates(&mut candidates, key_event);
         }
-        let Some(state) = key_event.state.as_ref().filter(|_| key_event.key.starts_with(fenced_prefix))
+        let Some(state) =
+            key_event.state.as_ref().filter(|_| key_event.key.starts_with(fenced_prefix))
         else {
             continue;
         };

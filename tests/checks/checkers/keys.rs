@@ -117,7 +117,9 @@ fn project(
                     (Some(_), Some(found)) => {
                         Some(Action::Read { revision: *revision, found: Some(found.clone()) })
                     }
-                    (Some(guard), None) => Some(Action::CompareFailed { revision: *revision, guard }),
+                    (Some(guard), None) => {
+                        Some(Action::CompareFailed { revision: *revision, guard })
+                    }
                     (None, _) => None,
                 },
                 ClientResponse::Written { revision, deleted } => {
@@ -148,7 +150,8 @@ fn change_action(
 ) -> Action {
     match change {
         Change::Put { value, lease, .. } => {
-            let observed_revision = || keys_by_value.get(value.as_str()).map(|found| found.modified);
+            let observed_revision =
+                || keys_by_value.get(value.as_str()).map(|found| found.modified);
             let (revision, value) = (revision.or_else(observed_revision), value.clone());
             Action::Put { revision, guard, value, lease: *lease }
         }

@@ -58,7 +58,8 @@ fn check_order(session: &Session) -> Result<(), Violation> {
     let mut progress = 0;
     for received in &session.received {
         for (event, _) in &received.events {
-            let newest = pending_events.last().map_or(complete, |event| event.revision.max(complete));
+            let newest =
+                pending_events.last().map_or(complete, |event| event.revision.max(complete));
             if event.revision <= progress {
                 return wrong(Rule::WatchProgress, format!("{event:?} after progress {progress}"));
             }
@@ -70,7 +71,10 @@ fn check_order(session: &Session) -> Result<(), Violation> {
                 };
                 return wrong(rule, format!("{event:?} came after all up to {newest}"));
             }
-            if pending_events.iter().any(|other| other.revision == event.revision && other.key == event.key) {
+            if pending_events
+                .iter()
+                .any(|other| other.revision == event.revision && other.key == event.key)
+            {
                 return wrong(Rule::WatchUnique, format!("{event:?} came twice"));
             }
             pending_events.push(event);

@@ -37,7 +37,8 @@ fn brute_force(operations: &[Operation<Action>], done: &mut Vec<usize>, state: u
     if remaining.iter().all(|at| operations[*at].returned.is_none()) {
         return true;
     }
-    let earliest = remaining.iter().filter_map(|at| operations[*at].returned).min().unwrap_or(u64::MAX);
+    let earliest =
+        remaining.iter().filter_map(|at| operations[*at].returned).min().unwrap_or(u64::MAX);
     remaining.iter().any(|at| {
         if operations[*at].called > earliest {
             return false;

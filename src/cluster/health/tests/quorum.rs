@@ -68,10 +68,13 @@ fn voters_are_compared_with_inventory() {
 fn voter_has_no_leader_if_its_leader_has_stepped_down() {
     let former_leader = QuorumView { member_id: 3, leader_id: 0, ..QuorumView::default() };
     let learner = QuorumView { member_id: 1, leader_id: 3, ..QuorumView::default() };
-    assert!(!learner.is_led([&former_leader, &learner].into_iter()));
-    assert!(learner.is_led([&learner].into_iter()), "the leader itself has not answered");
+    assert!(!learner.has_active_leader([&former_leader, &learner].into_iter()));
+    assert!(
+        learner.has_active_leader([&learner].into_iter()),
+        "the leader itself has not answered"
+    );
     let leads = QuorumView { leader_id: 3, ..former_leader };
-    assert!(learner.is_led([&leads, &learner].into_iter()));
+    assert!(learner.has_active_leader([&leads, &learner].into_iter()));
 }
 
 #[test]

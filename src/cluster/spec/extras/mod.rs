@@ -145,7 +145,11 @@ impl ExtrasReader<'_> {
             }
             _ => {
                 let remedy = "set either content or src (a file beside the inventory)";
-                self.report_invalid(var, format!("{name} has no content, or two"), remedy);
+                self.report_invalid(
+                    var,
+                    format!("{name} needs exactly one source of content"),
+                    remedy,
+                );
                 None
             }
         }

@@ -103,7 +103,7 @@ fn every_error_has_a_remedy() {
     for (vars, cause) in [
         ("mesoform_extra_files=x", "mesoform_extra_files is not a list"),
         ("mesoform_extra_files=[{'content': 'x'}]", "has no path"),
-        ("mesoform_extra_files=[{'path': '/etc/a'}]", "/etc/a has no content, or two"),
+        ("mesoform_extra_files=[{'path': '/etc/a'}]", "/etc/a needs exactly one source of content"),
         (
             "mesoform_extra_files=[{'path': '/etc/a', 'src': '/nowhere/x'}]",
             "/nowhere/x: No such file",
@@ -173,7 +173,7 @@ fn every_error_has_a_remedy() {
         ("mesoform_extra_units={'x': ''}", "is not a valid unit name"),
         (
             "mesoform_extra_units={'x.service': {'enabled': False}}",
-            "x.service has no content, or two",
+            "x.service needs exactly one source of content",
         ),
         ("mesoform_unit_needs=[]", "mesoform_unit_needs is not a dictionary"),
         ("mesoform_unit_needs={'quorum': 'x'}", "are not a list"),

@@ -65,7 +65,7 @@ fn matching_host(plan: &Plan, ca: &Authority) -> HostState {
                 let unit = UnitState {
                     enabled: *enabled,
                     active: "active".into(),
-                    started_inputs: fingerprint(inputs, &host_state),
+                    inputs_at_last_start: fingerprint(inputs, &host_state),
                     ..UnitState::default()
                 };
                 host_state.units.insert(name.clone(), unit);

@@ -22,7 +22,7 @@ pub async fn run(args: CertificatesArgs) -> anyhow::Result<Exit> {
     let now = Timestamp::now();
     let CertificatesSettings { cluster, pki, .. } = settings.clone();
     let renewal = tokio::task::spawn_blocking(move || {
-        let mut certificates = CertificateRenewal::real(&cluster, &pki)?;
+        let mut certificates = CertificateRenewal::of_this_machine(&cluster, &pki)?;
         Ok::<_, ApplyError>(
             certificates
                 .renew(now, |request, paths| masters.request_renewal(&request.csr_pem, paths)),

@@ -66,7 +66,8 @@ enum Attempt {
 
 async fn attempt() -> anyhow::Result<Attempt> {
     let prepare_task = tokio::task::spawn_blocking(|| {
-        let Some(host) = JoiningHost::real(local_identity::name_and_address).map_err(message_of)?
+        let Some(host) =
+            JoiningHost::of_this_machine(local_identity::name_and_address).map_err(message_of)?
         else {
             return Ok(None);
         };
@@ -84,7 +85,8 @@ async fn attempt() -> anyhow::Result<Attempt> {
         // The host needs no certificates or secrets. Installing an empty answer deletes the token.
         None => JoinResponse::default(),
     };
-    let install_task = tokio::task::spawn_blocking(move || host.install(answer).map_err(message_of));
+    let install_task =
+        tokio::task::spawn_blocking(move || host.install(answer).map_err(message_of));
     install_task.await??;
     Ok(Attempt::Joined)
 }

@@ -1,6 +1,6 @@
 //! The part of `play` that runs on hosts.
 
-use mesoform_modules::{Become, Call, Predicted, UnflushedFiles, Worker};
+use mesoform_modules::{Become, Call, PredictedFiles, UnflushedFiles, Worker};
 use mesoform_plan::{DocumentRequest, Event, Failure, Outcome};
 use mesoform_playbook::run::{LocalRunner, ModuleResult, Segment, run_ahead};
 use serde::{Deserialize, Serialize};
@@ -22,7 +22,7 @@ pub enum HostRequest {
         /// The user who has logged in, for tasks without `become`.
         login: String,
         /// The files as earlier tasks would have left them, for check mode.
-        predicted: Predicted,
+        predicted: PredictedFiles,
     },
     /// Run one module. `with` names the user who runs it.
     Call { call: Box<Call>, with: Become },
@@ -35,7 +35,7 @@ pub enum HostReply {
     /// The result of one module of a segment.
     Module(ModuleResult),
     /// The host has finished the segment.
-    End { predicted: Predicted },
+    End { predicted: PredictedFiles },
     /// The result of a call.
     Result(Map<String, Value>),
 }
@@ -105,7 +105,7 @@ pub fn execute_request(request: &DocumentRequest, on_event: &mut dyn FnMut(Event
 mod tests {
     use super::*;
     use mesoform_plan::{Language, Secret};
-    use mesoform_playbook::run::{CommonData, HostState, Permit};
+    use mesoform_playbook::run::{HostState, Permit, PlayContext};
     use mesoform_playbook::{LoadOptions, load};
     use mesoform_tests::eventually;
     use nix::unistd::{User, geteuid};
@@ -133,13 +133,13 @@ mod tests {
             host: "a".to_owned(),
             program,
             state,
-            common: Arc::new(CommonData::default()),
+            common: Arc::new(PlayContext::default()),
             inventory: Arc::default(),
             answers: Arc::default(),
             permit: Permit::UntilBarrier,
         };
         let login = User::from_uid(geteuid()).unwrap().unwrap().name;
-        let predicted = Predicted::default();
+        let predicted = PredictedFiles::default();
         let request = HostRequest::Segment { segment: Box::new(segment), login, predicted };
         document(serde_json::to_string(&request).unwrap())
     }

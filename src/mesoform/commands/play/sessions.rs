@@ -12,7 +12,7 @@ use mesoform_cluster::{
     RunObserver, RunOptions, connect_hosts, resolve_hosts,
 };
 use mesoform_inventory::{Inventory, LoadOptions};
-use mesoform_modules::{Become, Call, Predicted, Worker};
+use mesoform_modules::{Become, Call, PredictedFiles, Worker};
 use mesoform_plan::{DocumentRequest, Event, Language, Secret};
 use mesoform_playbook::run::{
     HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, Unreachable,
@@ -43,7 +43,7 @@ pub struct HostSessions {
     /// The login user of each host, if known from the inventory or from a connection.
     logins: Mutex<BTreeMap<String, String>>,
     /// The files as earlier tasks would have left them, for check mode.
-    predicted: Mutex<BTreeMap<String, Arc<Mutex<Predicted>>>>,
+    predicted: Mutex<BTreeMap<String, Arc<Mutex<PredictedFiles>>>>,
 }
 
 /// The state of a host's connection.
@@ -77,7 +77,8 @@ impl HostSessions {
         if remote.is_empty() {
             return Ok(sessions);
         }
-        let mut spec = resolve_hosts(&load_inventory_with_password(args, load_options, additional_lines)?)?;
+        let mut spec =
+            resolve_hosts(&load_inventory_with_password(args, load_options, additional_lines)?)?;
         machines.into_iter().for_each(|machines| machines.put_host_keys(&mut spec));
         let options = RunOptions {
             check: args.check,
@@ -243,7 +244,7 @@ impl HostSessions {
         }
     }
 
-    fn predicted(&self, host: &str) -> Arc<Mutex<Predicted>> {
+    fn predicted(&self, host: &str) -> Arc<Mutex<PredictedFiles>> {
         let mut predicted = self.predicted.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(predicted.entry(host.to_owned()).or_default())
     }
@@ -279,7 +280,7 @@ fn forward(event: &Event, replies: &SyncSender<HostReply>) {
 struct Connector {
     spec: ClusterSpec,
     options: RunOptions,
-    binaries: mesoform_artifact::NamedBinaries,
+    binaries: mesoform_artifact::ExplicitBinaries,
     /// All connections use the same run id, so that a new connection can take over the host lock of
     /// a lost connection.
     run_id: Option<String>,
@@ -370,7 +371,7 @@ impl Hosts for HostSessions {
 struct Link<'a> {
     sessions: &'a HostSessions,
     host: String,
-    predicted: Arc<Mutex<Predicted>>,
+    predicted: Arc<Mutex<PredictedFiles>>,
     replies: Option<Replies>,
 }
 

@@ -213,7 +213,8 @@ impl TextOutput {
     fn result_json(&self, result: &Map<String, Value>, is_shown: bool) -> String {
         let mut visible_fields = result.clone();
         let hidden = ["diff", "failed", "skipped"];
-        visible_fields.retain(|name, _| !name.starts_with("_ansible") && !hidden.contains(&name.as_str()));
+        visible_fields
+            .retain(|name, _| !name.starts_with("_ansible") && !hidden.contains(&name.as_str()));
         if is_shown {
             // Show only the message or the variable that `debug` prints.
             let is_assertion = visible_fields.contains_key("assertion");
@@ -225,7 +226,8 @@ impl TextOutput {
             });
         }
         let indent = (is_shown || self.verbosity > 2).then_some(4);
-        JsonStyle { indent, is_sorted: true, keeps_unicode: true }.write(&Value::Object(visible_fields))
+        JsonStyle { indent, is_sorted: true, keeps_unicode: true }
+            .write(&Value::Object(visible_fields))
     }
 
     fn diffs(&self, result: &Map<String, Value>) -> String {

@@ -1,6 +1,6 @@
 use super::format::Format;
 use anyhow::Context as _;
-use mesoform_artifact::{ArtifactError, NamedBinaries, SearchScope};
+use mesoform_artifact::{ArtifactError, ExplicitBinaries, SearchScope};
 use mesoform_cluster::{BinaryRef, ClusterSpec, HostSpec, RunObserver, find_artifact};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub async fn find(
     spec: &ClusterSpec,
     hosts: &[&HostSpec],
-    named: &NamedBinaries,
+    named: &ExplicitBinaries,
     format: Format,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<BTreeMap<String, BinaryRef>> {

@@ -125,7 +125,8 @@ mod tests {
         assert!(has_network[&Service::Quorum].status.contains("other units"));
         let stopped = parse(&master.replace("Job=58\n", ""));
         assert_eq!(stopped[&Service::Master].active, "inactive");
-        let failing_unit = master.replace("=inactive", "=activating").replace("dead", "auto-restart");
+        let failing_unit =
+            master.replace("=inactive", "=activating").replace("dead", "auto-restart");
         assert!(parse(&failing_unit)[&Service::Master].status.contains("it failed"));
     }
 }

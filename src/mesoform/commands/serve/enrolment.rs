@@ -80,7 +80,8 @@ impl EnrolmentApi {
         if is_new {
             tokens_file.save()?;
         }
-        if let Some(group) = tokens_file.tokens.master_group(&join).filter(|group| !group.is_complete())
+        if let Some(group) =
+            tokens_file.tokens.master_group(&join).filter(|group| !group.is_complete())
         {
             return Ok(EnrolmentResult::Waiting { reason: group.to_string(), is_new });
         }

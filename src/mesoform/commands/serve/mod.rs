@@ -20,7 +20,7 @@ use axum::routing::get;
 use certificate::Certificate;
 use enrolment::EnrolmentApi;
 use members::InventoryFile;
-use mesoform_artifact::{NamedBinaries, SearchScope};
+use mesoform_artifact::{ExplicitBinaries, SearchScope};
 use mesoform_cluster::{
     ClusterSpec, NewHost, OperatorDir, RunEvent, RunObserver, Secrets, find_artifact, has_masters,
 };
@@ -88,7 +88,7 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<Exit> {
 /// Routes for the binaries of the inventory's hosts, and the list of their hashes and names.
 async fn binaries(
     spec: &ClusterSpec,
-    named: &NamedBinaries,
+    named: &ExplicitBinaries,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<(Router, String)> {
     let archs: BTreeSet<&str> = spec.hosts.iter().map(|host| host.arch.as_str()).collect();
@@ -164,12 +164,13 @@ struct Binary {
 impl Binary {
     async fn read(
         arch: &str,
-        named: &NamedBinaries,
+        named: &ExplicitBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<Self> {
         // Do not download the binary: `mesoform_artifact_url` is the URL of this server itself.
         let url = None;
-        let binary_file = find_artifact(arch, named, url, SearchScope::Build, observer).await?.binary;
+        let binary_file =
+            find_artifact(arch, named, url, SearchScope::Build, observer).await?.binary;
         let path = binary_file.path();
         let content = tokio::fs::read(path).await;
         let content = content.with_context(|| format!("cannot read {}", path.display()))?;

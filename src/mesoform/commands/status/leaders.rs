@@ -41,7 +41,7 @@ fn leader_text(
             }
         }
         _ if !spec.hosts_with(service).any(queried) => "not asked".to_owned(),
-        _ if spec.hosts_with(service).all(answered) => "nobody leads".to_owned(),
+        _ if spec.hosts_with(service).all(answered) => "no leader elected".to_owned(),
         _ => "leader unknown".to_owned(),
     }
 }
@@ -139,7 +139,8 @@ mod tests {
             view: Some(view),
             ..ServiceReport::default()
         };
-        let services = views.into_iter().map(|view| (service(&view), service_report(view))).collect();
+        let services =
+            views.into_iter().map(|view| (service(&view), service_report(view))).collect();
         HostReport { services, ..HostReport::default() }
     }
 
@@ -187,7 +188,7 @@ mod tests {
         let unknown = || report(vec![View::Master(MasterView::default())]);
         let mut reports: Reports =
             ["m1", "m2", "m3"].map(|name| (name.to_owned(), Ok(unknown()))).into();
-        assert!(leaders(&reports).contains("master: nobody leads"), "{}", leaders(&reports));
+        assert!(leaders(&reports).contains("master: no leader elected"), "{}", leaders(&reports));
         let leads = || View::Master(MasterView { leading: true, ..MasterView::default() });
         reports.insert("m1".into(), Ok(report(vec![leads()])));
         assert!(leaders(&reports).contains("master: m1 leads"));

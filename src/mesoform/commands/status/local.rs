@@ -29,7 +29,9 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
         )));
     }
     let mut host_report = report::without_systemd(&cluster.paths.etc).await;
-    if host_report.services.values().all(|service| service.view.is_none()) && !is_supervised(&data_dir) {
+    if host_report.services.values().all(|service| service.view.is_none())
+        && !is_supervised(&data_dir)
+    {
         bail!(
             "the cluster of this machine is not running; `mesoform up` starts it again with the \
              data in {}",
@@ -39,7 +41,8 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
     let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
     // Compute the health before `add_systemd_fields`, so that only the answers of the services
     // count.
-    let health = Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(host_report.clone()))]));
+    let health =
+        Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(host_report.clone()))]));
     host_report.services.values_mut().for_each(add_systemd_fields);
     let reports = Reports::from([(host, Ok(host_report))]);
     match args.output.output {

@@ -2,7 +2,7 @@ use super::{documents, phase, report_event};
 use crate::cli::{InventoryOptions, LoginOptions, UpArgs, VagrantUpArgs};
 use crate::exit::Exit;
 use crate::render;
-use mesoform_artifact::{Artifact, ArtifactError, NamedBinaries, SearchScope};
+use mesoform_artifact::{Artifact, ArtifactError, ExplicitBinaries, SearchScope};
 use mesoform_cluster::{RunEvent, RunObserver, find_artifact};
 use mesoform_machines::{BackendKind, Binary, Folder, SavedOptions, State};
 use mesoform_transport::VERSIONS_DIR;
@@ -54,7 +54,7 @@ async fn start(
     args: &VagrantUpArgs,
     previous_options: &SavedOptions,
     observer: &dyn RunObserver,
-) -> anyhow::Result<NamedBinaries> {
+) -> anyhow::Result<ExplicitBinaries> {
     let backend = folder.backend()?;
     let machines = backend.machines().await?;
     let options = folder.options()?;
@@ -96,7 +96,7 @@ async fn start(
 /// The binary for machines on this computer. A missing binary is not an error here, since `up`
 /// later reports how to get one.
 async fn find_binary(
-    named_binaries: &NamedBinaries,
+    named_binaries: &ExplicitBinaries,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<Option<Artifact>> {
     let arch = std::env::consts::ARCH;

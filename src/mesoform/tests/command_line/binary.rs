@@ -37,7 +37,8 @@ fn unusable_binary_is_refused_before_connecting() {
     let folder = Folder::with_binaries(HOSTS);
     folder.write("script", b"#!/bin/sh\n");
     folder.write("document", b"#cloud-config\nhostname: a\n");
-    let binary_without_marker = format!("mesoform-{}-x86_64-unknown-linux-musl", env!("CARGO_PKG_VERSION"));
+    let binary_without_marker =
+        format!("mesoform-{}-x86_64-unknown-linux-musl", env!("CARGO_PKG_VERSION"));
     for command in ["up", "render --plan", "serve", "push document"] {
         for (file, cause) in [
             ("script", "not a Linux executable"),

@@ -222,7 +222,8 @@ fn lists_show_rendered_play_names_and_hosts() {
         "- name: for {{ who }}\n  hosts: '{{ who }}'\n  gather_facts: no\n  vars: {who: web}\n";
     folder.write("books/web.yml", play.as_bytes());
     let lists = folder.call("play books/site.yml -i hosts.ini --list-hosts").expect_code(0);
-    let expected_output = "\n  play #1 (web): for web\tTAGS: []\n    pattern: ['web']\n    hosts (2):\n";
+    let expected_output =
+        "\n  play #1 (web): for web\tTAGS: []\n    pattern: ['web']\n    hosts (2):\n";
     assert!(lists.stdout.contains(expected_output), "{lists:?}");
 }
 

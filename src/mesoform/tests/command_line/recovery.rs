@@ -68,7 +68,8 @@ fn backup_of_other_cluster_needs_its_name() {
         `hosts`; to use it anyway, add --from-cluster prod";
     for options in ["", "--yes", "--yes --overwrite", "--yes --from-cluster hosts"] {
         let result = restore(&backup_of_prod(), options).expect_code(REFUSED);
-        let wrong_name_message = "is a backup of the cluster `prod`, but --from-cluster names `hosts`";
+        let wrong_name_message =
+            "is a backup of the cluster `prod`, but --from-cluster names `hosts`";
         let message = if options.contains("from") { wrong_name_message } else { message };
         assert!(result.stderr.contains(message), "{options}: {result:?}");
     }

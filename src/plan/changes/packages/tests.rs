@@ -92,7 +92,7 @@ fn apply(plan: &Plan, host: &mut HostState) -> Vec<Change> {
                 let file = ContainerEngine::expected(host).settings_file().unwrap();
                 let inputs = fingerprint(&[file.to_owned()], host);
                 add_running_unit(host, &change.subject);
-                host.units.get_mut(&change.subject).unwrap().started_inputs = inputs;
+                host.units.get_mut(&change.subject).unwrap().inputs_at_last_start = inputs;
             }
             (other, _) => panic!("{other:?} is not for this host"),
         }
@@ -207,11 +207,7 @@ fn plan_has_oldest_sufficient_format() {
     let json = new.to_json().unwrap();
     assert!(json.starts_with("{\"format\":2,"), "{json}");
     assert_eq!(Plan::parse(&json).unwrap(), new);
-    assert_eq!(
-        new.join_part().format,
-        1,
-        "the user data of a joining host installs its engine"
-    );
+    assert_eq!(new.join_part().format, 1, "the user data of a joining host installs its engine");
 }
 
 #[test]

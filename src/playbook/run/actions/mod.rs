@@ -25,7 +25,9 @@ use super::interpreter::Interpreter;
 use super::task::failed;
 use super::{Answer, ControllerRequest, TaskChanges};
 use crate::load::VARIABLE_PARAMS;
-use crate::template::{EvalError, OMIT, Scope, is_name_or_number, is_template, is_truthy, type_name};
+use crate::template::{
+    EvalError, OMIT, Scope, is_name_or_number, is_template, is_truthy, type_name,
+};
 use crate::words::{RAW, unquote};
 use crate::{Action, Dialect, Task};
 use mesoform_modules::{Call, to_integer};

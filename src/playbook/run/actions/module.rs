@@ -178,7 +178,8 @@ impl Interpreter<'_> {
             });
         }
         if self.is_for_operators_machine(task, scope)? {
-            let user = RemoteUser::LocalConnection(self.become_options(task, scope)?.for_host(scope)?);
+            let user =
+                RemoteUser::LocalConnection(self.become_options(task, scope)?.for_host(scope)?);
             let (host, call) = ("localhost".to_owned(), Box::new(call));
             return self.action_result(ControllerRequest::RunModule {
                 host,

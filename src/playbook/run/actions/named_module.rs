@@ -27,7 +27,7 @@ impl Interpreter<'_> {
         let Action::Template(template) = &task.action else { return Ok(None) };
         let invalid_module = |cause: &str| {
             EvalError::Failed(format!(
-                "the module '{template}' must follow from variables of the playbook or the inventory: {cause}"
+                "the module '{template}' may depend only on variables of the playbook or the inventory: {cause}"
             ))
         };
         let rendered = |scope: &Arc<Scope>| -> Result<String> {

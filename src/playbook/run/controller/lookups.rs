@@ -82,7 +82,7 @@ impl Controller<'_> {
             "local time" => Ok(local_time(terms.first().and_then(Value::as_f64))),
             "search path" => Ok(self.search_path(task)),
             "template file" => template_file_vars(&terms_text),
-            "config" => each(&|name| Err(format!("the setting {name} has no meaning here"))),
+            "config" => each(&|name| Err(format!("the setting {name} is not supported"))),
             "is file" => test_path(&terms_text, |path| path.is_file()),
             "is dir" | "is directory" => test_path(&terms_text, |path| path.is_dir()),
             "is link" => test_path(&terms_text, |path| path.is_symlink()),

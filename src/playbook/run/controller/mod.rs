@@ -81,7 +81,8 @@ impl<'a> Controller<'a> {
     fn add_included(&self, task: usize, args: &Map<String, Value>) -> Result<Answer> {
         let mut included = lock(&self.included);
         let name = args.get("file").or_else(|| args.get("name")).map(text_of).unwrap_or_default();
-        let existing = included.iter().find(|(id, known_args, _)| *id == task && known_args == args);
+        let existing =
+            included.iter().find(|(id, known_args, _)| *id == task && known_args == args);
         if let Some((.., block)) = existing {
             return Ok(Answer::Block { block: *block, path: self.display_path(task, &name) });
         }
@@ -216,7 +217,7 @@ impl<'a> Controller<'a> {
         let fail = |error: std::io::Error| format!("{} cannot be read: {error}", path.display());
         if depth > MAX_DEPTH {
             return Err(format!(
-                "{} is nested too deep; is there a link that leads back?",
+                "{} is nested too deep; check for a loop of symbolic links",
                 path.display()
             ));
         }

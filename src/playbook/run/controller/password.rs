@@ -107,7 +107,11 @@ mod tests {
         assert_eq!(look_up("keys/db", json!({})), first);
         let hash = look_up("keys/db encrypt=sha512_crypt", json!({}));
         let file_content = std::fs::read_to_string(folder.path().join("keys/db")).unwrap();
-        assert_eq!(file_content, format!("{first} salt={}\n", hash.split('$').nth(3).unwrap()), "{hash}");
+        assert_eq!(
+            file_content,
+            format!("{first} salt={}\n", hash.split('$').nth(3).unwrap()),
+            "{hash}"
+        );
         assert_eq!(look_up("keys/db", json!({})), first);
         std::fs::write(folder.path().join("blank"), "\n").unwrap();
         assert_eq!(look_up("blank", json!({})).len(), 20);

@@ -12,7 +12,7 @@ use crate::model::Vars;
 use crate::run::facts::{add_facts, fact_vars};
 use crate::run::variables::HostVariables;
 use crate::run::{
-    AllHostVars, Answer, CommonData, Controller, ControllerRequest, HostState, HostVars,
+    AllHostVars, Answer, Controller, ControllerRequest, HostState, HostVars, PlayContext,
     RemoteUser, Unreachable, resolve,
 };
 use crate::template::{PLAY_HOSTS, TaskContext};
@@ -47,12 +47,12 @@ impl Run<'_> {
                 "inventory_hostname_short": short_name(host),
                 "group_names": group_names(&inventory, host),
             });
-            let common = CommonData {
+            let common = PlayContext {
                 extra: Arc::clone(&self.options.load.extra_vars),
                 magic: Arc::new(magic.as_object().cloned().unwrap_or_default()),
                 shared_magic: Arc::clone(&shared_magic),
                 merges_dictionaries: inventory.merges_dictionaries(),
-                ..CommonData::default()
+                ..PlayContext::default()
             };
             let mut vars = inventory_vars(&inventory, host);
             if !includes_passwords && vars.keys().any(|name| is_password(name)) {
@@ -133,7 +133,7 @@ impl Run<'_> {
         let magic = json!({ "inventory_hostname": other });
         let magic = Arc::new(magic.as_object().cloned().unwrap_or_default());
         let connection = Vars::default();
-        let common = CommonData { magic, connection, ..(*requesting_host.common).clone() };
+        let common = PlayContext { magic, connection, ..(*requesting_host.common).clone() };
         let empty = HostState::default();
         let vars = inventory_vars(&self.inventory.current(), other);
         let state = self.state_of(other, hosts).unwrap_or(&empty);

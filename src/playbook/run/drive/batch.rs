@@ -4,8 +4,8 @@ use super::connection::reboot_or_wait;
 use super::{Event, Hosts, Observer};
 use crate::model::Vars;
 use crate::run::{
-    Answer, Answers, CommonData, Controller, ControllerRequest, Cursor, EndReason, HostState,
-    Permit, Position, Recap, Report, ReportQueue, Segment, SegmentEnd, interpret,
+    Answer, Answers, Controller, ControllerRequest, Cursor, EndReason, HostState, Permit,
+    PlayContext, Position, Recap, Report, ReportQueue, Segment, SegmentEnd, interpret,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Sender, channel};
@@ -23,7 +23,7 @@ pub struct BatchHost {
     pub name: String,
     pub state: HostState,
     pub inventory: Vars,
-    pub common: Arc<CommonData>,
+    pub common: Arc<PlayContext>,
     pub answers: Arc<Answers>,
     /// A request that depends on other hosts, until it is answered.
     pub request: Option<ControllerRequest>,

@@ -1,4 +1,4 @@
-//! Executes the decisions of the [`Director`], which schedules the hosts of a batch.
+//! Executes the decisions of the [`BatchScheduler`], which schedules the hosts of a batch.
 
 use super::Run;
 use super::additions::{FactsByHost, groups_of};
@@ -8,7 +8,8 @@ use super::variables::{HOSTS_OF_PLAY, differing_names, group_names, inventory_va
 use crate::model::Vars;
 use crate::run::facts::{add_facts, fact_vars};
 use crate::run::{
-    AllHostVars, Answer, Controller, ControllerRequest, Director, FatalError, HostAction, Permit,
+    AllHostVars, Answer, BatchScheduler, Controller, ControllerRequest, FatalError, HostAction,
+    Permit,
 };
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,7 +36,7 @@ pub(super) struct BatchRun<'a> {
     controller: &'a Controller<'a>,
     pub hosts: Vec<BatchHost>,
     pub facts: FactsByHost,
-    pub director: Director,
+    pub batch_scheduler: BatchScheduler,
     /// Hosts that had failed when a task cleared their errors. They take part in the next plays.
     pub cleared: Option<BTreeSet<usize>>,
     /// Whether tasks have added hosts or groups, which the next tasks must see.
@@ -49,17 +50,26 @@ impl<'a> BatchRun<'a> {
         controller: &'a Controller<'a>,
         hosts: Vec<BatchHost>,
         facts: FactsByHost,
-        director: Director,
+        batch_scheduler: BatchScheduler,
     ) -> Self {
         let confirmed_tasks = ConfirmedTasks::default();
         let (cleared, has_new_groups) = (None, false);
-        Self { run, controller, hosts, facts, director, cleared, has_new_groups, confirmed_tasks }
+        Self {
+            run,
+            controller,
+            hosts,
+            facts,
+            batch_scheduler,
+            cleared,
+            has_new_groups,
+            confirmed_tasks,
+        }
     }
 
     /// Runs the hosts until all have ended.
     pub fn run(&mut self, runner: &HostRunner<'_>) {
         loop {
-            let actions = self.director.next_actions();
+            let actions = self.batch_scheduler.next_actions();
             if actions.is_empty() {
                 return;
             }
@@ -67,11 +77,11 @@ impl<'a> BatchRun<'a> {
             let ended = runner.run(&mut self.hosts, runs);
             for (host, reason) in &ended {
                 if let Some(error) = &self.hosts[*host].state.fatal_error {
-                    self.director.failed_fatally(error);
+                    self.batch_scheduler.failed_fatally(error);
                 }
-                self.director.segment_ended(*host, reason);
+                self.batch_scheduler.segment_ended(*host, reason);
             }
-            let failed = ended.iter().filter(|(host, _)| self.director.is_failed(*host));
+            let failed = ended.iter().filter(|(host, _)| self.batch_scheduler.is_failed(*host));
             let failed: BTreeSet<String> =
                 failed.map(|(host, _)| self.hosts[*host].name.clone()).collect();
             if !failed.is_empty() {
@@ -125,7 +135,7 @@ impl<'a> BatchRun<'a> {
                         Some(request) => self.answer(host, request, delegated.remove(&host)),
                         None => {}
                     }
-                    self.director.answered(host);
+                    self.batch_scheduler.answered(host);
                 }
             }
         }
@@ -146,7 +156,7 @@ impl<'a> BatchRun<'a> {
         let program = self.controller.program();
         for (number, host) in self.hosts.iter_mut().enumerate() {
             let has_own_fatal_error = host.state.fatal_error.take().is_some();
-            if has_own_fatal_error || self.director.is_failed(number) {
+            if has_own_fatal_error || self.batch_scheduler.is_failed(number) {
                 continue;
             }
             let (position, cursor) = &host.last_task;
@@ -156,7 +166,7 @@ impl<'a> BatchRun<'a> {
             };
             // If the failed task was the last one, this host has already completed the play. Its
             // cursor is then moved back only to run a `rescue`.
-            let has_completed = self.director.has_completed(number);
+            let has_completed = self.batch_scheduler.has_completed(number);
             let can_rewind = error.rescued_by.is_some() && *position == error.position;
             if is_affected && (!has_completed || can_rewind) {
                 host.state.cursor = cursor.clone();
@@ -168,7 +178,7 @@ impl<'a> BatchRun<'a> {
                 }
                 host.state.cursor.fail(&program);
                 host.state.progress = Default::default();
-                self.director.cursor_moved(number);
+                self.batch_scheduler.cursor_moved(number);
             }
         }
     }
@@ -228,7 +238,8 @@ impl<'a> BatchRun<'a> {
         match &request {
             ControllerRequest::GlobalAction { action, .. } if action == "clear_host_errors" => {
                 let hosts = 0..self.hosts.len();
-                self.cleared = Some(hosts.filter(|host| self.director.is_failed(*host)).collect());
+                self.cleared =
+                    Some(hosts.filter(|host| self.batch_scheduler.is_failed(*host)).collect());
             }
             ControllerRequest::GlobalAction { action, .. }
                 if matches!(action.as_str(), "add_host" | "group_by") =>

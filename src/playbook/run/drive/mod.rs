@@ -5,7 +5,7 @@
 //! - `selection`: the hosts and tasks of a play.
 //! - `variables`: the variables of a host that are known before its tasks run.
 //! - `additions`: hosts, groups and facts that tasks add.
-//! - `batch`, `batch_run`: run the hosts of a batch in parallel, as the director decides.
+//! - `batch`, `batch_run`: run the hosts of a batch in parallel, as `BatchScheduler` decides.
 //! - `steps`: asks the operator before each task.
 //! - `answers`: answers the requests of tasks that depend on several hosts.
 //! - `connection`: `reboot` and `wait_for_connection`.
@@ -26,8 +26,8 @@ pub use interface::{Event, Hosts, Observer, Outcome, RunOptions};
 pub use play_keywords::PlayKeywords;
 pub use selection::{hosts_of, remote_hosts, remote_user, tasks_in_order};
 
-use super::director::Limits;
-use super::{CommonData, Controller, Director, HostState, Lookups, Recap};
+use super::batch_scheduler::Limits;
+use super::{BatchScheduler, Controller, HostState, Lookups, PlayContext, Recap};
 use crate::model::Vars;
 use crate::template::{CONNECTION, random_salt};
 use crate::{Play, Playbook, Program, Task, VarsPrompt};
@@ -270,24 +270,24 @@ impl Run<'_> {
             sink: &sink,
             slots: Slots::new(self.options.forks.unwrap_or(usize::MAX)),
         };
-        let director = Director::new(batch_hosts.len(), limits);
+        let batch_scheduler = BatchScheduler::new(batch_hosts.len(), limits);
         let facts = self.facts.clone();
-        let mut batch_run = BatchRun::new(self, &controller, batch_hosts, facts, director);
+        let mut batch_run = BatchRun::new(self, &controller, batch_hosts, facts, batch_scheduler);
         batch_run.run(&runner);
-        let BatchRun { hosts, facts, director, cleared, .. } = batch_run;
+        let BatchRun { hosts, facts, batch_scheduler, cleared, .. } = batch_run;
         if cleared.is_some() {
             // After `meta: clear_host_errors`, hosts that had failed before this play take part again, too.
             self.failed.retain(|host| !selected.contains(host));
         }
         let cleared = cleared.unwrap_or_default();
         for (index, host) in hosts.into_iter().enumerate() {
-            if director.is_failed(index) && !cleared.contains(&index) {
+            if batch_scheduler.is_failed(index) && !cleared.contains(&index) {
                 self.failed.insert(host.name.clone());
             }
             self.states.insert(host.name, host.state);
         }
-        let ends_run = director.ends_run();
-        if director.is_stopped() {
+        let ends_run = batch_scheduler.ends_run();
+        if batch_scheduler.is_stopped() {
             self.observer.on(Event::NoHostsLeft);
         }
         self.recap = sink.into_recap();
@@ -323,7 +323,7 @@ impl Run<'_> {
             let connection = json!({
                 "ansible_connection": connection, "ansible_host": host, "ansible_user": login,
             });
-            let common = Arc::new(CommonData {
+            let common = Arc::new(PlayContext {
                 extra: Arc::clone(&self.options.load.extra_vars),
                 magic: Arc::new(magic(&inventory, host)),
                 shared_magic: Arc::clone(&shared_magic),

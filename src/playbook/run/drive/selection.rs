@@ -8,7 +8,7 @@ use crate::model::Vars;
 use crate::run::Lookups;
 use crate::template::{Layer, Scope, TaskContext};
 use crate::{Play, Playbook, Program, Step, Task};
-use mesoform_inventory::{Inventory, matches_glob};
+use mesoform_inventory::{Inventory, LOCALHOST, matches_glob};
 use mesoform_modules::text_of;
 use serde_json::{Map, Value, json};
 use std::cell::OnceCell;
@@ -35,7 +35,7 @@ pub fn is_local(
         .or_else(|| options.connection.clone());
     match connection {
         Some(connection) => connection.rsplit('.').next() == Some("local"),
-        None => matches!(host, "localhost" | "127.0.0.1") && !vars.contains_key("ansible_host"),
+        None => LOCALHOST.contains(&host) && !vars.contains_key("ansible_host"),
     }
 }
 
@@ -203,7 +203,7 @@ pub fn select(inventory: &Inventory, pattern: &str) -> Result<Vec<String>, Strin
     let selection = inventory.match_pattern(pattern).map_err(|errors| errors.to_string())?;
     let mut hosts = selection.hosts;
     for part in selection.unmatched {
-        if matches!(part.as_str(), "localhost" | "127.0.0.1") && !hosts.contains(&part) {
+        if LOCALHOST.contains(&part.as_str()) && !hosts.contains(&part) {
             hosts.push(part);
         }
     }

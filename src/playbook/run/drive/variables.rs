@@ -5,7 +5,7 @@ use crate::Play;
 use crate::model::Vars;
 use crate::run::variables::VARS_FILES;
 use crate::template::{MANAGED, OMIT};
-use mesoform_inventory::{Host, Inventory, short_name};
+use mesoform_inventory::{Host, Inventory, LOCALHOST, short_name};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -22,7 +22,7 @@ pub(super) fn group_names(inventory: &Inventory, host: &str) -> Value {
 
 /// The variable that Ansible gives to `localhost`, unless an inventory has this host.
 pub(super) fn implicit_localhost_var(host: &str) -> Option<(String, Value)> {
-    let is_localhost = matches!(host, "localhost" | "127.0.0.1");
+    let is_localhost = LOCALHOST.contains(&host);
     is_localhost.then(|| ("ansible_connection".to_owned(), "local".into()))
 }
 

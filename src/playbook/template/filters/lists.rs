@@ -27,7 +27,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("difference", |value, call_args| {
         let other = list(call_args.get(0, "b"));
-        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| !other.contains(item))).into())
+        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| !other.contains(item)))
+            .into())
     }),
     ("flatten", |value, call_args| {
         let levels = call_args.number(0, "levels").unwrap_or(i64::MAX);
@@ -39,7 +40,8 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
     ("intersect", |value, call_args| {
         let other = list(call_args.get(0, "b"));
-        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| other.contains(item))).into())
+        Ok(without_duplicates(list(Some(&value)).into_iter().filter(|item| other.contains(item)))
+            .into())
     }),
     ("items2dict", |value, call_args| {
         let name = |at, name: &str, default: &str| {
@@ -101,10 +103,12 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("symmetric_difference", |value, call_args| {
         let (one, other) = (list(Some(&value)), list(call_args.get(0, "b")));
         let only = one.iter().filter(|item| !other.contains(item));
-        Ok(without_duplicates(only.chain(other.iter().filter(|item| !one.contains(item))).cloned()).into())
+        Ok(without_duplicates(only.chain(other.iter().filter(|item| !one.contains(item))).cloned())
+            .into())
     }),
     ("union", |value, call_args| {
-        Ok(without_duplicates(list(Some(&value)).into_iter().chain(list(call_args.get(0, "b")))).into())
+        Ok(without_duplicates(list(Some(&value)).into_iter().chain(list(call_args.get(0, "b"))))
+            .into())
     }),
     ("unique", |value, call_args| {
         let key = call_args.named.get("attribute").map(text_of);

@@ -1,6 +1,6 @@
 //! An operator with an inventory, whose runs use a fake provider and short time limits.
 
-use mesoform_artifact::NamedBinaries;
+use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{RunEvent, RunObserver, resolve};
 use mesoform_inventory::{ExtraVars, Inventory};
 use mesoform_provider::{Action, Fleet, FleetError, Found, Provider, Retries, Timing, orders};
@@ -99,7 +99,7 @@ impl Operator {
     pub async fn create(&self) -> Result<Found, FleetError> {
         let fleet = self.fleet();
         let found = fleet.find().await?;
-        fleet.create(&found, &NamedBinaries::default(), &self.events).await
+        fleet.create(&found, &ExplicitBinaries::default(), &self.events).await
     }
 
     /// Stores the host keys of new machines in their labels, like `mesoform up`.

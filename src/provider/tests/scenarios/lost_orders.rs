@@ -2,7 +2,7 @@
 
 use crate::kit::{Operator, until};
 use crate::metal::{address_count, inventory, operator, operator_at};
-use mesoform_artifact::NamedBinaries;
+use mesoform_artifact::ExplicitBinaries;
 use mesoform_provider::FleetError;
 use mesoform_tests::clouds::{ApiFault, Metal, Prism};
 use std::time::Duration;
@@ -97,7 +97,7 @@ async fn machines_are_created_if_the_service_has_no_batches() {
 async fn machines_that_are_sold_out_are_named() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
-    metal.sell_out("m2");
+    metal.fail_batch_for("m2");
     let error = operator.create().await.unwrap_err().to_string();
     assert!(error.starts_with("m2: ") && error.contains("mesoform_metal_plan"), "{error}");
     assert_eq!(metal.hostnames(), ["m1", "m3"]);
@@ -147,7 +147,7 @@ async fn order_counts_as_a_change_if_the_provider_then_does_not_answer() {
     let found = fleet.find().await.unwrap();
     assert!(!fleet.has_changed_machines());
     let error =
-        fleet.create(&found, &NamedBinaries::default(), &operator.events).await.unwrap_err();
+        fleet.create(&found, &ExplicitBinaries::default(), &operator.events).await.unwrap_err();
     assert_eq!(metal.hostnames(), ["m1"]);
     assert!(fleet.has_changed_machines());
     assert!(error.to_string().contains("does not answer"), "{error}");

@@ -195,7 +195,10 @@ async fn failed_machine_is_reported_and_replaced() {
     let error = operator.create().await.unwrap_err().to_string();
     assert!(error.ends_with("no running machine (see above): m1"), "{error}");
     assert!(operator.events.contain("`mesoform up --replace-failed` replaces it"));
-    assert!(operator.events.contain(r#"host: "m1", text: "failed""#), "the failure is shown while other machines are being installed");
+    assert!(
+        operator.events.contain(r#"host: "m1", text: "failed""#),
+        "the failure is shown while other machines are being installed"
+    );
     assert!(operator.events.contain("Provision failed: no disk"));
 
     let fleet = operator.fleet();

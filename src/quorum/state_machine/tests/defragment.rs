@@ -221,7 +221,8 @@ async fn defragmentation_stops_on_shutdown_and_can_be_requested_twice_at_once() 
     let before = content_of(&state);
     let stop_token = CancellationToken::new();
     stop_token.cancel();
-    let defragment_error = defragment(state.clone(), unlimited_space(), stop_token).await.unwrap_err();
+    let defragment_error =
+        defragment(state.clone(), unlimited_space(), stop_token).await.unwrap_err();
     assert!(matches!(defragment_error, DefragmentError::ShuttingDown), "{defragment_error}");
     let (first, second) = tokio::join!(
         defragment_state(&state, unlimited_space()),

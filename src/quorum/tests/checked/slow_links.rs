@@ -33,7 +33,11 @@ async fn write_without_leader_change(transfer_time: Duration) {
         let write_result =
             timeout(TEST_TIMEOUT, send_request(&cluster.grpc_channel(leader), &put)).await;
         let write_result = write_result.expect("a write has timed out");
-        assert!(write_result.is_ok(), "value {number}: {write_result:?}; {}", cluster.log_tail(leader));
+        assert!(
+            write_result.is_ok(),
+            "value {number}: {write_result:?}; {}",
+            cluster.log_tail(leader)
+        );
     }
     assert_eq!(cluster.status(leader).await.raft_term, term, "{}", cluster.log_tail(leader));
     cluster.expect_alive();

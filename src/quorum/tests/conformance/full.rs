@@ -140,7 +140,10 @@ async fn fill_and_recover(engine: Engine) {
     let stored_keys = count(&mut client).await;
     // etcd notices that it is full only after it has applied a put, so it may have applied the put
     // that it refused.
-    assert!(stored_keys == puts || engine.is_etcd() && stored_keys == puts + 1, "{stored_keys} keys of {puts} puts");
+    assert!(
+        stored_keys == puts || engine.is_etcd() && stored_keys == puts + 1,
+        "{stored_keys} keys of {puts} puts"
+    );
     check_alarm_reports(&engine, &mut client).await;
     // Read the size before anything is deleted, since a mesoform voter may defragment by itself
     // afterwards.

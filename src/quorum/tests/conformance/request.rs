@@ -174,7 +174,9 @@ impl EtcdRequest {
             Self::Grant(request) => {
                 show.grant(request.id, message(lease.lease_grant(request).await)?)
             }
-            Self::Revoke(request) => show.header_line(message(lease.lease_revoke(request).await)?.header),
+            Self::Revoke(request) => {
+                show.header_line(message(lease.lease_revoke(request).await)?.header)
+            }
             Self::TimeToLive(request) => {
                 show.time_to_live(message(lease.lease_time_to_live(request).await)?)
             }
@@ -192,11 +194,12 @@ impl EtcdRequest {
             Self::MemberPromote(request) => {
                 show.header_line(message(cluster.member_promote(request).await)?.header)
             }
-            Self::Status => show.member_status(message(maintenance.status(StatusRequest {}).await)?),
-            Self::Alarm(request) => show.alarms(message(maintenance.alarm(request).await)?),
-            Self::Defragment => {
-                show.header_line(message(maintenance.defragment(DefragmentRequest {}).await)?.header)
+            Self::Status => {
+                show.member_status(message(maintenance.status(StatusRequest {}).await)?)
             }
+            Self::Alarm(request) => show.alarms(message(maintenance.alarm(request).await)?),
+            Self::Defragment => show
+                .header_line(message(maintenance.defragment(DefragmentRequest {}).await)?.header),
             Self::Hash => show.hash(message(maintenance.hash(HashRequest {}).await)?),
             Self::HashKv(request) => show.hash_kv(message(maintenance.hash_kv(request).await)?),
             Self::MoveLeader(request) => {
@@ -206,9 +209,13 @@ impl EtcdRequest {
                 show.header_line(message(maintenance.downgrade(request).await)?.header)
             }
             Self::Campaign(request) => show.campaign(message(election.campaign(request).await)?),
-            Self::Proclaim(request) => show.header_line(message(election.proclaim(request).await)?.header),
+            Self::Proclaim(request) => {
+                show.header_line(message(election.proclaim(request).await)?.header)
+            }
             Self::Leader(request) => show.leader(message(election.leader(request).await)?),
-            Self::Resign(request) => show.header_line(message(election.resign(request).await)?.header),
+            Self::Resign(request) => {
+                show.header_line(message(election.resign(request).await)?.header)
+            }
             Self::Lock(request) => show.lock(message(lock.lock(request).await)?),
             Self::Unlock(request) => show.header_line(message(lock.unlock(request).await)?.header),
             Self::Call(path) => {

@@ -72,7 +72,8 @@ impl Show {
     }
 
     pub fn delete(self, response: DeleteRangeResponse) -> Vec<String> {
-        let mut lines = vec![format!("{} deleted {}", self.header(response.header), response.deleted)];
+        let mut lines =
+            vec![format!("{} deleted {}", self.header(response.header), response.deleted)];
         lines.extend(response.prev_kvs.iter().map(|kv| self.previous(kv)));
         lines
     }

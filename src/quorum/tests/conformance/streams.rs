@@ -127,7 +127,12 @@ impl Streams {
             let request = LeaseKeepAliveRequest { id: args.number_at(0) };
             keep.requests.as_ref().unwrap().send(request).await.unwrap();
         }
-        vec![keep.answers.next().await.map_or_else(|end| end, |answer| show.keep_alive_response(answer))]
+        vec![
+            keep.answers
+                .next()
+                .await
+                .map_or_else(|end| end, |answer| show.keep_alive_response(answer)),
+        ]
     }
 
     /// The next response to an observer of an election.

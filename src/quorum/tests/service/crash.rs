@@ -88,7 +88,8 @@ async fn acknowledged_writes_survive_sigkill() {
     let keys: Vec<Arc<Key>> = (0..WRITERS).map(|_| Arc::default()).collect();
     let newest = Arc::new(AtomicI64::new(0));
     let mut restarts = 0;
-    let acknowledged_writes = || keys.iter().map(|key| key.acknowledged.load(Ordering::SeqCst)).sum::<u64>();
+    let acknowledged_writes =
+        || keys.iter().map(|key| key.acknowledged.load(Ordering::SeqCst)).sum::<u64>();
     // On a slow machine, the test is extended until there are enough restarts and writes.
     let has_enough = |restarts| restarts > 3 && acknowledged_writes() > 50;
     while begin.elapsed() < budget || (!has_enough(restarts) && begin.elapsed() < budget * 10) {

@@ -60,7 +60,11 @@ struct AppOptions {
 fn app_options() -> impl Strategy<Value = AppOptions> {
     let inactive_after = prop_oneof![Just(0), Just(100)];
     (any::<bool>(), any::<bool>(), inactive_after).prop_map(
-        |(has_health_checks, depends, inactive_after)| AppOptions { has_health_checks, depends, inactive_after },
+        |(has_health_checks, depends, inactive_after)| AppOptions {
+            has_health_checks,
+            depends,
+            inactive_after,
+        },
     )
 }
 

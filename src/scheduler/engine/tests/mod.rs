@@ -92,7 +92,11 @@ async fn a_command_is_answered_once_the_view_shows_its_effect() {
     let answer = harness.create("/web", 1).await.unwrap().unwrap();
     assert!(matches!(answer, CommandResult::Created { .. }));
     assert_eq!(harness.view.borrow().state.apps.len(), 1);
-    assert_eq!(harness.store.records().len(), 3, "one record each for the app, its version and the deployment");
+    assert_eq!(
+        harness.store.records().len(),
+        3,
+        "one record each for the app, its version and the deployment"
+    );
 }
 
 #[tokio::test]

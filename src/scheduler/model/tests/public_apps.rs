@@ -69,10 +69,13 @@ fn is_same(posted: &Value, returned: &Value) -> bool {
     match posted {
         Value::Null => true,
         Value::Object(fields) => fields.iter().all(|(name, value)| is_same(value, &returned[name])),
-        Value::Array(items) => items.iter().enumerate().all(|(n, item)| is_same(item, &returned[n])),
+        Value::Array(items) => {
+            items.iter().enumerate().all(|(n, item)| is_same(item, &returned[n]))
+        }
         Value::String(empty) if empty.is_empty() => matches!(text(returned).as_str(), "" | "null"),
         _ => {
-            text(posted) == text(returned) || number(posted).is_some_and(|n| number(returned) == Some(n))
+            text(posted) == text(returned)
+                || number(posted).is_some_and(|n| number(returned) == Some(n))
         }
     }
 }
@@ -91,7 +94,8 @@ async fn post(text: &str) -> TestResponse {
 fn invalid_fields(definition: &Value) -> Vec<&'static str> {
     let mut found = Vec::new();
     let set = |name: &str| definition.get(name).filter(|value| !value.is_null());
-    let is_non_empty_list = |name: &str| set(name).and_then(Value::as_array).is_some_and(|l| !l.is_empty());
+    let is_non_empty_list =
+        |name: &str| set(name).and_then(Value::as_array).is_some_and(|l| !l.is_empty());
     let docker_network = &definition["container"]["docker"]["network"];
     for (is_refused, name) in [
         (is_non_empty_list("containers"), "containers"),
@@ -100,7 +104,10 @@ fn invalid_fields(definition: &Value) -> Vec<&'static str> {
         (set("persistent").is_some(), "persistent"),
         (set("external").is_some(), "external"),
         (set("cmd").is_some_and(|cmd| cmd == ""), "cmd"),
-        (!docker_network.is_null() && is_non_empty_list("networks"), "container.docker.network and networks"),
+        (
+            !docker_network.is_null() && is_non_empty_list("networks"),
+            "container.docker.network and networks",
+        ),
     ] {
         if is_refused {
             found.push(name);

@@ -89,7 +89,7 @@ async fn key_without_its_private_half_needs_the_agent() {
     let mut target = sshd.target();
     target.keys = vec![key];
     let error = sshd.open(&target).await.unwrap_err().to_string();
-    assert!(error.contains("card (an ssh-agent must have its private half)"), "{error}");
+    assert!(error.contains("card (its private key must be in an ssh-agent)"), "{error}");
     let auth = Auth { agent: Some(agent.socket.clone()), ..Auth::default() };
     let result = Connection::open(&target, &auth).await;
     assert!(result.is_ok(), "{result:?}");
@@ -205,7 +205,10 @@ async fn silent_host_is_unreachable() {
 
     target.address = "no-such-host.invalid".to_owned();
     let no_machine_error = sshd.open(&target).await.unwrap_err().to_string();
-    assert!(no_machine_error.contains("mesoform up") && no_machine_error.contains("ansible_host"), "{no_machine_error}");
+    assert!(
+        no_machine_error.contains("mesoform up") && no_machine_error.contains("ansible_host"),
+        "{no_machine_error}"
+    );
 }
 
 /// The time-out is for the TCP connection. A slow host may take longer for the key exchange.

@@ -99,9 +99,12 @@ async fn compressed_binary_is_cached() {
         names.sort();
         names
     };
-    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection =
+        Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
-    run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now).await.unwrap();
+    run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now)
+        .await
+        .unwrap();
     assert_eq!(names(), [format!("fake.{}.gz", artifact.version())]);
     // A run was killed while it wrote the file.
     std::fs::write(dir.path().join(format!("fake.{}.gz.4242", artifact.version())), "x").unwrap();
@@ -114,7 +117,8 @@ async fn compressed_binary_is_cached() {
 #[tokio::test]
 async fn damaged_cache_is_used_only_once() {
     let dir = TempDir::new().unwrap();
-    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection =
+        Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
     std::fs::write(dir.path().join(format!("fake.{}.gz", artifact.version())), "damaged").unwrap();
     let versions = dir.path().join("v");
@@ -135,9 +139,11 @@ async fn full_disk_is_reported_with_path() {
     run(std::process::Command::new("mount")
         .args(["-t", "tmpfs", "-o", "size=64k", "small"])
         .arg(&small));
-    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let local_connection =
+        Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
     let artifact = fake_binary(dir.path()).await;
-    let full = run_session(&local_connection, &small.join("versions"), &artifact, UploadMode::Now).await;
+    let full =
+        run_session(&local_connection, &small.join("versions"), &artifact, UploadMode::Now).await;
     let leftover_files =
         std::fs::read_dir(small.join("versions").join(artifact.version())).map(Iterator::count);
     run(std::process::Command::new("umount").arg(&small));
@@ -152,8 +158,10 @@ async fn changed_binary_is_not_uploaded() {
     let dir = TempDir::new().unwrap();
     let artifact = fake_binary(dir.path()).await;
     std::fs::write(artifact.path(), "another").unwrap();
-    let local_connection = Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
-    let changed =
-        run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now).await.unwrap_err();
+    let local_connection =
+        Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
+    let changed = run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now)
+        .await
+        .unwrap_err();
     assert!(changed.to_string().contains("changed during this run"), "{changed}");
 }

@@ -364,7 +364,9 @@ mod tests {
             is_clean: Arc::default(),
         };
         let [(_stdout, to_stdout), (_stderr, to_stderr)] = [(); 2].map(|()| pipe().unwrap());
-        let Err(error) = job.start(to_stdout, to_stderr).await else { panic!("the container has started") };
+        let Err(error) = job.start(to_stdout, to_stderr).await else {
+            panic!("the container has started")
+        };
         assert_eq!(error.message, "killed before its container was started");
         assert_eq!(*steps.lock().unwrap(), ["create", "remove"]);
     }

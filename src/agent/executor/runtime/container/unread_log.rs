@@ -227,7 +227,11 @@ mod tests {
         let lines = log(&[(0, "3"), (10, "13"), (20, "14"), (30, "15"), (30, "16")]);
         assert_eq!(rest("2\n3\n13\n14\n", 500, &lines), "15\n16\n");
         assert_eq!(rest("3\n13\n14\n15\n16\n", 31, &lines), "");
-        assert_eq!(rest("4\n", 1, &lines[1..]), "13\n14\n15\n16\n", "without a match, the timestamp decides");
+        assert_eq!(
+            rest("4\n", 1, &lines[1..]),
+            "13\n14\n15\n16\n",
+            "without a match, the timestamp decides"
+        );
         // The engine added the missing newline when the container ended.
         assert_eq!(rest("14\n15", 22, &log(&[(20, "14"), (90, "15")])), "");
         // The engine lost the beginning of a line.

@@ -141,7 +141,10 @@ fn three_unlisted_masters_join() {
         assert!(machines.iter().all(|(_, at)| quorum.contains(&format!("{at}:2380"))), "{quorum}");
         let ca = fixture.api.operator_dir.certificate_pem();
         let certificate = inspect(&answer.chains[&Role::Master], ca).unwrap();
-        assert!(certificate.host == name && certificate.ips.contains(&at.parse().unwrap()), "{certificate:?}");
+        assert!(
+            certificate.host == name && certificate.ips.contains(&at.parse().unwrap()),
+            "{certificate:?}"
+        );
         assert!(answer.secrets.contains_key("credentials"));
     }
     let answer = fixture.join(&agent).unwrap();

@@ -12,7 +12,10 @@ impl Simulation {
             self.advance_to(wake.max(self.now.monotonic));
             self.input(Input::Wake);
             let next = self.core.next_wake();
-            assert!(next.is_none_or(|next| next > wake), "the core's next wake time does not advance");
+            assert!(
+                next.is_none_or(|next| next > wake),
+                "the core's next wake time does not advance"
+            );
         }
         self.advance_to(end);
         self

@@ -8,7 +8,7 @@ use super::{EndReason, FatalError, Permit, Position, Wait};
 
 /// Decides which hosts of one batch run next.
 #[derive(Debug)]
-pub struct Director {
+pub struct BatchScheduler {
     hosts: Vec<HostProgress>,
     limits: Limits,
     /// The `run_once` task that is in progress.
@@ -75,7 +75,7 @@ pub enum HostAction {
     FailAll(FatalError),
 }
 
-impl Director {
+impl BatchScheduler {
     pub fn new(count: usize, limits: Limits) -> Self {
         let hosts = vec![HostProgress::Ready(Permit::UntilBarrier); count];
         Self {
@@ -113,7 +113,9 @@ impl Director {
                 }
                 HostProgress::Failed
             }
-            EndReason::Ask { position, .. } => HostProgress::AwaitingAnswer(position.clone(), permit),
+            EndReason::Ask { position, .. } => {
+                HostProgress::AwaitingAnswer(position.clone(), permit)
+            }
             EndReason::Wait { position, wait } => HostProgress::Waiting(position.clone(), *wait),
             EndReason::EndPlay => {
                 self.hosts.iter_mut().for_each(|host| {
@@ -199,7 +201,8 @@ impl Director {
         });
         for host in hosts_at_earliest.into_iter().take(throttle.unwrap_or(usize::MAX)) {
             let is_single = self.limits.is_stepwise || throttle.is_some();
-            let permit = if is_single { Permit::Only(earliest.clone()) } else { Permit::UntilBarrier };
+            let permit =
+                if is_single { Permit::Only(earliest.clone()) } else { Permit::UntilBarrier };
             self.hosts[host] = HostProgress::Ready(permit);
         }
         self.start_ready()
@@ -290,118 +293,124 @@ mod tests {
 
     #[test]
     fn one_host_runs_a_run_once_task_for_all() {
-        let mut director = Director::new(3, Limits::default());
-        assert_eq!(runs(&director.next_actions()), [0, 1, 2]);
-        (0..3).for_each(|host| director.segment_ended(host, &wait(4, Wait::Once)));
+        let mut batch_scheduler = BatchScheduler::new(3, Limits::default());
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0, 1, 2]);
+        (0..3).for_each(|host| batch_scheduler.segment_ended(host, &wait(4, Wait::Once)));
         let run = HostAction::Run { host: 0, permit: Permit::Only(vec![4]) };
-        assert_eq!(director.next_actions(), [run]);
-        assert_eq!(director.next_actions(), []);
-        director.segment_ended(0, &wait(5, Wait::Others));
-        assert_eq!(director.next_actions(), [HostAction::Share { from: 0, to: vec![1, 2] }]);
-        assert_eq!(runs(&director.next_actions()), [0, 1, 2], "the first host continues, too");
-        (0..3).for_each(|host| director.segment_ended(host, &EndReason::Done));
-        assert_eq!(director.next_actions(), []);
-        assert!(!director.ends_run());
+        assert_eq!(batch_scheduler.next_actions(), [run]);
+        assert_eq!(batch_scheduler.next_actions(), []);
+        batch_scheduler.segment_ended(0, &wait(5, Wait::Others));
+        assert_eq!(batch_scheduler.next_actions(), [HostAction::Share { from: 0, to: vec![1, 2] }]);
+        assert_eq!(
+            runs(&batch_scheduler.next_actions()),
+            [0, 1, 2],
+            "the first host continues, too"
+        );
+        (0..3).for_each(|host| batch_scheduler.segment_ended(host, &EndReason::Done));
+        assert_eq!(batch_scheduler.next_actions(), []);
+        assert!(!batch_scheduler.ends_run());
     }
 
     #[test]
     fn end_play_on_one_host_ends_the_play_for_all() {
-        let mut director = Director::new(2, Limits::default());
-        director.next_actions();
-        (0..2).for_each(|host| director.segment_ended(host, &wait(1, Wait::Once)));
-        assert_eq!(runs(&director.next_actions()), [0]);
-        director.segment_ended(0, &EndReason::EndPlay);
-        assert_eq!(director.next_actions(), []);
+        let mut batch_scheduler = BatchScheduler::new(2, Limits::default());
+        batch_scheduler.next_actions();
+        (0..2).for_each(|host| batch_scheduler.segment_ended(host, &wait(1, Wait::Once)));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0]);
+        batch_scheduler.segment_ended(0, &EndReason::EndPlay);
+        assert_eq!(batch_scheduler.next_actions(), []);
     }
 
     #[test]
     fn throttle_limits_the_hosts_of_a_task() {
-        let mut director = Director::new(3, Limits::default());
-        director.next_actions();
-        (0..3).for_each(|host| director.segment_ended(host, &wait(1, Wait::Throttle(2))));
-        assert_eq!(runs(&director.next_actions()), [0, 1]);
-        (0..2).for_each(|host| director.segment_ended(host, &wait(2, Wait::Others)));
-        assert_eq!(runs(&director.next_actions()), [2]);
-        director.segment_ended(2, &wait(2, Wait::Others));
-        assert_eq!(runs(&director.next_actions()), [0, 1, 2]);
+        let mut batch_scheduler = BatchScheduler::new(3, Limits::default());
+        batch_scheduler.next_actions();
+        (0..3).for_each(|host| batch_scheduler.segment_ended(host, &wait(1, Wait::Throttle(2))));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0, 1]);
+        (0..2).for_each(|host| batch_scheduler.segment_ended(host, &wait(2, Wait::Others)));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [2]);
+        batch_scheduler.segment_ended(2, &wait(2, Wait::Others));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0, 1, 2]);
     }
 
     #[test]
     fn a_failed_run_once_task_stops_all_hosts() {
-        let mut director = Director::new(2, Limits::default());
-        director.next_actions();
-        (0..2).for_each(|host| director.segment_ended(host, &wait(1, Wait::Once)));
-        director.next_actions();
-        director.segment_ended(0, &EndReason::Failed);
-        assert_eq!(director.next_actions(), []);
-        assert!(director.is_failed(0) && !director.is_failed(1));
-        assert!(director.ends_run(), "as in Ansible, no other batch or play runs");
+        let mut batch_scheduler = BatchScheduler::new(2, Limits::default());
+        batch_scheduler.next_actions();
+        (0..2).for_each(|host| batch_scheduler.segment_ended(host, &wait(1, Wait::Once)));
+        batch_scheduler.next_actions();
+        batch_scheduler.segment_ended(0, &EndReason::Failed);
+        assert_eq!(batch_scheduler.next_actions(), []);
+        assert!(batch_scheduler.is_failed(0) && !batch_scheduler.is_failed(1));
+        assert!(batch_scheduler.ends_run(), "as in Ansible, no other batch or play runs");
     }
 
     #[test]
     fn too_many_failures_stop_the_batch() {
         let limits =
             Limits { is_stepwise: true, max_fail_percentage: Some(30.0), ..Limits::default() };
-        let mut director = Director::new(3, limits);
-        director.next_actions();
-        (0..3).for_each(|host| director.segment_ended(host, &wait(1, Wait::Others)));
-        assert_eq!(runs(&director.next_actions()), [0, 1, 2]);
-        director.segment_ended(0, &EndReason::Unreachable);
-        (1..3).for_each(|host| director.segment_ended(host, &wait(2, Wait::Others)));
-        assert_eq!(runs(&director.next_actions()), [1, 2], "only failed tasks count");
-        director.segment_ended(1, &EndReason::Failed);
-        director.segment_ended(2, &wait(3, Wait::Others));
-        assert_eq!(director.next_actions(), [], "33 % are more than 30");
-        assert!(director.ends_run());
+        let mut batch_scheduler = BatchScheduler::new(3, limits);
+        batch_scheduler.next_actions();
+        (0..3).for_each(|host| batch_scheduler.segment_ended(host, &wait(1, Wait::Others)));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0, 1, 2]);
+        batch_scheduler.segment_ended(0, &EndReason::Unreachable);
+        (1..3).for_each(|host| batch_scheduler.segment_ended(host, &wait(2, Wait::Others)));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [1, 2], "only failed tasks count");
+        batch_scheduler.segment_ended(1, &EndReason::Failed);
+        batch_scheduler.segment_ended(2, &wait(3, Wait::Others));
+        assert_eq!(batch_scheduler.next_actions(), [], "33 % are more than 30");
+        assert!(batch_scheduler.ends_run());
     }
 
     #[test]
     fn only_a_fatal_failure_stops_the_others() {
-        let mut director = Director::new(3, Limits { is_stepwise: true, ..Limits::default() });
-        director.next_actions();
-        director.segment_ended(0, &EndReason::Failed);
-        (1..3).for_each(|host| director.segment_ended(host, &wait(1, Wait::Others)));
-        assert_eq!(runs(&director.next_actions()), [1, 2]);
+        let mut batch_scheduler =
+            BatchScheduler::new(3, Limits { is_stepwise: true, ..Limits::default() });
+        batch_scheduler.next_actions();
+        batch_scheduler.segment_ended(0, &EndReason::Failed);
+        (1..3).for_each(|host| batch_scheduler.segment_ended(host, &wait(1, Wait::Others)));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [1, 2]);
         let error = FatalError { position: vec![1], rescued_by: None };
-        director.failed_fatally(&error);
-        director.segment_ended(1, &EndReason::Failed);
-        director.segment_ended(2, &wait(2, Wait::Others));
-        assert_eq!(director.next_actions(), [HostAction::FailAll(error)]);
-        director.cursor_moved(2);
-        assert_eq!(runs(&director.next_actions()), [2]);
-        director.segment_ended(2, &EndReason::Failed);
-        assert_eq!(director.next_actions(), []);
-        assert!(director.is_stopped());
+        batch_scheduler.failed_fatally(&error);
+        batch_scheduler.segment_ended(1, &EndReason::Failed);
+        batch_scheduler.segment_ended(2, &wait(2, Wait::Others));
+        assert_eq!(batch_scheduler.next_actions(), [HostAction::FailAll(error)]);
+        batch_scheduler.cursor_moved(2);
+        assert_eq!(runs(&batch_scheduler.next_actions()), [2]);
+        batch_scheduler.segment_ended(2, &EndReason::Failed);
+        assert_eq!(batch_scheduler.next_actions(), []);
+        assert!(batch_scheduler.is_stopped());
     }
 
     #[test]
     fn all_hosts_finish_a_task_before_its_fatal_error_fails_them() {
-        let mut director = Director::new(2, Limits { is_stepwise: true, ..Limits::default() });
-        director.next_actions();
-        (0..2).for_each(|host| director.segment_ended(host, &wait(1, Wait::Throttle(1))));
-        assert_eq!(runs(&director.next_actions()), [0]);
+        let mut batch_scheduler =
+            BatchScheduler::new(2, Limits { is_stepwise: true, ..Limits::default() });
+        batch_scheduler.next_actions();
+        (0..2).for_each(|host| batch_scheduler.segment_ended(host, &wait(1, Wait::Throttle(1))));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0]);
         let error = FatalError { position: vec![1], rescued_by: Some(0) };
-        director.failed_fatally(&error);
-        director.segment_ended(0, &wait(3, Wait::Others));
-        assert_eq!(runs(&director.next_actions()), [1]);
-        director.segment_ended(1, &EndReason::Done);
-        assert_eq!(director.next_actions(), [HostAction::FailAll(error)]);
-        assert!(!director.is_stopped());
+        batch_scheduler.failed_fatally(&error);
+        batch_scheduler.segment_ended(0, &wait(3, Wait::Others));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [1]);
+        batch_scheduler.segment_ended(1, &EndReason::Done);
+        assert_eq!(batch_scheduler.next_actions(), [HostAction::FailAll(error)]);
+        assert!(!batch_scheduler.is_stopped());
     }
 
     #[test]
     fn a_request_about_other_hosts_waits_for_them() {
-        let mut director = Director::new(2, Limits::default());
-        director.next_actions();
+        let mut batch_scheduler = BatchScheduler::new(2, Limits::default());
+        batch_scheduler.next_actions();
         let request = Box::new(super::super::ControllerRequest::HostVars { host: "b".to_owned() });
-        director.segment_ended(0, &EndReason::Ask { position: vec![7], request });
-        assert_eq!(director.next_actions(), []);
-        director.segment_ended(1, &wait(3, Wait::Once));
-        assert_eq!(runs(&director.next_actions()), [1]);
-        director.segment_ended(1, &EndReason::Done);
-        assert_eq!(director.next_actions(), [HostAction::Share { from: 1, to: vec![] }]);
-        assert_eq!(director.next_actions(), [HostAction::Answer { host: 0 }]);
-        director.answered(0);
-        assert_eq!(runs(&director.next_actions()), [0]);
+        batch_scheduler.segment_ended(0, &EndReason::Ask { position: vec![7], request });
+        assert_eq!(batch_scheduler.next_actions(), []);
+        batch_scheduler.segment_ended(1, &wait(3, Wait::Once));
+        assert_eq!(runs(&batch_scheduler.next_actions()), [1]);
+        batch_scheduler.segment_ended(1, &EndReason::Done);
+        assert_eq!(batch_scheduler.next_actions(), [HostAction::Share { from: 1, to: vec![] }]);
+        assert_eq!(batch_scheduler.next_actions(), [HostAction::Answer { host: 0 }]);
+        batch_scheduler.answered(0);
+        assert_eq!(runs(&batch_scheduler.next_actions()), [0]);
     }
 }
