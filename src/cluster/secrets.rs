@@ -1,5 +1,4 @@
-use crate::run::RunError;
-use crate::{Auth, ClusterSpec, EtcdFiles, OperatorDir};
+use crate::{Auth, ClusterSpec, EtcdFiles, OperatorDir, RunError};
 use mesoform_identity::{
     APP_SECRET, CREDENTIALS, ETCD_KEY, REGISTRY_CONFIG, Role, Secret, is_secret_allowed,
 };

@@ -5,12 +5,11 @@
 mod change;
 mod next;
 mod quorum_state;
-mod roster;
 
+pub use crate::roster::{Roster, RosterMember};
 pub use change::{MembershipChange, membership_changes, voters_outside_inventory};
 pub use next::{MemberStep, NextStep, next_step, no_common_voter};
 pub use quorum_state::{QuorumState, RunningVoter};
-pub use roster::{Roster, RosterMember};
 
 #[cfg(test)]
 mod tests;

@@ -1,13 +1,12 @@
 //! The state of one command's run, and helpers that execute its phases on the hosts in parallel.
 
 mod change_counter;
-mod error;
 mod host;
 mod interrupted;
 mod summary;
 
+pub(crate) use crate::run_error::RunError;
 use change_counter::ChangeCounter;
-pub use error::RunError;
 pub(crate) use host::{HostRun, event_reporter};
 pub use summary::RunSummary;
 

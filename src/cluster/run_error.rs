@@ -1,3 +1,5 @@
+//! The error of a run, or of the work on one host.
+
 use mesoform_transport::TransportError;
 use thiserror::Error;
 

@@ -1,3 +1,5 @@
+//! The Raft members of the quorum, as a voter lists them.
+
 use serde::{Deserialize, Serialize};
 
 /// The Raft members that one voter (a server of the key-value store) knows, and which of them it
