@@ -6,8 +6,8 @@ mod tests;
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::{ALL, GroupId, HostId, UNGROUPED};
+use crate::group_data::GroupData;
 use crate::host_vars::HostVars;
-use crate::inventory::GroupData;
 use crate::reconcile::DEFAULT_PRIORITY;
 use crate::templates::decrypt_vars;
 use crate::{

@@ -1,5 +1,5 @@
 use crate::draft::GroupId;
-use crate::inventory::GroupData;
+use crate::group_data::GroupData;
 use crate::{Host, Inventory, Origin, Var};
 
 /// A group of an [`Inventory`].

@@ -3,7 +3,7 @@
 use crate::diagnostics::Diagnostics;
 use crate::var::{UNSAFE, shown};
 use crate::vault::VAULT;
-use crate::{AnsibleSettings, InventoryErrorKind, Value, Var, Vars};
+use crate::{InventoryErrorKind, Value, Var, Vars};
 use std::sync::Arc;
 
 /// The setting in the section `defaults` of `ansible.cfg`.
@@ -18,8 +18,9 @@ pub(crate) enum HashBehaviour {
 }
 
 impl HashBehaviour {
-    pub fn of(settings: &AnsibleSettings, diagnostics: &mut Diagnostics) -> Self {
-        let Some(var) = settings.default_of(HASH_BEHAVIOUR) else { return Self::Replace };
+    /// Parses the setting [`HASH_BEHAVIOUR`].
+    pub fn of(setting: Option<&Var>, diagnostics: &mut Diagnostics) -> Self {
+        let Some(var) = setting else { return Self::Replace };
         match var.value.as_str() {
             Some("replace") => Self::Replace,
             Some("merge") => Self::Merge,

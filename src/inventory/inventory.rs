@@ -1,5 +1,6 @@
 use crate::closest_name::closest_name;
 use crate::draft::{ALL, GroupId, HostId};
+use crate::group_data::Groups;
 use crate::hash_behaviour::HashBehaviour;
 use crate::merge::{FromGroups, VarSources};
 use crate::vault::VaultPasswords;
@@ -7,9 +8,6 @@ use crate::{Host, InventoryError, InventoryErrorKind, Notice, Origin, Source, Va
 use indexmap::IndexMap;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, OnceLock};
-
-/// The groups of an inventory by their names.
-pub(crate) type Groups = IndexMap<String, GroupData>;
 
 /// Hosts and groups with merged variables.
 #[derive(Clone, Debug)]
@@ -29,25 +27,6 @@ pub struct Inventory {
     /// Cache of merged group variables for hosts that a playbook has changed, keyed by the host's direct groups.
     pub(crate) group_vars_cache: HashMap<Arc<[GroupId]>, FromGroups>,
     pub(crate) vault: VaultPasswords,
-}
-
-/// A group of the inventory.
-#[derive(Clone, Debug)]
-pub(crate) struct GroupData {
-    pub name: String,
-    /// First position of the name; `None` if `all` or `ungrouped` is not in the file, or if a playbook has added the
-    /// group.
-    pub origin: Option<Origin>,
-    /// Variables that the inventory sets, without those of `group_vars`.
-    pub vars: Vars,
-    /// Direct child groups.
-    pub children: Vec<GroupId>,
-    /// Direct members.
-    pub hosts: Vec<HostId>,
-    /// Length of the longest path from `all`. Variables of deeper groups win.
-    pub depth: usize,
-    /// `ansible_group_priority`: among groups of the same depth, the variables of the highest-priority group win.
-    pub priority: i64,
 }
 
 impl Inventory {

@@ -27,6 +27,7 @@ mod error;
 mod extra_vars;
 mod format;
 mod group;
+mod group_data;
 mod group_tree;
 mod hash_behaviour;
 mod host;

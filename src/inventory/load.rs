@@ -6,7 +6,7 @@ use crate::constructed::RunExpressions;
 use crate::diagnostics::Diagnostics;
 use crate::draft::Draft;
 use crate::format::InventoryReader;
-use crate::hash_behaviour::HashBehaviour;
+use crate::hash_behaviour::{HASH_BEHAVIOUR, HashBehaviour};
 use crate::merge::VarSources;
 use crate::notice::NoticeKind;
 use crate::var_files::VarFiles;
@@ -47,7 +47,8 @@ impl LoadOptions {
     /// All errors in the inventories, their variable files and `additional_lines`.
     pub fn load(&self, additional_lines: &str) -> LoadResult {
         let mut diagnostics = Diagnostics::default();
-        let hash_behaviour = HashBehaviour::of(&self.settings, &mut diagnostics);
+        let hash_behaviour =
+            HashBehaviour::of(self.settings.default_of(HASH_BEHAVIOUR), &mut diagnostics);
         let mut draft = Draft { hash_behaviour, ..Draft::new() };
         let sources: Vec<Source> = self.sources.iter().map(|value| Source::of(value)).collect();
         let main_source = main_source(&sources);

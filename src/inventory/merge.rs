@@ -1,9 +1,9 @@
 //! Merges variables by Ansible's precedence.
 
 use crate::draft::{ALL, GroupId, HostDraft};
+use crate::group_data::{GroupData, Groups};
 use crate::hash_behaviour::{HashBehaviour, merged};
 use crate::host_vars::HostVars;
-use crate::inventory::{GroupData, Groups};
 use crate::var_files::VarFiles;
 use crate::{ExtraVars, Host, Vars};
 use indexmap::IndexMap;

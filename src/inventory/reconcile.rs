@@ -2,7 +2,7 @@
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::{ALL, Draft, GroupDraft, GroupId, UNGROUPED};
-use crate::inventory::{GroupData, Groups};
+use crate::group_data::{GroupData, Groups};
 use crate::notice::NoticeKind;
 use crate::{InventoryErrorKind, Origin};
 
