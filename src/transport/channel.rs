@@ -1,7 +1,6 @@
 //! A running command on a host.
 
 mod end;
-mod exit;
 mod reader;
 mod tail;
 mod writer;
@@ -14,7 +13,6 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 pub use end::ChannelEnd;
 pub(crate) use end::ExitSender;
-pub use exit::{Exit, Output};
 pub use reader::ChannelReader;
 pub(crate) use tail::StderrTail;
 pub use writer::ChannelWriter;

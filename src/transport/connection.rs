@@ -6,7 +6,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::Mutex;
 
 use crate::auth::Auth;
-use crate::channel::{Channel, Output};
+use crate::channel::Channel;
+use crate::exit::Output;
 use crate::local::Local;
 use crate::root_shell::{self, OUTPUT_LIMIT, RootShell, encode_newlines};
 use crate::shell::with_sh;

@@ -12,7 +12,9 @@ mod binary;
 mod channel;
 mod connection;
 mod error;
+mod exit;
 mod file_line;
+mod host_messages;
 mod known_hosts;
 mod local;
 mod obstacle;
@@ -34,9 +36,10 @@ pub use binary::{
     Artifact, BinaryServer, BinaryStatus, BinaryUrl, FetchResult, UploadMode, UploadProgress,
     VERSIONS_DIR, WaitingHost, serving_message,
 };
-pub use channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter, Exit, Output};
+pub use channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter};
 pub use connection::Connection;
 pub use error::{PresentedKey, RecordedKey, TransportError};
+pub use exit::{Exit, Output};
 pub use file_line::FileLine;
 pub use known_hosts::{KeyStatus, KnownHost, KnownHosts, Marker, NewHostKey, NewHostKeys};
 pub use mesoform_secret::Secret;

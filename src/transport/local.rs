@@ -9,9 +9,8 @@ use tokio::io::AsyncReadExt;
 use tokio::process::{Child, ChildStderr, Command};
 use tokio_util::sync::CancellationToken;
 
-use crate::channel::{
-    Channel, ChannelEnd, ChannelReader, ChannelWriter, Exit, ExitSender, StderrTail,
-};
+use crate::channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter, ExitSender, StderrTail};
+use crate::exit::Exit;
 use crate::transport::Transport;
 use crate::{Result, TransportError};
 

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 
-use crate::channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter, Exit, Output, StderrTail};
+use crate::channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter, StderrTail};
+use crate::exit::{Exit, Output};
 use crate::shell::{NEWLINE, quote};
 use crate::sudo::{self, asks_again};
 use crate::{Result, TransportError};

@@ -7,7 +7,7 @@
 //! the account.
 
 use crate::TransportError;
-use crate::channel::Exit;
+use crate::exit::Exit;
 use crate::obstacle::Obstacle;
 use crate::one_line::one_line;
 use crate::shell::quote;

@@ -1,7 +1,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use russh::client::{AuthResult, Handle};
+use russh::client::{AuthResult, Handle, Handler};
 use russh::keys::agent::AgentIdentity;
 use russh::keys::{HashAlg, PrivateKey, PublicKey};
 use russh::{AgentAuthError, MethodKind};
@@ -11,10 +11,10 @@ use super::Auth;
 use super::agent::{Agent, AgentSigner, Probe};
 use super::identities::{Identity, Signer, files_without_private_key, identities_to_offer};
 use super::keys::{FileSigner, KeyFile, Keys, Private, unlock};
+use crate::host_messages::HostMessages;
 use crate::obstacle::Obstacle;
 use crate::one_line::one_line;
 use crate::shell::shell_word;
-use crate::ssh::{Client, HostMessages};
 use crate::target::Target;
 use crate::{Result, TransportError};
 
@@ -26,8 +26,8 @@ const SIGN_TIMEOUT: Duration = Duration::from_secs(90);
 const NO_LOGIN: &str = "Unprivileged users are not permitted to log in";
 
 /// Authenticates with keys, then with prompts and the password if `allows_password` is set.
-pub(crate) async fn log_in(
-    handle: &mut Handle<Client>,
+pub(crate) async fn log_in<H: Handler>(
+    handle: &mut Handle<H>,
     target: &Target,
     auth: &Auth,
     keys: &Keys,
@@ -59,8 +59,8 @@ pub(crate) async fn log_in(
 }
 
 /// An attempt to log in, with all methods that the host accepts.
-pub(super) struct Login<'a> {
-    pub handle: &'a mut Handle<Client>,
+pub(super) struct Login<'a, H: Handler> {
+    pub handle: &'a mut Handle<H>,
     pub target: &'a Target,
     pub auth: &'a Auth,
     agent: Option<Agent>,
@@ -83,7 +83,7 @@ pub(super) struct Login<'a> {
 /// Whether the login has succeeded.
 pub(super) type LoginResult = Result<bool, russh::Error>;
 
-impl Login<'_> {
+impl<H: Handler> Login<'_, H> {
     async fn try_all(&mut self, keys: &Keys) -> LoginResult {
         let agent_keys = self.agent.as_ref().map_or(&[][..], |agent| &agent.identities[..]);
         let unusable = files_without_private_key(keys, agent_keys).into_iter().map(|file| {

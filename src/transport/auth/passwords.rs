@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use mesoform_secret::Secret;
 use russh::MethodKind;
-use russh::client::{AuthResult, KeyboardInteractiveAuthResponse, Prompt as Question};
+use russh::client::{AuthResult, Handler, KeyboardInteractiveAuthResponse, Prompt as Question};
 
 use super::Prompt;
 use super::login::{Login, LoginResult, RESPONSE_TIMEOUT, with_timeout};
@@ -16,7 +16,7 @@ const ATTEMPTS: usize = 3;
 /// Maximum number of keyboard-interactive rounds in one attempt.
 const MAX_ROUNDS: usize = 8;
 
-impl Login<'_> {
+impl<H: Handler> Login<'_, H> {
     /// Tries the password of the inventory only once, since hosts lock accounts after repeated
     /// failures. For a jump host, asks the operator for the password.
     pub(super) async fn try_passwords(&mut self) -> LoginResult {

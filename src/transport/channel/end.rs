@@ -3,8 +3,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::exit::Exit;
 use super::tail::StderrTail;
+use crate::exit::Exit;
 use crate::sudo::{self, SudoUser};
 use crate::{Result, TransportError};
 

@@ -5,7 +5,8 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::time::timeout;
 
-use crate::channel::{ChannelEnd, ChannelReader, Exit};
+use crate::channel::{ChannelEnd, ChannelReader};
+use crate::exit::Exit;
 use crate::obstacle::Obstacle;
 use crate::one_line::one_line;
 use crate::sudo::{self, BecomeMethod, SudoUser};

@@ -8,9 +8,8 @@ use russh::{ChannelMsg, ChannelReadHalf, ChannelWriteHalf};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio_util::sync::CancellationToken;
 
-use crate::channel::{
-    Channel, ChannelEnd, ChannelReader, ChannelWriter, Exit, ExitSender, StderrTail,
-};
+use crate::channel::{Channel, ChannelEnd, ChannelReader, ChannelWriter, ExitSender, StderrTail};
+use crate::exit::Exit;
 
 /// Buffer size in bytes, in each direction.
 const PIPE_SIZE: usize = 256 * 1024;

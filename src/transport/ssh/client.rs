@@ -8,8 +8,8 @@ use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::ssh_key::public::KeyData;
 use russh::keys::{Certificate, HashAlg, PublicKey, PublicKeyOrCertificate};
 
-use super::HostMessages;
 use crate::error::{PresentedKey, RecordedKey, TransportError};
+use crate::host_messages::HostMessages;
 use crate::known_hosts::{
     self, KeyStatus, KnownHost, KnownHosts, NewHostKey, NewHostKeys, fingerprint,
 };

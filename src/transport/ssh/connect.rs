@@ -8,10 +8,11 @@ use russh::keys::Algorithm;
 use russh::{Preferred, client};
 use tokio::time::timeout;
 
+use super::Client;
 use super::client::{ClientError, add_lines_of_command};
 use super::host_stream::{HostStream, host_and_port, open_stream, proxy_command_permit};
-use super::{Client, HostMessages};
 use crate::auth::{Auth, Keys, log_in};
+use crate::host_messages::HostMessages;
 use crate::known_hosts::{KnownHosts, NewHostKeys};
 use crate::target::{HostKeyChecking, Target};
 use crate::{Result, TransportError};

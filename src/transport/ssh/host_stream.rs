@@ -12,7 +12,8 @@ use tokio::process::{ChildStderr, Command};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
-use super::{Client, HostMessages, tcp};
+use super::{Client, tcp};
+use crate::host_messages::HostMessages;
 use crate::target::Target;
 use crate::tokens::local_shell;
 use crate::{Result, TransportError};

@@ -4,7 +4,6 @@ mod channel_io;
 mod client;
 mod connect;
 mod control_master;
-mod host_messages;
 mod host_stream;
 mod jump;
 mod tcp;
@@ -23,10 +22,9 @@ use crate::target::Target;
 use crate::transport::Transport;
 use crate::{Result, TransportError};
 
-pub(crate) use client::Client;
+use client::Client;
 use connect::connect_with_retries;
 use control_master::ControlMaster;
-pub(crate) use host_messages::HostMessages;
 use jump::JumpHost;
 
 /// An authenticated connection.

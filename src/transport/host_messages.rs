@@ -1,3 +1,5 @@
+//! Collects the messages that a host sends before the login, for error messages.
+
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 

@@ -1,3 +1,5 @@
+//! The exit status and the output of a command.
+
 use std::fmt;
 
 /// How a command ended.
