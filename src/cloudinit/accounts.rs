@@ -1,7 +1,7 @@
 //! Reads `/etc/passwd`, `/etc/group` and `/etc/shadow`.
 
 use crate::Result;
-use crate::host::HostReader;
+use crate::host_state::HostReader;
 use mesoform_plan::Secret;
 use std::path::Path;
 

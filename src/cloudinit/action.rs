@@ -1,5 +1,6 @@
 use crate::accounts::Accounts;
-use crate::host::{FileStatus, HostReader, PathKind};
+use crate::host_state::{FileStatus, HostReader, PathKind};
+use crate::symlinks::resolve_links;
 use crate::{CloudInitError, Record, Result};
 use mesoform_plan::{Change, ChangeKind, Diff, ResourceKind, Secret};
 use std::path::{Path, PathBuf};
@@ -196,7 +197,7 @@ impl FileAction {
         if self.append_id.as_ref().is_some_and(|id| record.has_appended(id)) {
             return Ok(None);
         }
-        let target = crate::host::resolve_links(reader, &self.path)?;
+        let target = resolve_links(reader, &self.path)?;
         let status = reader.status(&target)?;
         let Some(old) = reader.bytes(&target)? else {
             let mut change = change(ChangeKind::Create, ResourceKind::File, &self.path, Vec::new());

@@ -21,10 +21,12 @@ mod error;
 mod executor;
 mod fields;
 pub mod host;
+mod host_state;
 pub mod modules;
 mod predicted_accounts;
 mod record;
 mod run;
+mod symlinks;
 mod yaml;
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 use crate::Result;
-use crate::host::{HostReader, STATE_DIR};
+use crate::host_state::{HostReader, STATE_DIR};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

@@ -1,7 +1,8 @@
 use super::exec::CommandExecutor;
-use super::{HostReader, STATE_DIR, is_kernel_file, parents};
+use super::{HostReader, STATE_DIR, is_kernel_file};
 use crate::accounts::Accounts;
 use crate::action::FileAction;
+use crate::symlinks::resolve_links;
 use crate::{Action, CloudInitError, Owner, Result};
 use mesoform_apply::{OwnerIds, RootFs};
 use std::collections::BTreeSet;
@@ -35,7 +36,7 @@ impl LocalWriter {
     pub fn new() -> Result<Self> {
         let tree = RootFs::of_this_machine()?;
         // With a dummy file name, `create_parents` creates STATE_DIR itself.
-        parents::create_parents(&tree, &Path::new(STATE_DIR).join("_"))?;
+        create_parents(&tree, &Path::new(STATE_DIR).join("_"))?;
         let root = OwnerIds { uid: Some(0), gid: Some(0) };
         tree.set_mode_and_owner(Path::new(STATE_DIR), 0o700, root)?;
         let exec = CommandExecutor::new(Path::new(STATE_DIR).join("output.log"));
@@ -43,12 +44,12 @@ impl LocalWriter {
     }
 
     fn write_file(&mut self, reader: &dyn HostReader, file: &FileAction) -> Result<()> {
-        let path = parents::resolve_links(reader, &file.path)?;
+        let path = resolve_links(reader, &file.path)?;
         let bytes = file.new_content(reader.bytes(&path)?)?;
         if is_kernel_file(&path) {
             return std::fs::write(&path, bytes).map_err(CloudInitError::io("writing", path));
         }
-        parents::create_parents(&self.tree, &path)?;
+        create_parents(&self.tree, &path)?;
         let status = reader.status(&path)?.filter(|_| file.keep_attributes);
         let owner = match &status {
             Some(status) => OwnerIds { uid: Some(status.uid), gid: Some(status.gid) },
@@ -67,7 +68,7 @@ impl LocalWriter {
         mode: u32,
         owner: &Owner,
     ) -> Result<()> {
-        parents::create_parents(&self.tree, path)?;
+        create_parents(&self.tree, path)?;
         Ok(self.tree.create_folder(path, mode, owner_ids(reader, path, owner)?)?)
     }
 
@@ -76,7 +77,7 @@ impl LocalWriter {
     }
 
     fn link(&self, path: &Path, target: &Path) -> Result<()> {
-        parents::create_parents(&self.tree, path)?;
+        create_parents(&self.tree, path)?;
         Ok(self.tree.link(path, target)?)
     }
 }
@@ -102,6 +103,16 @@ impl HostWriter for LocalWriter {
     fn flush(&mut self) -> Result<()> {
         Ok(self.tree.flush(&std::mem::take(&mut self.unflushed))?)
     }
+}
+
+/// Creates the missing parent folders of `path`, owned by root and with mode 0755.
+fn create_parents(tree: &RootFs, path: &Path) -> Result<()> {
+    let missing: Vec<&Path> =
+        path.ancestors().skip(1).take_while(|folder| !folder.exists()).collect();
+    for folder in missing.into_iter().rev() {
+        tree.create_folder(folder, 0o755, OwnerIds { uid: Some(0), gid: Some(0) })?;
+    }
+    Ok(())
 }
 
 /// An unspecified user or group is root for a new file, and the current one for an existing file.

@@ -1,22 +1,11 @@
-//! Creates parent folders and resolves symlinks.
+//! Resolves symlinks on a host.
 
-use super::{FileStatus, HostReader, PathKind};
+use crate::host_state::{FileStatus, HostReader, PathKind};
 use crate::{CloudInitError, Result};
-use mesoform_apply::{OwnerIds, RootFs};
 use std::path::{Path, PathBuf};
 
 /// A longer chain of symlinks is treated as a loop.
 const MAX_LINKS: usize = 16;
-
-/// Creates the missing parent folders of `path`, owned by root and with mode 0755.
-pub fn create_parents(tree: &RootFs, path: &Path) -> Result<()> {
-    let missing: Vec<&Path> =
-        path.ancestors().skip(1).take_while(|folder| !folder.exists()).collect();
-    for folder in missing.into_iter().rev() {
-        tree.create_folder(folder, 0o755, OwnerIds { uid: Some(0), gid: Some(0) })?;
-    }
-    Ok(())
-}
 
 /// Resolves the symlink `path`, so that a change replaces the target and not the symlink. Rejects
 /// symlinks that root does not own, including those in parent folders, since other users could
