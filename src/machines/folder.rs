@@ -1,4 +1,5 @@
-use crate::nspawn::{self, Network, Nspawn};
+use crate::network::Network;
+use crate::nspawn::{self, Nspawn};
 use crate::vagrant::{self, Vagrant};
 use crate::{Backend, BackendKind, Machine, MachineError, SavedOptions, inventory};
 use mesoform_files::write_atomic;
@@ -10,8 +11,6 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 const VAGRANTFILE: &str = include_str!("../../vagrant/Vagrantfile");
-/// The cluster's name, and that of its folder in `.mesoform/`.
-pub(crate) const CLUSTER: &str = "vagrant";
 
 /// The folder `vagrant/` with the state of the machines.
 ///
@@ -150,7 +149,7 @@ impl Folder {
     /// # Errors
     /// The credentials cannot be removed.
     pub fn remove_credentials(&self) -> Result<(), MachineError> {
-        remove(&self.path.join(".mesoform").join(CLUSTER))?;
+        remove(&self.path.join(".mesoform").join(inventory::CLUSTER))?;
         // This fails if other clusters still have credentials in the folder.
         let _ = fs::remove_dir(self.path.join(".mesoform"));
         Ok(())

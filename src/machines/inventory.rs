@@ -2,6 +2,8 @@ use crate::{Machine, Resources, SavedOptions};
 use std::fmt::Write;
 use std::path::Path;
 
+/// The cluster's name, and that of its folder in `.mesoform/`.
+pub(crate) const CLUSTER: &str = "vagrant";
 /// Maximum number of masters. Each master also runs a voting member of the replicated store.
 const MAX_MASTERS: usize = 3;
 /// Longer intervals and timeouts for emulated machines, which need seconds for work that takes
@@ -30,8 +32,7 @@ pub(crate) fn text(machines: &[Machine], ssh_config: &Path, options: &SavedOptio
     }
     let _ = write!(
         text,
-        "\n[all:vars]\nmesoform_cluster_name={}\nansible_ssh_common_args='-F \"{}\"'\n",
-        crate::folder::CLUSTER,
+        "\n[all:vars]\nmesoform_cluster_name={CLUSTER}\nansible_ssh_common_args='-F \"{}\"'\n",
         ssh_config.display()
     );
     if !options.backend().has_host_keys() {

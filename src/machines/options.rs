@@ -2,7 +2,7 @@
 //! Vagrantfile reads this file, too.
 
 use crate::MachineError;
-use crate::nspawn::Network;
+use crate::network::Network;
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 

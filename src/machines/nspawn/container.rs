@@ -1,8 +1,8 @@
 use super::cgroup::ControlGroups;
 use super::disk::DiskContent;
-use super::network::Network;
 use super::{NSENTER, NSPAWN, SETSID, disk, keys};
 use crate::MachineError;
+use crate::network::Network;
 use std::fs::File;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};

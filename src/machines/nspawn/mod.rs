@@ -9,9 +9,9 @@ mod container;
 mod disk;
 mod image;
 mod keys;
-mod network;
 mod ssh_config;
 
+use crate::network::{IP, Network};
 use crate::options::{DEFAULT_COUNT, MAX_COUNT};
 use crate::program::Program;
 use crate::{
@@ -22,7 +22,6 @@ use container::Container;
 use disk::DiskContent;
 use futures::future::{join_all, try_join_all};
 use keys::Keys;
-pub use network::Network;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -32,7 +31,6 @@ const DEFAULT_CPUS: u16 = 2;
 const DEFAULT_MEMORY: u32 = 1024;
 
 const NSPAWN: Program = Program { name: "systemd-nspawn", package: "systemd-container" };
-const IP: Program = Program { name: "ip", package: "iproute2" };
 const SSH_KEYGEN: Program = Program { name: "ssh-keygen", package: "openssh-client" };
 const NSENTER: Program = Program { name: "nsenter", package: "util-linux" };
 const SETSID: Program = Program { name: "setsid", package: "util-linux" };

@@ -1,12 +1,13 @@
 //! The network of containers that are used as machines: a bridge in a network namespace, which a veth pair
 //! connects to the host.
 
-use super::IP;
 use crate::MachineError;
-use crate::program::run;
+use crate::program::{Program, run};
 use serde::{Deserialize, Serialize};
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
+
+pub(crate) const IP: Program = Program { name: "ip", package: "iproute2" };
 
 const BRIDGE: &str = "br0";
 /// The bridge's interface to the host.
