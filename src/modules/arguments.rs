@@ -2,7 +2,7 @@
 
 use crate::error::Result;
 use crate::system::{Attributes, Context};
-use crate::{Argument, ArgumentKind, Module, ModuleError, rule};
+use crate::{Argument, ArgumentKind, ModuleError};
 use serde_json::{Map, Value};
 use std::path::PathBuf;
 
@@ -15,20 +15,17 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    /// Converts the arguments of a task. `home` replaces `~`.
-    ///
-    /// # Errors
-    /// An argument is unknown, missing or invalid.
-    pub fn new(
-        module: &dyn Module,
+    /// Converts the arguments of a task to the declared types. [`Self::new`] also checks the module's rules.
+    pub(crate) fn convert(
+        module_name: &str,
+        declared: &'static [&'static [Argument]],
         task_arguments: Map<String, Value>,
         home: &str,
     ) -> Result<Self> {
-        let declared = module.arguments();
         let mut values = Map::new();
         for (name, value) in task_arguments {
-            let argument =
-                find_argument(declared, &name).ok_or_else(|| unknown_argument(module, &name))?;
+            let argument = find_argument(declared, &name)
+                .ok_or_else(|| unknown_argument(module_name, declared, &name))?;
             if value.is_null() && !argument.is_nullable {
                 continue;
             }
@@ -44,16 +41,17 @@ impl Arguments {
         }
         let arguments = Self { declared, values, home: home.to_owned() };
         arguments.check_types()?;
-        rule::check(module.rules(), &arguments)?;
         Ok(arguments)
     }
 
-    /// Returns the subset of the arguments that `module` accepts. Used when one module calls another.
-    pub(crate) fn for_module(&self, module: &dyn Module) -> Result<Self> {
-        let is_known = |name: &str| find_argument(module.arguments(), name).is_some();
-        let values = self.values.iter().filter(|(name, _)| is_known(name));
-        let values = values.map(|(name, value)| (name.clone(), value.clone())).collect();
-        Self::new(module, values, &self.home)
+    /// The task's values for the arguments in `declared`.
+    pub(crate) fn subset(&self, declared: &'static [&'static [Argument]]) -> Map<String, Value> {
+        let values = self.values.iter().filter(|(name, _)| find_argument(declared, name).is_some());
+        values.map(|(name, value)| (name.clone(), value.clone())).collect()
+    }
+
+    pub(crate) fn home(&self) -> &str {
+        &self.home
     }
 
     fn check_types(&self) -> Result<()> {
@@ -184,9 +182,10 @@ impl Arguments {
     }
 }
 
-/// Validates argument names, and values that contain no templates. The errors are reported before the playbook runs.
-pub fn static_argument_errors(
-    module: &dyn Module,
+/// Validates argument names, and values that contain no templates.
+pub fn static_errors(
+    module_name: &str,
+    declared: &'static [&'static [Argument]],
     task_arguments: &Map<String, Value>,
 ) -> Vec<String> {
     let may_have_template = |value: &Value| match value {
@@ -196,8 +195,8 @@ pub fn static_argument_errors(
     };
     let mut errors = Vec::new();
     for (name, value) in task_arguments {
-        match find_argument(module.arguments(), name) {
-            None => errors.push(unknown_argument(module, name).to_string()),
+        match find_argument(declared, name) {
+            None => errors.push(unknown_argument(module_name, declared, name).to_string()),
             Some(argument) if !value.is_null() && !may_have_template(value) => {
                 errors
                     .extend(validate_choice(argument, value.clone()).err().map(|e| e.to_string()));
@@ -207,7 +206,7 @@ pub fn static_argument_errors(
     }
     let is_missing =
         |argument: &&Argument| !task_arguments.keys().any(|name| argument.has_name(name));
-    let missing: Vec<&str> = all_arguments(module.arguments())
+    let missing: Vec<&str> = all_arguments(declared)
         .filter(|argument| argument.is_required)
         .filter(is_missing)
         .map(|argument| argument.name)
@@ -231,8 +230,12 @@ fn find_argument(
     all_arguments(declared).find(|argument| argument.has_name(name))
 }
 
-fn unknown_argument(module: &dyn Module, name: &str) -> ModuleError {
-    let suggestion = all_arguments(module.arguments())
+fn unknown_argument(
+    module_name: &str,
+    declared: &'static [&'static [Argument]],
+    name: &str,
+) -> ModuleError {
+    let suggestion = all_arguments(declared)
         .flat_map(|argument| std::iter::once(&argument.name).chain(argument.aliases))
         .map(|known| (strsim::damerau_levenshtein(known, name), *known))
         .min()
@@ -240,8 +243,7 @@ fn unknown_argument(module: &dyn Module, name: &str) -> ModuleError {
     let suggestion =
         suggestion.map(|(_, known)| format!("; did you mean '{known}'?")).unwrap_or_default();
     ModuleError::new(format!(
-        "unsupported parameter for ({}) module: {name}{suggestion}",
-        module.names().first().unwrap_or(&"")
+        "unsupported parameter for ({module_name}) module: {name}{suggestion}"
     ))
 }
 

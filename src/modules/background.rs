@@ -2,8 +2,7 @@
 //! home folder, which `async_status` reads.
 
 use crate::error::Result;
-use crate::worker::Call;
-use crate::{ModuleError, Outcome};
+use crate::{Call, ModuleError, Outcome};
 use serde_json::{Map, Value, json};
 use std::fs;
 use std::io::{self, Read as _, Write as _};

@@ -1,10 +1,10 @@
 //! Runs a module call in this process, or in a process of another user.
 
 use crate::package_changes::PackageChanges;
-use crate::system::{Attachment, PredictedFiles, absolute, current_user};
+use crate::system::{PredictedFiles, absolute, current_user};
 use crate::{
-    Arguments, Command, ModuleError, Outcome, System, UnflushedFiles, background, custom_module,
-    find, substitute,
+    Arguments, Call, Command, ModuleError, Outcome, System, UnflushedFiles, background,
+    custom_module, find, substitute,
 };
 use nix::unistd::{Gid, Uid, initgroups, setgid, setgroups, setuid};
 use serde::{Deserialize, Serialize};
@@ -13,34 +13,6 @@ use std::ffi::CString;
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-
-/// A call of a module, which may run in another process.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
-pub struct Call {
-    pub module: String,
-    pub arguments: Map<String, Value>,
-    pub check: bool,
-    pub diff: bool,
-    pub environment: Vec<(String, String)>,
-    pub attachments: Vec<Attachment>,
-    pub predicted: PredictedFiles,
-    /// Time limit for all commands and requests of the module together, in seconds.
-    pub limit: Option<u64>,
-    /// The user that a child process, started as root, switches to before it runs the module.
-    pub user: Option<String>,
-    /// `async`: the result includes the job status fields.
-    #[serde(default)]
-    pub is_async: bool,
-    /// `poll: 0`: the module runs in the background.
-    #[serde(default)]
-    pub is_detached: bool,
-    /// The file for the result of a module that runs in the background.
-    #[serde(default)]
-    pub results_file: Option<PathBuf>,
-    /// Whether the result must list the packages that have changed.
-    #[serde(default)]
-    pub lists_packages: bool,
-}
 
 /// What the other process returns for a call.
 #[derive(Debug, Serialize, Deserialize)]

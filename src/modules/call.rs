@@ -1,0 +1,34 @@
+//! The request to run one module.
+
+use crate::{Attachment, PredictedFiles};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value};
+use std::path::PathBuf;
+
+/// A call of a module, which may run in another process.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct Call {
+    pub module: String,
+    pub arguments: Map<String, Value>,
+    pub check: bool,
+    pub diff: bool,
+    pub environment: Vec<(String, String)>,
+    pub attachments: Vec<Attachment>,
+    pub predicted: PredictedFiles,
+    /// Time limit for all commands and requests of the module together, in seconds.
+    pub limit: Option<u64>,
+    /// The user that a child process, started as root, switches to before it runs the module.
+    pub user: Option<String>,
+    /// `async`: the result includes the job status fields.
+    #[serde(default)]
+    pub is_async: bool,
+    /// `poll: 0`: the module runs in the background.
+    #[serde(default)]
+    pub is_detached: bool,
+    /// The file for the result of a module that runs in the background.
+    #[serde(default)]
+    pub results_file: Option<PathBuf>,
+    /// Whether the result must list the packages that have changed.
+    #[serde(default)]
+    pub lists_packages: bool,
+}
