@@ -2,13 +2,13 @@ use std::net::SocketAddrV4;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use crate::background::with_background;
 use crate::cluster::Cluster;
 use crate::http::Answer;
 use crate::prober::{Prober, fetch};
+use crate::task::Task;
 use crate::wait::pause_after;
 
 /// How long to wait for an expected state. An idle machine needs a few seconds, a busy one many times as long.
@@ -29,16 +29,33 @@ pub struct App<'a> {
     id: String,
 }
 
-/// An instance of an app.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Task {
-    pub id: String,
-    /// Name of the host.
-    pub host: String,
-    /// Address of the app; port 0 if it has no port on the host.
-    pub address: SocketAddrV4,
-    /// When the scheduler staged the task. All hosts of the rig have the same clock.
-    pub staged_at: Timestamp,
+impl Cluster<'_> {
+    /// The app with this id.
+    pub fn app(&self, id: &str) -> App<'_> {
+        App::new(self, id)
+    }
+
+    /// Creates a small app with one instance. `overrides` adds or replaces fields of its definition.
+    #[track_caller]
+    pub fn create_app(&self, id: &str, overrides: &Value) -> App<'_> {
+        let mut definition = json!({ "id": id, "instances": 1, "cpus": 0.1, "mem": 32 });
+        let overrides = overrides.as_object().expect("fields of a definition").clone();
+        definition.as_object_mut().unwrap().extend(overrides);
+        self.call_api("POST", "/v2/apps", Some(&definition.to_string())).expect_status(201);
+        self.app(id)
+    }
+
+    /// Creates an app whose instances serve their task ids.
+    #[track_caller]
+    pub fn create_web(&self, id: &str, instances: usize) -> App<'_> {
+        self.create_app(id, &App::web(id, instances))
+    }
+
+    /// Like [`Self::create_web`], in containers. Needs hosts with Docker and the rig's registry.
+    #[track_caller]
+    pub fn create_web_in_containers(&self, id: &str, instances: usize) -> App<'_> {
+        self.create_app(id, &App::web_in_container(id, instances))
+    }
 }
 
 impl<'a> App<'a> {

@@ -4,9 +4,8 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use crate::app::App;
 use crate::binary;
 use crate::host::Host;
 use crate::http::{Answer, Request};
@@ -26,8 +25,29 @@ pub struct Cluster<'a> {
     inventory: PathBuf,
 }
 
+impl Rig {
+    /// Writes an inventory and returns its cluster.
+    pub fn cluster(&self, inventory: &str) -> Cluster<'_> {
+        self.cluster_named("cluster.ini", inventory)
+    }
+
+    /// Like [`Self::cluster`], with the name of the inventory file, which also names the cluster.
+    pub fn cluster_named(&self, file: &str, inventory: &str) -> Cluster<'_> {
+        Cluster::new(self, self.write_inventory_with_addresses(file, inventory))
+    }
+
+    /// A cluster whose hosts `up` creates: the inventory has no addresses. Writes `token` to the file `token` beside
+    /// the inventory.
+    pub fn cluster_at_provider(&self, token: &str, inventory: &str) -> Cluster<'_> {
+        let file = self.dir().join("token");
+        fs::write(&file, token).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
+        Cluster::new(self, self.write_inventory_file("cloud.ini", inventory.trim()))
+    }
+}
+
 impl<'a> Cluster<'a> {
-    pub(crate) fn new(rig: &'a Rig, inventory: PathBuf) -> Self {
+    fn new(rig: &'a Rig, inventory: PathBuf) -> Self {
         Self { rig, inventory }
     }
 
@@ -91,33 +111,6 @@ impl<'a> Cluster<'a> {
             return first;
         }
         answers.find(|answer| !is_unavailable(answer)).unwrap_or(first)
-    }
-
-    /// The app with this id.
-    pub fn app(&self, id: &str) -> App<'_> {
-        App::new(self, id)
-    }
-
-    /// Creates a small app with one instance. `overrides` adds or replaces fields of its definition.
-    #[track_caller]
-    pub fn create_app(&self, id: &str, overrides: &Value) -> App<'_> {
-        let mut definition = json!({ "id": id, "instances": 1, "cpus": 0.1, "mem": 32 });
-        let overrides = overrides.as_object().expect("fields of a definition").clone();
-        definition.as_object_mut().unwrap().extend(overrides);
-        self.call_api("POST", "/v2/apps", Some(&definition.to_string())).expect_status(201);
-        self.app(id)
-    }
-
-    /// Creates an app whose instances serve their task ids.
-    #[track_caller]
-    pub fn create_web(&self, id: &str, instances: usize) -> App<'_> {
-        self.create_app(id, &App::web(id, instances))
-    }
-
-    /// Like [`Self::create_web`], in containers. Needs hosts with Docker and the rig's registry.
-    #[track_caller]
-    pub fn create_web_in_containers(&self, id: &str, instances: usize) -> App<'_> {
-        self.create_app(id, &App::web_in_container(id, instances))
     }
 
     /// Result of `status --output json`.

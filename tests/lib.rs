@@ -36,6 +36,7 @@ mod network;
 mod observer;
 mod port;
 mod prober;
+mod task;
 mod process;
 mod rig;
 mod run;
@@ -45,7 +46,8 @@ mod unbooted_host;
 mod voter_disk;
 mod wait;
 
-pub use app::{App, Task};
+pub use app::App;
+pub use task::Task;
 pub use background::with_background;
 pub use cluster::Cluster;
 pub use connection_flood::ConnectionFlood;

@@ -15,6 +15,9 @@ use crate::run::{Run, run};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 /// The operator's address. Hosts have addresses from .11 on.
 pub(crate) const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
+/// Ports of the container registry and the package archive at the operator's address.
+pub(crate) const REGISTRY_PORT: u16 = 5000;
+pub(crate) const PACKAGES_PORT: u16 = 5080;
 pub(crate) const BRIDGE: &str = "br0";
 
 /// A network namespace with the name of its rig.

@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::app::Task;
 use crate::rig::Rig;
+use crate::task::Task;
 
 /// Generous, since the machine may be busy. A dead instance is still detected at once, since its
 /// port refuses connections.

@@ -1,5 +1,4 @@
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -9,15 +8,13 @@ use std::time::{Duration, Instant};
 use crate::base;
 use crate::binary;
 use crate::cleanup;
-use crate::cluster::Cluster;
 use crate::host::Host;
 use crate::host::boot::RigResources;
 use crate::host::containers::{DOCKER_STORAGE, PODMAN_STORAGE};
 use crate::http::{Answer, Request};
-use crate::network::{Network, OPERATOR};
+use crate::network::{Network, OPERATOR, PACKAGES_PORT};
 use crate::process::Process;
 use crate::run::{Run, Running, run};
-use crate::servers::PACKAGES_PORT;
 
 /// Default timeout of mesoform commands; long, since the machine may be slow.
 const MESOFORM_TIMEOUT: Duration = Duration::from_secs(300);
@@ -226,23 +223,14 @@ impl Rig {
         self.write_inventory_with_addresses("cluster.ini", text);
     }
 
-    fn write_inventory_with_addresses(&self, file: &str, text: &str) -> PathBuf {
+    pub(crate) fn write_inventory_with_addresses(&self, file: &str, text: &str) -> PathBuf {
         let hosts = self.all();
         let line = |host: &Host| format!("{} ansible_host={}\n", host.name(), host.address());
         let addresses: String = hosts.iter().map(line).collect();
         self.write_inventory_file(file, &format!("{addresses}\n{}", text.trim()))
     }
 
-    /// A cluster whose hosts `up` creates: the inventory has no addresses. Writes `token` to the file `token` beside
-    /// the inventory.
-    pub fn cluster_at_provider(&self, token: &str, inventory: &str) -> Cluster<'_> {
-        let file = self.dir.join("token");
-        fs::write(&file, token).unwrap();
-        fs::set_permissions(&file, fs::Permissions::from_mode(0o600)).unwrap();
-        Cluster::new(self, self.write_inventory_file("cloud.ini", inventory.trim()))
-    }
-
-    fn write_inventory_file(&self, file: &str, text: &str) -> PathBuf {
+    pub(crate) fn write_inventory_file(&self, file: &str, text: &str) -> PathBuf {
         let mut inventory = format!("{text}\n\n[all:vars]\n");
         let ssh = format!(
             "'-F none -o UserKnownHostsFile={} -o GlobalKnownHostsFile=none'",
@@ -260,16 +248,6 @@ impl Rig {
         let path = self.dir.join(file);
         fs::write(&path, inventory).unwrap();
         path
-    }
-
-    /// Writes an inventory and returns its cluster.
-    pub fn cluster(&self, inventory: &str) -> Cluster<'_> {
-        self.cluster_named("cluster.ini", inventory)
-    }
-
-    /// Like [`Self::cluster`], with the name of the inventory file, which also names the cluster.
-    pub fn cluster_named(&self, file: &str, inventory: &str) -> Cluster<'_> {
-        Cluster::new(self, self.write_inventory_with_addresses(file, inventory))
     }
 
     /// Runs mesoform as the operator and waits for it to exit.

@@ -7,16 +7,14 @@ use std::process::Command;
 use std::time::Duration;
 
 use crate::base;
-use crate::network::OPERATOR;
+use crate::network::{OPERATOR, PACKAGES_PORT, REGISTRY_PORT};
 use crate::rig::Rig;
 use crate::run::Running;
 use crate::wait::eventually;
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub(crate) const REGISTRY_PORT: u16 = 5000;
 const PRIVATE_REGISTRY_PORT: u16 = 5001;
-pub(crate) const PACKAGES_PORT: u16 = 5080;
 
 /// User and password of the private registry, in plain text and as a line of its `htpasswd` file.
 pub const REGISTRY_USER: &str = "someone:correct horse";

@@ -5,36 +5,15 @@ use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// The crates that are checked. Add each crate that has no cycles, until all are here.
-const CHECKED_CRATES: &[&str] = &[
-    "src/agent",
-    "src/cloudconfig",
-    "src/coordination",
-    "src/etcd",
-    "src/fetch",
-    "src/health",
-    "src/http",
-    "src/identity",
-    "src/master",
-    "src/mesos",
-    "src/notify",
-    "src/plan",
-    "src/quorum",
-    "src/scheduler",
-    "src/settings",
-    "src/supervise",
-    "src/template",
-    "src/yaml",
-    "tests/checks",
-];
-
 type Imports = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
 fn modules_have_no_import_cycles() {
-    let cycles = CHECKED_CRATES.iter().flat_map(|folder| {
-        let imports = cycles(imports(&repository().join(folder))).into_iter();
-        imports.map(move |(module, others)| format!("{folder}: {module} imports {others:?}"))
+    let folders = repository().join("src").read_dir().unwrap().map(|entry| entry.unwrap().path());
+    let test_crates = ["tests", "tests/checks", "benches"].map(|name| repository().join(name));
+    let cycles = folders.chain(test_crates).flat_map(|folder| {
+        let imports = cycles(imports(&folder)).into_iter();
+        imports.map(move |(module, others)| format!("{folder:?}: {module} imports {others:?}"))
     });
     let cycles: Vec<String> = cycles.collect();
     assert!(cycles.is_empty(), "these modules import each other:\n{}", cycles.join("\n"));
@@ -71,7 +50,8 @@ fn cycles(mut imports: Imports) -> Imports {
 /// The top-level modules of a crate, each with those that it imports. `error` is left out: each module returns the
 /// crate's error type, whose variants contain types of other modules.
 fn imports(folder: &Path) -> Imports {
-    let root = code(&folder.join("lib.rs"));
+    let mut roots = ["lib.rs", "main.rs"].into_iter().map(|name| folder.join(name));
+    let root = code(&roots.find(|file| file.exists()).unwrap());
     let words: Vec<String> = root.iter().map(TokenTree::to_string).collect();
     let declared = words.windows(3).filter(|words| words[0] == "mod" && words[2] == ";");
     let modules: BTreeSet<String> = declared.map(|words| words[1].clone()).collect();

@@ -4,8 +4,7 @@
 use std::fs;
 
 use super::{Host, files};
-use crate::network::OPERATOR;
-use crate::servers::REGISTRY_PORT;
+use crate::network::{OPERATOR, REGISTRY_PORT};
 
 pub(crate) const DOCKER_STORAGE: &str = "/var/lib/docker";
 pub(crate) const PODMAN_STORAGE: &str = "/var/lib/containers";
