@@ -9,7 +9,9 @@
 //! - `run`: the interpreter. A [`run::Segment`] is a part of a play for one host, with the data
 //!   that the host needs. The host runs it until a task needs the operator's machine (Ansible's
 //!   controller) or must wait for other hosts. [`run::BatchScheduler`] decides which host runs next.
+//! - `local`: the files and lookups of the operator's machine, for both `load` and `run`.
 //! - `template`: variables and Jinja2.
+//! - `request`: the requests of templates and tasks to the operator's machine, and their answers.
 //!
 //! Modules are in `mesoform-modules`.
 
@@ -17,9 +19,14 @@ mod dialect;
 mod error;
 mod inventory_templates;
 pub mod load;
+mod load_options;
+mod local;
 mod location;
 mod model;
+mod paths;
+mod request;
 pub mod run;
+mod tags;
 mod template;
 mod words;
 mod yaml;
@@ -27,12 +34,14 @@ mod yaml;
 pub use dialect::Dialect;
 pub use error::{PlaybookError, PlaybookErrors};
 pub use inventory_templates::{render_inventory, run_expressions};
-pub use load::{Gathering, LoadOptions, Tags, load};
+pub use load::load;
+pub use load_options::{Gathering, LoadOptions};
 pub use location::SourceLocation;
 pub use model::{
     Action, Block, Context, Loop, LoopControl, Play, Playbook, Program, Role, Settings, Step, Task,
     VarsPrompt,
 };
+pub use tags::Tags;
 pub use template::python_text;
 
 #[cfg(test)]

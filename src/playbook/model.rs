@@ -209,6 +209,24 @@ pub struct Context {
     pub role: Option<usize>,
 }
 
+/// Actions that the interpreter implements itself instead of calling a module.
+pub const ACTIONS: &[&str] = &[
+    "add_host",
+    "assert",
+    "debug",
+    "fail",
+    "fetch",
+    "group_by",
+    "include_vars",
+    "meta",
+    "pause",
+    "reboot",
+    "set_fact",
+    "set_stats",
+    "validate_argument_spec",
+    "wait_for_connection",
+];
+
 /// The module or action of a task.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {

@@ -1,7 +1,7 @@
 //! Reads the module of a task and its arguments, in every syntax that Ansible accepts.
 
 use super::{Builder, keywords};
-use crate::run::ACTIONS;
+use crate::model::ACTIONS;
 use crate::template::is_template;
 use crate::words::{self, RAW};
 use crate::yaml::{Entry, Node, Yaml};

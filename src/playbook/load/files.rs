@@ -1,6 +1,7 @@
 //! Finds and reads the files of playbooks.
 
 use super::Loader;
+use crate::paths::expanded;
 use crate::yaml::{Document, Node, Yaml, document};
 use crate::{PlaybookError, SourceLocation};
 use mesoform_inventory::decode_text;
@@ -20,15 +21,6 @@ pub fn folder_of(file: &Path) -> PathBuf {
     match file.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
         _ => PathBuf::from("."),
-    }
-}
-
-/// Expands a leading `~` to the home folder.
-pub fn expanded(name: &str) -> PathBuf {
-    let rest = name.strip_prefix('~').filter(|rest| rest.is_empty() || rest.starts_with('/'));
-    match (rest, std::env::var("HOME")) {
-        (Some(rest), Ok(home)) => PathBuf::from(home + rest),
-        _ => PathBuf::from(name),
     }
 }
 
@@ -128,17 +120,6 @@ pub fn search(name: &str, folders: &[PathBuf]) -> Result<PathBuf, Vec<PathBuf>> 
             Err(tried)
         }
     }
-}
-
-/// The name of the custom module in a file of `library/`. Returns `None` for other files, such as
-/// documentation, editor backups and Windows modules.
-pub fn module_name(file: &Path) -> Option<&str> {
-    const NON_MODULE_EXTENSIONS: &[&str] =
-        &["bak", "ini", "md", "ps1", "pyc", "pyo", "rpm", "rst", "swp", "txt", "yaml", "yml"];
-    let extension = file.extension().unwrap_or_default().to_str()?;
-    let is_module =
-        !extension.ends_with('~') && !NON_MODULE_EXTENSIONS.contains(&extension) && file.is_file();
-    file.file_stem()?.to_str().filter(|name| is_module && !name.starts_with(['_', '.']))
 }
 
 /// The file that a role has for a name such as `main`, for example `main.yml`.

@@ -15,25 +15,24 @@ mod plugins;
 mod role;
 mod role_entry;
 mod role_paths;
-mod tags;
 mod task;
 
+pub use crate::{Gathering, LoadOptions, Tags};
 pub(crate) use call::{VARIABLE_PARAMS, short_name, split_arguments};
+pub(crate) use files::files_below;
 pub use files::read_vars;
-pub(crate) use files::{expanded, files_below, module_name};
 pub use include::{add_included_role, add_included_tasks};
-pub use tags::Tags;
 
-use crate::model::Vars;
-use crate::run::{ACTIONS, Lookups, render_early};
+use crate::local::{Lookups, render_early};
+use crate::model::{ACTIONS, Vars};
+use crate::paths::module_name;
+use crate::tags::warnings_about_tags;
 use crate::template::{Layer, is_template};
 use crate::{Dialect, Playbook, PlaybookError, PlaybookErrors, Program, SourceLocation};
-use mesoform_inventory::VaultPasswords;
 use mesoform_modules::unsupported_reason;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 use std::sync::Arc;
 
 /// Maximum depth of files that include each other, and of roles that depend on each other.
@@ -41,54 +40,6 @@ const MAX_DEPTH: usize = 50;
 
 /// Keys whose values are Jinja2 expressions without `{{ }}`.
 const CONDITIONS: &[&str] = &["changed_when", "failed_when", "that", "until", "when"];
-
-/// How playbooks are read.
-#[derive(Debug, Clone, Default)]
-pub struct LoadOptions {
-    /// `None`: the dialect is detected from the syntax of the playbooks.
-    pub dialect: Option<Dialect>,
-    pub tags: Tags,
-    /// `-e`
-    pub extra_vars: Vars,
-    /// The names of all variables in the inventory. In old playbooks, loops can name them without braces.
-    pub inventory_names: Arc<BTreeSet<String>>,
-    /// Folders of roles in addition to the default search path.
-    pub roles_path: Vec<PathBuf>,
-    /// Folders of collections in addition to the default search path.
-    pub collections_path: Vec<PathBuf>,
-    /// Folders with custom modules, in addition to `library/`.
-    pub module_path: Vec<PathBuf>,
-    /// Passwords for Ansible Vault.
-    pub secrets: VaultPasswords,
-    pub gathering: Gathering,
-}
-
-/// When a play gathers facts (`gathering` in `ansible.cfg`).
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Gathering {
-    /// Unless the play has `gather_facts: no`.
-    #[default]
-    Implicit,
-    /// Only if the play has `gather_facts: yes`.
-    Explicit,
-    /// Same as `Implicit`, but only from hosts that have no facts from earlier plays.
-    Smart,
-}
-
-impl FromStr for Gathering {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        match text {
-            "implicit" => Ok(Self::Implicit),
-            "explicit" => Ok(Self::Explicit),
-            "smart" => Ok(Self::Smart),
-            _ => Err(format!(
-                "the setting gathering must be implicit, explicit or smart, not '{text}'"
-            )),
-        }
-    }
-}
 
 /// Reads playbooks and everything that they import.
 ///
@@ -125,7 +76,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     loader.fail_on_errors()?;
     let Loader { old_syntax, mut warnings, .. } = loader;
     warnings.extend(mistakes::warnings_about_handlers(&plays));
-    warnings.extend(tags::warnings_about_tags(&plays, &options.tags));
+    warnings.extend(warnings_about_tags(&plays, &options.tags));
     Ok(Playbook { plays, dialect, old_syntax, warnings })
 }
 

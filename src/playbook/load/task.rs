@@ -1,8 +1,7 @@
 use super::Builder;
 use super::call::{VARIABLE_PARAMS, WrittenCall, short_name};
 use super::keywords::items_of;
-use crate::model::{Context, Loop, LoopControl};
-use crate::run::ACTIONS;
+use crate::model::{ACTIONS, Context, Loop, LoopControl};
 use crate::template::is_template;
 use crate::words::RAW;
 use crate::yaml::{Entry, Node};

@@ -15,15 +15,12 @@
 //! run directly on the operator's machine.
 
 mod actions;
-mod answer;
-mod answers;
 mod argument_spec;
 mod barrier;
 mod batch_scheduler;
 mod controller;
 mod cursor;
 mod drive;
-mod early;
 mod facts;
 mod interpreter;
 mod keywords;
@@ -32,7 +29,6 @@ mod meta;
 mod notify;
 mod report;
 mod report_queue;
-mod resolve;
 mod result;
 mod runner;
 mod segment;
@@ -40,9 +36,12 @@ mod state;
 mod task;
 mod variables;
 
-pub use actions::ACTIONS;
-pub use answer::{Answer, ControllerRequest, FileKind, HostVars, RemoteUser};
-pub use answers::{AllHostVars, Answers};
+pub use crate::local::{Lookups, render_early};
+pub use crate::model::ACTIONS;
+pub use crate::request::{
+    AllHostVars, Answer, Answers, BecomeOptions, ControllerRequest, FileKind, HostVars, RemoteUser,
+};
+pub use crate::template::resolve;
 pub use batch_scheduler::{BatchScheduler, HostAction, Limits};
 pub use controller::Controller;
 pub use cursor::{Cursor, Position, TaskPosition};
@@ -50,13 +49,11 @@ pub use drive::{
     Event, Hosts, Observer, Outcome, PlayKeywords, RunOptions, groups_of, hosts_of, remote_hosts,
     remote_user, run, tasks_in_order,
 };
-pub use early::{Lookups, render_early};
 pub use interpreter::interpret;
 pub use report::{Counts, Recap, Report, Status};
 pub use report_queue::ReportQueue;
-pub use resolve::resolve;
 pub use runner::{
     CallId, HostLink, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Unreachable, run_ahead,
 };
-pub use segment::{BecomeOptions, EndReason, Permit, PlayContext, Segment, SegmentEnd, Wait};
+pub use segment::{EndReason, Permit, PlayContext, Segment, SegmentEnd, Wait};
 pub use state::{FatalError, HostState, TaskChanges};

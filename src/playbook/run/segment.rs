@@ -1,4 +1,4 @@
-use super::{Answers, ControllerRequest, HostState, Position};
+use super::{Answers, BecomeOptions, ControllerRequest, HostState, Position};
 use crate::Program;
 use crate::model::Vars;
 use serde::{Deserialize, Serialize};
@@ -53,16 +53,6 @@ pub struct PlayContext {
     pub seed: String,
     /// `--become`, `--become-user`, `--become-method`
     pub elevation: BecomeOptions,
-}
-
-/// Options for `become`: those of the command line, or those of a task, whose keywords replace them. The variables of a
-/// host have priority over both.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BecomeOptions {
-    pub is_on: bool,
-    pub user: Option<String>,
-    pub method: Option<String>,
-    pub password: Option<String>,
 }
 
 /// The tasks that a host may run before it waits for other hosts.

@@ -65,7 +65,7 @@ impl Caches {
 
 #[cfg(test)]
 mod tests {
-    use crate::run::{Answer, Answers, ControllerRequest};
+    use crate::request::{Answer, Answers, ControllerRequest};
     use crate::template::{Layer, Scope, TaskContext};
     use serde_json::{Map, json};
     use std::sync::Arc;

@@ -1,12 +1,12 @@
 //! Lookups that only transform values. Lookups that need files or the environment of the operator's machine are
-//! forwarded to `run::controller::lookups`.
+//! forwarded to `local::lookups`.
 
 use super::EvalError;
 use super::environment::{Arguments, failed, scope};
 use super::rewrite::short_name;
 use super::scope::ScopeData;
 use super::values::from_json;
-use crate::run::{Answer, ControllerRequest, FileKind};
+use crate::request::{Answer, ControllerRequest, FileKind};
 use minijinja::value::{Kwargs, Rest};
 use minijinja::{Environment, Error, State, Value};
 use serde_json::{Map, Value as Json, json};

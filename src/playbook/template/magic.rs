@@ -5,7 +5,7 @@ use super::scope::ScopeData;
 use super::time;
 use super::values::from_json;
 use crate::Dialect;
-use crate::run::{Answer, ControllerRequest};
+use crate::request::{Answer, ControllerRequest};
 use minijinja::{Error, Value};
 use serde_json::{Map, Value as Json, json};
 use std::sync::Arc;

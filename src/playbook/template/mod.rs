@@ -7,6 +7,7 @@
 //! - `scope`, `objects`, `magic`: the variables that a template sees, and how they are rendered.
 //! - `cache`: the computed values of variables, and when they are freed.
 //! - `rendering`: recursion limits and error tracking for variables that refer to other variables.
+//! - `resolve`: evaluates a template on the operator's machine until all its requests are answered.
 //! - `conditions`: `when` and other conditions.
 //! - `source`, `rewrite`, `blocks`, `mutable`, `subtraction`: prepare templates that minijinja reads differently from Jinja2.
 //! - `used_names`: the filters and lookups that a template uses, for checks before the run.
@@ -28,6 +29,7 @@ mod python_random;
 mod query;
 mod random;
 mod rendering;
+mod resolve;
 mod rewrite;
 mod scope;
 mod source;
@@ -44,11 +46,12 @@ pub use filters::{old_filter, type_name};
 pub use magic::{CONNECTION, MANAGED, PLAY_HOSTS, file_vars};
 pub use options::TemplateOptions;
 pub use random::{Random, random_salt};
+pub use resolve::resolve;
 pub use scope::{Layer, Scope, TaskContext, unsafe_value};
 pub use used_names::{filter_names, lookup_names};
 pub use values::{OMIT, is_truthy, python_text};
 
-use crate::run::ControllerRequest;
+use crate::request::ControllerRequest;
 use serde_json::{Map, Value};
 use std::sync::Arc;
 use thiserror::Error;

@@ -3,7 +3,7 @@
 use super::is_template;
 use super::scope::{Layer, ScopeData};
 use super::values::from_json;
-use crate::run::{Answer, ControllerRequest};
+use crate::request::{Answer, ControllerRequest};
 use minijinja::Value;
 use minijinja::value::{Enumerator, Object, ObjectRepr};
 use serde_json::Value as Json;

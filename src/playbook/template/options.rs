@@ -4,7 +4,7 @@ use super::blocks::Delimiters;
 use super::scope::ScopeData;
 use super::source;
 use super::values::is_truthy;
-use crate::run::{ControllerRequest, FileKind};
+use crate::request::{ControllerRequest, FileKind};
 use mesoform_modules::{text_of, to_bool};
 use minijinja::syntax::SyntaxConfig;
 use minijinja::{Environment, Error, ErrorKind};

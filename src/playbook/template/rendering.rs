@@ -1,7 +1,7 @@
 //! The state of one rendering, which recurses into the templates of variables, including those of other hosts.
 
 use super::EvalError;
-use crate::run::ControllerRequest;
+use crate::request::ControllerRequest;
 use minijinja::{Error, ErrorKind, Value};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -146,7 +146,7 @@ fn is_undefined(error: &Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::EvalError;
-    use crate::run::{Answer, Answers, ControllerRequest};
+    use crate::request::{Answer, Answers, ControllerRequest};
     use crate::template::{Layer, Scope, TaskContext};
     use serde_json::{Map, Value, json};
     use std::sync::Arc;

@@ -10,7 +10,7 @@ use super::rendering::Rendering;
 use super::values::{OMIT, from_json, remove_omitted, to_json};
 use super::{EvalError, is_template, source};
 use crate::Dialect;
-use crate::run::{Answer, Answers, ControllerRequest};
+use crate::request::{Answer, Answers, ControllerRequest};
 use crate::yaml::{UNSAFE, VAULT};
 use mesoform_inventory::python_literal;
 use minijinja::value::ValueKind;

@@ -25,6 +25,7 @@ use super::interpreter::Interpreter;
 use super::task::failed;
 use super::{Answer, ControllerRequest, TaskChanges};
 use crate::load::VARIABLE_PARAMS;
+use crate::model::ACTIONS;
 use crate::template::{
     EvalError, OMIT, Scope, is_name_or_number, is_template, is_truthy, type_name,
 };
@@ -34,25 +35,7 @@ use mesoform_modules::{Call, to_integer};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
-/// Actions that the interpreter implements itself instead of calling a module.
-pub const ACTIONS: &[&str] = &[
-    "add_host",
-    "assert",
-    "debug",
-    "fail",
-    "fetch",
-    "group_by",
-    "include_vars",
-    "meta",
-    "pause",
-    "reboot",
-    "set_fact",
-    "set_stats",
-    "validate_argument_spec",
-    "wait_for_connection",
-];
-
-/// Further actions of the interpreter, which include files.
+/// Actions of the interpreter in addition to [`ACTIONS`], which include files.
 const INCLUDE_ACTIONS: &[&str] = &["include_role", "include_tasks", "vars_files"];
 
 type Fields = Map<String, Value>;

@@ -44,12 +44,12 @@ impl Controller<'_> {
     /// Reads a file. Returns `None` if it is missing, a folder, or larger than `limit` bytes.
     fn small_file(&self, task: usize, kind: FileKind, name: &str, limit: usize) -> Option<Answer> {
         let folder = if kind == FileKind::Template { "templates" } else { "files" };
-        let found = self.find_path(task, folder, name).ok()?.metadata().ok()?;
+        let found = self.local().find_path(task, folder, name).ok()?.metadata().ok()?;
         if !found.is_file() || found.len() > u64::try_from(limit).ok()? {
             return None;
         }
         // The file may have grown in the meantime.
-        self.read_files(task, kind, name).ok().filter(|answer| answer.size() <= limit)
+        self.local().read_files(task, kind, name).ok().filter(|answer| answer.size() <= limit)
     }
 }
 

@@ -1,9 +1,9 @@
 //! Templates that are rendered before the tasks of a play: names of files and roles, and keywords such as `hosts`.
 
-use super::{Answer, Controller, ControllerRequest, resolve};
-use crate::load::LoadOptions;
-use crate::template::{Layer, TaskContext};
-use crate::{Program, SourceLocation, Task};
+use super::LocalMachine;
+use crate::request::{Answer, ControllerRequest};
+use crate::template::{Layer, TaskContext, resolve};
+use crate::{LoadOptions, Program, SourceLocation, Task};
 use serde_json::{Map, Value};
 use std::path::Path;
 use std::sync::Arc;
@@ -40,14 +40,21 @@ pub fn render_early(
         ..Program::default()
     };
     let select = |_: &str| Vec::new();
-    let controller = Controller::new(options, Arc::new(program), &select);
+    let local = LocalMachine { options, program: Arc::new(program), select: &select };
     let answer = |request: &ControllerRequest| match request {
         ControllerRequest::Lookup { plugin, .. }
             if lookups == Lookups::ReadOnly && SIDE_EFFECT_LOOKUPS.contains(&plugin.as_str()) =>
         {
             Answer::Failed(format!("the lookup '{plugin}' is evaluated only during the run"))
         }
-        other => controller.answer(other),
+        ControllerRequest::Lookup { task, plugin, terms, options } => {
+            local.lookup(*task, plugin, terms, options).map_or_else(Answer::Failed, Answer::Value)
+        }
+        ControllerRequest::File { task, kind, name } => {
+            local.read_files(*task, *kind, name).unwrap_or_else(Answer::Failed)
+        }
+        // The only other request of templates is for the variables of hosts.
+        _ => Answer::Failed("it depends on other hosts".to_owned()),
     };
     resolve(layers, &TaskContext::default(), &answer, |scope| scope.render(value))
 }

@@ -4,7 +4,10 @@
 //! answer that is not cached, the host stops. The controller's interpreter reaches the same task and makes the request.
 //! The answer is then sent to the host with its next segment (the part of the play that it runs next).
 
-use super::BecomeOptions;
+mod answers;
+
+pub use answers::{AllHostVars, Answers};
+
 use crate::model::Vars;
 use mesoform_modules::{Attachment, Become, Call};
 use serde::{Deserialize, Serialize};
@@ -89,6 +92,16 @@ pub enum RemoteUser {
     Delegated { task: usize, elevation: BecomeOptions, connection: Option<String> },
 }
 
+/// Options for `become`: those of the command line, or those of a task, whose keywords replace them. The variables of a
+/// host have priority over both.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BecomeOptions {
+    pub is_on: bool,
+    pub user: Option<String>,
+    pub method: Option<String>,
+    pub password: Option<String>,
+}
+
 impl ControllerRequest {
     /// Whether the answer depends on other hosts, which must have reached the same task.
     pub fn needs_other_hosts(&self) -> bool {
@@ -96,14 +109,14 @@ impl ControllerRequest {
     }
 
     /// Whether the answer differs each time, and is therefore valid for only one loop item or attempt.
-    pub(super) fn is_volatile(&self) -> bool {
+    fn is_volatile(&self) -> bool {
         const PLUGINS: &[&str] = &["lines", "now", "password", "pipe", "url"];
         matches!(self, Self::Lookup { plugin, .. } if PLUGINS.contains(&plugin.as_str()))
     }
 
     /// Whether the cached answer to `other` also answers `self`. The arguments of actions are not compared, since
     /// rendering them again may give other values, such as a later timestamp.
-    pub(super) fn is_answered_by(&self, other: &Self) -> bool {
+    fn is_answered_by(&self, other: &Self) -> bool {
         match (self, other) {
             (
                 Self::RunModule { host, call, .. },
@@ -125,7 +138,7 @@ impl ControllerRequest {
     }
 
     /// Whether the request is an action: it has side effects, so its answer may be used only once.
-    pub(super) fn is_action(&self) -> bool {
+    fn is_action(&self) -> bool {
         use ControllerRequest::{GlobalAction, RebootOrWait, RunModule, StoreFetchedFile};
         matches!(
             self,

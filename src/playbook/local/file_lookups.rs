@@ -3,7 +3,7 @@
 //! `task` is the index of the calling task, which determines the search path. `terms` are the lookup's positional
 //! arguments, and `options` its keyword arguments.
 
-use super::{Controller, Result};
+use super::{LocalMachine, Result};
 use crate::template::is_truthy;
 use mesoform_inventory::matches_glob;
 use mesoform_modules::{Pattern, text_of, to_bool};
@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-impl Controller<'_> {
+impl LocalMachine<'_> {
     /// The `fileglob` lookup. For each pattern, returns the matches from the first folder in the search path that has
     /// any.
     pub(super) fn glob(&self, task: usize, terms: &[String]) -> Value {

@@ -1,3 +1,5 @@
+//! Selects tasks by their tags.
+
 use crate::Play;
 use mesoform_inventory::closest_name;
 use std::collections::BTreeSet;
@@ -37,7 +39,7 @@ impl Tags {
 
 /// Warnings about values of `--tags` that match no task. There are no warnings if tasks are
 /// included during the run, since such tasks can have any tags.
-pub(super) fn warnings_about_tags(plays: &[Play], tags: &Tags) -> Vec<String> {
+pub fn warnings_about_tags(plays: &[Play], tags: &Tags) -> Vec<String> {
     let tasks = || plays.iter().flat_map(|play| &play.program.tasks);
     if tasks().any(|task| task.includes_during_run()) {
         return Vec::new();

@@ -1,5 +1,5 @@
-use super::{Answer, Answers, ControllerRequest};
-use crate::template::{EvalError, Layer, Scope, TaskContext};
+use super::{EvalError, Layer, Scope, TaskContext};
+use crate::request::{Answer, Answers, ControllerRequest};
 use std::sync::Arc;
 
 /// Limit for the requests of one template.

@@ -139,7 +139,7 @@ impl From<Answers> for StoredAnswers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::RemoteUser;
+    use crate::request::RemoteUser;
     use mesoform_modules::{Attachment, Call};
     use serde_json::{Map, Value};
 

@@ -1,7 +1,7 @@
 //! Lookups that run on the operator's machine. `fileglob`, `first_found`, `ini` and `csvfile` are in `file_lookups`.
 
 use super::password::password;
-use super::{Controller, Result, expanded, is_encrypted};
+use super::{LocalMachine, Result, expanded, is_encrypted};
 use crate::template::is_truthy;
 use mesoform_inventory::expand_env_vars;
 use mesoform_modules::{Call, Command, System, Worker, text_of, user_name};
@@ -10,10 +10,10 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-impl Controller<'_> {
+impl LocalMachine<'_> {
     /// Evaluates a lookup. To add one, add it here. Plugin names with a space are internal: filters, tests and
     /// variables use them.
-    pub(super) fn lookup(
+    pub fn lookup(
         &self,
         task: usize,
         plugin: &str,
@@ -54,7 +54,7 @@ impl Controller<'_> {
             }
             "fileglob" => Ok(self.glob(task, &terms_text)),
             "first_found" => self.first_found(task, terms, options),
-            "password" => each(&|term| password(term, options, &self.program().playbook_dir)),
+            "password" => each(&|term| password(term, options, &self.program.playbook_dir)),
             "ini" => {
                 let found = terms_text.iter().map(|term| self.ini(task, term, options));
                 Ok(found.collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
@@ -110,7 +110,7 @@ impl Controller<'_> {
     fn command(&self, line: &str) -> Result<String> {
         let system = System::new().map_err(|error| error.to_string())?;
         let mut command = Command::new("/bin/sh").args(["-c", line]);
-        command.folder = Some(self.program().playbook_dir.clone()).filter(|folder| folder.is_dir());
+        command.folder = Some(self.program.playbook_dir.clone()).filter(|folder| folder.is_dir());
         let output = system.run(&command).map_err(|error| error.to_string())?;
         match output.is_success() {
             true => String::from_utf8(output.stdout)

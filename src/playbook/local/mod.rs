@@ -1,0 +1,234 @@
+//! Reads files and evaluates lookups on the operator's machine, while playbooks are loaded and while they run.
+
+mod early;
+mod file_lookups;
+mod lookups;
+mod password;
+
+pub use early::{Lookups, render_early};
+
+use crate::paths::{expanded, module_name};
+use crate::request::{Answer, FileKind};
+use crate::{LoadOptions, Program, Role, Task};
+use mesoform_modules::{Attachment, to_bool};
+use serde_json::{Value, json};
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// Maximum depth of folders that are sent to hosts.
+pub const MAX_DEPTH: usize = 64;
+
+/// The files and lookups of the operator's machine, for the tasks of one program.
+pub struct LocalMachine<'a> {
+    pub options: &'a LoadOptions,
+    pub program: Arc<Program>,
+    /// Returns the hosts that match a pattern.
+    pub select: &'a (dyn Fn(&str) -> Vec<String> + Sync),
+}
+
+type Result<T> = std::result::Result<T, String>;
+
+impl LocalMachine<'_> {
+    fn task(&self, task: usize) -> Option<Arc<Task>> {
+        self.program.tasks.get(task).cloned()
+    }
+
+    /// The folders that are searched for the files of a task. `kind`: such as `files` or `templates`.
+    pub fn folders(&self, task: usize, kind: &str) -> Vec<PathBuf> {
+        let program = &self.program;
+        let task = program.tasks.get(task);
+        task.map(|task| search_folders(program, task, kind)).unwrap_or_default()
+    }
+
+    /// The path of a file or folder. `kind`: see [`Self::folders`].
+    pub fn find_path(&self, task: usize, kind: &str, name: &str) -> Result<PathBuf> {
+        let mut tried = Vec::new();
+        for folder in self.folders(task, kind) {
+            let path = folder.join(expanded(name));
+            if path.exists() {
+                return Ok(path);
+            }
+            tried.push(format!("\t{}", path.display()));
+        }
+        Err(format!("Could not find or access '{name}'\nSearched in:\n{}", tried.join("\n")))
+    }
+
+    /// `ansible_search_path`: the folders of the task's roles, of its file, and of the playbook.
+    fn search_path(&self, task: usize) -> Value {
+        let program = &self.program;
+        let Some(task) = program.tasks.get(task) else { return json!([]) };
+        let roles = roles_of(program, task).into_iter().map(|role| role.path.clone());
+        let others = [task.location.folder().to_owned(), program.playbook_dir.clone()];
+        // The path of the working directory can be empty, which `canonicalize` refuses.
+        let absolute =
+            |folder: PathBuf| Path::new(".").join(&folder).canonicalize().unwrap_or(folder);
+        let folders = without_duplicates(roles.chain(others).map(absolute).collect());
+        folders.iter().map(|folder| folder.display().to_string()).collect()
+    }
+
+    pub fn read_files(&self, task: usize, kind: FileKind, name: &str) -> Result<Answer> {
+        let path = match kind {
+            FileKind::File => self.find_path(task, "files", name)?,
+            FileKind::Template => self.find_path(task, "templates", name)?,
+            FileKind::Module => self.find_module(task, name)?,
+        };
+        let task = self.task(task);
+        let is_on = |name: &str| {
+            let value = task.as_ref().and_then(|task| task.args.get(name));
+            value.and_then(to_bool) != Some(false)
+        };
+        // `decrypt: no` copies Vault files encrypted. `local_follow: no` copies symlinks in folders as symlinks.
+        let mut files = self.attachments(&path, is_on("decrypt"), is_on("local_follow"))?;
+        // The first attachment is the folder itself.
+        if path.is_dir() {
+            files.remove(0);
+        }
+        Ok(Answer::Files { path: path.display().to_string(), files })
+    }
+
+    fn find_module(&self, task: usize, name: &str) -> Result<PathBuf> {
+        let program = &self.program;
+        let role = self
+            .task(task)
+            .and_then(|task| task.role)
+            .and_then(|role| program.roles.get(role).cloned());
+        let folders =
+            role.map(|role| role.path.clone()).into_iter().chain([program.playbook_dir.clone()]);
+        let folders = folders.map(|folder| folder.join("library"));
+        // As in Ansible, all tasks can use the modules of a role.
+        let of_roles = program.roles.iter().map(|role| role.path.join("library"));
+        for folder in folders.chain(self.options.module_path.iter().cloned()).chain(of_roles) {
+            let files = fs::read_dir(&folder).into_iter().flatten().flatten();
+            let files = files.map(|entry| entry.path());
+            if let Some(file) = files.filter(|file| module_name(file) == Some(name)).min() {
+                return Ok(file);
+            }
+        }
+        Err(format!("there is no module {name} in library/"))
+    }
+
+    /// Reads a file, or a folder with its contents. `decrypts`: whether files of Ansible Vault are decrypted.
+    /// `follows_links`: whether symlinks in the folder are replaced by their targets.
+    fn attachments(
+        &self,
+        path: &Path,
+        decrypts: bool,
+        follows_links: bool,
+    ) -> Result<Vec<Attachment>> {
+        let mut files = Vec::new();
+        self.attach(path, "", &mut files, decrypts, follows_links, 0)?;
+        Ok(files)
+    }
+
+    /// Adds a file, or a folder with its contents, to `files`. `relative_path` is relative to the requested folder.
+    fn attach(
+        &self,
+        path: &Path,
+        relative_path: &str,
+        files: &mut Vec<Attachment>,
+        decrypts: bool,
+        follows_links: bool,
+        depth: usize,
+    ) -> Result<()> {
+        let fail = |error: std::io::Error| format!("{} cannot be read: {error}", path.display());
+        if depth > MAX_DEPTH {
+            return Err(format!(
+                "{} is nested too deep; check for a loop of symbolic links",
+                path.display()
+            ));
+        }
+        if !follows_links
+            && depth > 0
+            && let Ok(target) = fs::read_link(path)
+        {
+            let link = target.into_os_string().into_string().map_err(|_| {
+                format!("{} cannot be copied, since its target is not UTF-8 text", path.display())
+            })?;
+            let (path, link) = (relative_path.to_owned(), Some(link));
+            files.push(Attachment { path, content: None, mode: 0o777, is_secret: false, link });
+            return Ok(());
+        }
+        let found = fs::metadata(path).map_err(fail)?;
+        let mode = found.permissions().mode() & 0o7777;
+        if !found.is_dir() {
+            let (content, is_secret) = self.read(path, decrypts)?;
+            let (path, content) = (relative_path.to_owned(), Some(content));
+            files.push(Attachment { path, content, mode, is_secret, link: None });
+            return Ok(());
+        }
+        files.push(Attachment {
+            path: relative_path.to_owned(),
+            content: None,
+            mode,
+            is_secret: false,
+            link: None,
+        });
+        let mut names = Vec::new();
+        for entry in fs::read_dir(path).map_err(fail)? {
+            let name = entry.map_err(fail)?.file_name().into_string();
+            names.push(name.map_err(|name| {
+                let path = path.join(name);
+                format!("{} cannot be copied, since its name is not UTF-8 text", path.display())
+            })?);
+        }
+        names.sort();
+        for name in names {
+            let inner = if relative_path.is_empty() {
+                name.clone()
+            } else {
+                format!("{relative_path}/{name}")
+            };
+            let path = path.join(&name);
+            self.attach(&path, &inner, files, decrypts, follows_links, depth + 1)?;
+        }
+        Ok(())
+    }
+
+    /// The content of a file, and whether it was decrypted. `decrypts`: see [`Self::attachments`].
+    fn read(&self, path: &Path, decrypts: bool) -> Result<(Vec<u8>, bool)> {
+        let content = fs::read(path);
+        let content = content.map_err(|e| format!("{} cannot be read: {e}", path.display()))?;
+        if !decrypts || !is_encrypted(&content) {
+            return Ok((content, false));
+        }
+        let text = self.options.secrets.decrypt(&String::from_utf8_lossy(&content))?;
+        Ok((text.into_bytes(), true))
+    }
+}
+
+/// The role of a task, and the roles that depend on it or include it.
+fn roles_of<'p>(program: &'p Program, task: &Task) -> Vec<&'p Arc<Role>> {
+    let own = task.role.and_then(|role| program.roles.get(role));
+    let parents = own.into_iter().flat_map(|role| &role.parents);
+    own.into_iter().chain(parents.filter_map(|role| program.roles.get(*role))).collect()
+}
+
+/// The folders that are searched for a task's files: its role, the roles that depend on this role, and the playbook.
+fn search_folders(program: &Program, task: &Task, kind: &str) -> Vec<PathBuf> {
+    let mut folders = Vec::new();
+    for role in roles_of(program, task) {
+        folders.extend([role.path.join(kind), role.path.clone()]);
+        folders.extend([role.path.join("tasks").join(kind), role.path.join("tasks")]);
+    }
+    let task_dir = task.location.folder();
+    folders.extend([task_dir.join(kind), task_dir.to_owned()]);
+    folders.extend([program.playbook_dir.join(kind), program.playbook_dir.clone()]);
+    without_duplicates(folders)
+}
+
+fn without_duplicates(folders: Vec<PathBuf>) -> Vec<PathBuf> {
+    let mut unique = Vec::new();
+    for folder in folders {
+        if !unique.contains(&folder) {
+            unique.push(folder);
+        }
+    }
+    unique
+}
+
+/// Whether Ansible Vault has encrypted a file.
+fn is_encrypted(content: &[u8]) -> bool {
+    content.starts_with(b"$ANSIBLE_VAULT;")
+}
