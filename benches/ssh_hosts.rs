@@ -43,7 +43,7 @@ impl<'a> SshHosts<'a> {
         hosts
     }
 
-    /// Adds the delayed addresses to the operator's known_hosts.
+    /// Adds the addresses with simulated latency to the operator's known_hosts.
     fn accept_host_keys(&self) {
         let path = self.rig.known_hosts();
         let mut known = fs::read_to_string(&path).unwrap();
@@ -54,7 +54,7 @@ impl<'a> SshHosts<'a> {
             .collect();
         for (_, addresses) in self.addresses.iter().filter(|(delay, _)| *delay > 0) {
             for address in addresses {
-                // A delayed address has the same last octet as the address of its host.
+                // An address with simulated latency has the same last octet as its host's address.
                 let is_same = |host: &Ipv4Addr| host.octets()[3] == address.octets()[3];
                 let (_, key) = keys.iter().find(|(host, _)| is_same(host)).unwrap();
                 known += &format!("{address} {key}\n");

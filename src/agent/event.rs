@@ -17,7 +17,7 @@ pub enum Event {
     /// A task's folder was removed.
     FolderRemoved(TaskKey),
     /// Asks for the `Subscribe` request with which the agent registers with a master.
-    Subscription(oneshot::Sender<Subscribe>),
+    BuildSubscribeRequest(oneshot::Sender<Subscribe>),
     /// Asks for a snapshot of the agent's state, for the HTTP API.
     View(oneshot::Sender<View>),
 }

@@ -23,7 +23,7 @@ impl Accounts {
             Ok(Table::parse(&tree.text(Path::new(path), MAX_FILE)?.unwrap_or_default()))
         };
         let (users, groups) = (table("/etc/passwd")?, table("/etc/group")?);
-        Ok(Self { users, groups, uses_nss: tree.is_real() })
+        Ok(Self { users, groups, uses_nss: tree.is_system_root() })
     }
 
     /// Looks in `/etc/passwd`, as `useradd` and `userdel` do.

@@ -23,7 +23,7 @@ fn failure(error: &ApplyError) -> Failure {
         ApplyError::UnknownAccount { kind, name } => Failure::new(
             name,
             format!("the host has no {kind} of this name"),
-            "plans create users before the files that they own; check /etc/passwd and /etc/group",
+            "an earlier step should have created the account; check /etc/passwd and /etc/group",
         ),
         ApplyError::NoCommand { program } => Failure::new(
             program,
@@ -94,8 +94,8 @@ fn session_failure(error: &ApplyError) -> Failure {
         ApplyError::InvalidRunId { id } => Failure::new(
             id,
             "this is not a valid run id",
-            "use up to 64 letters, digits and '._-', starting with a letter, a digit or '_', but not \
-             the word last",
+            "use up to 64 letters, digits and '._-', starting with a letter, a digit or '_'; the id \
+             `last` is reserved",
         ),
         ApplyError::RunExists { id } => {
             Failure::new(id, "a run with this id exists already", "use a new id for each run")

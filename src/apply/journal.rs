@@ -5,8 +5,8 @@ use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// Maximum line length in bytes, the same as in a session. An event of an Ansible play can contain
-/// all variables of a host.
+/// Maximum line length in bytes, the same as in the protocol between the operator's `mesoform` and
+/// this host. An event of an Ansible play can contain all variables of a host.
 const MAX_LINE: usize = 16 * 1024 * 1024;
 
 /// The log of a job: one event per line.

@@ -16,8 +16,8 @@ pub struct PlanSecrets {
     /// The contents of files that contain passwords or tokens ([`mesoform_plan::Step::Credential`]),
     /// by name.
     pub secrets: BTreeMap<String, Secret>,
-    /// The new keys and certificates, by the index of their step in the plan. `pairs` is the stored
-    /// name.
+    /// The new keys and certificates, by the index of their step in the plan. Serialized as
+    /// `pairs`, for compatibility with existing files.
     #[serde(rename = "pairs")]
     pub keys: BTreeMap<usize, CertifiedKey>,
 }

@@ -55,7 +55,7 @@ impl Search<'_> {
             return found.ok_or_else(|| ArtifactError::NotInDist { arch: arch.to_owned(), path });
         }
         let executable = std::env::current_exe().ok();
-        let checkout = executable.as_deref().and_then(Checkout::of);
+        let checkout = executable.as_deref().and_then(Checkout::from_executable);
         let target = static_target(arch).parse::<Target>().ok();
         let beside_executable =
             executable.as_deref().and_then(Path::parent).map(|folder| folder.join(&name));

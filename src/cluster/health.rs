@@ -257,7 +257,7 @@ impl Health {
         if views.with_unknown_state.contains(&Service::Quorum) {
             return;
         }
-        if !views.lost_voters.is_empty() && voters().all(|host| views.has_no_data(host)) {
+        if !views.voters_with_lost_data.is_empty() && voters().all(|host| views.has_no_data(host)) {
             // Drop the advice to run `up`, which refuses to start these voters.
             self.problems
                 .retain(|problem| problem.service != Some(Service::Quorum) || !problem.stopped);
@@ -296,7 +296,7 @@ struct Views<'a> {
     with_unknown_state: BTreeSet<Service>,
     quorum: Vec<(&'a str, &'a QuorumView)>,
     /// Hosts whose voter is stopped and has lost its data.
-    lost_voters: Vec<&'a str>,
+    voters_with_lost_data: Vec<&'a str>,
     masters: Vec<(&'a str, &'a MasterView)>,
     schedulers: Vec<(&'a str, &'a SchedulerView)>,
     agents: Vec<(&'a str, &'a AgentView)>,
@@ -322,7 +322,7 @@ impl<'a> Views<'a> {
     fn has_no_data(&self, host: &str) -> bool {
         let is_empty_voter =
             |(name, view): &(&str, &QuorumView)| *name == host && view.raft_index == 0;
-        self.lost_voters.contains(&host) || self.quorum.iter().any(is_empty_voter)
+        self.voters_with_lost_data.contains(&host) || self.quorum.iter().any(is_empty_voter)
     }
 
     fn of(reports: &'a Reports) -> Self {
@@ -338,7 +338,7 @@ impl<'a> Views<'a> {
                 report.services.iter().filter(|(_, found)| found.is_on_old_address());
             views.with_unknown_state.extend(on_old_address.map(|(service, _)| *service));
             if report.voter_lost {
-                views.lost_voters.push(host);
+                views.voters_with_lost_data.push(host);
             }
             for view in report.services.values().filter_map(|s| s.view.as_ref()) {
                 match view {

@@ -19,9 +19,11 @@ use tokio_util::task::AbortOnDropHandle;
 
 /// Maximum line length in bytes, in both directions. A single line can contain all files of a plan.
 const LINE_MAX: u64 = 16 * 1024 * 1024;
-/// Idle timeout for the host's output. A working host repeats its current change every 30 s.
+/// Idle timeout for the host's output. A busy host resends the progress event of its current
+/// change every 30 s.
 const HOST_TIMEOUT: Duration = Duration::from_secs(180);
-/// Idle timeout for documents, whose commands may run for a long time without output.
+/// Idle timeout for documents (a `#cloud-config` or a part of a playbook), whose commands may run
+/// for a long time without output.
 const DOCUMENT_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 /// How long to wait for the exit status after EOF.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,7 +50,7 @@ pub enum SessionError {
     Busy { lock: Lock, now_ms: i64, has_active_job: bool },
     /// The host did not complete the plan or document.
     #[error("{}", outcome_message(.0))]
-    Ended(Outcome),
+    Incomplete(Outcome),
 }
 
 impl From<SessionError> for RunError {
@@ -75,7 +77,7 @@ fn busy_message(lock: &Lock, now_ms: i64, has_active_job: bool) -> String {
     // Rounded up.
     let seconds_left = lock.free_within_ms(now_ms).saturating_add(999) / 1000;
     let unlock_time = match has_active_job {
-        true => format!("after its job here has ended, and at most {seconds_left} s later"),
+        true => format!("after its job on this host has ended, and at most {seconds_left} s later"),
         false => format!("in at most {seconds_left} s"),
     };
     format!(
@@ -173,7 +175,8 @@ impl Session {
         self.send_request(&Request::ReleaseLock, &|_| ()).await.map(drop)
     }
 
-    /// Applies a plan. `sign` converts signing requests to certificate chains.
+    /// Applies a plan, and returns the number of changes. `sign` converts signing requests to
+    /// certificate chains.
     pub async fn apply(
         &mut self,
         run_id: &str,
@@ -193,12 +196,12 @@ impl Session {
         }
         match reply {
             Reply::Applied { outcome: Outcome::Done { changed }, .. } => Ok(changed),
-            Reply::Applied { outcome, .. } => Err(SessionError::Ended(outcome)),
+            Reply::Applied { outcome, .. } => Err(SessionError::Incomplete(outcome)),
             other => Err(unexpected(&other)),
         }
     }
 
-    /// Applies a `#cloud-config` or a part of a playbook.
+    /// Applies a `#cloud-config` or a part of a playbook. Returns the number of changes.
     pub async fn apply_document(
         &mut self,
         run_id: &str,
@@ -209,7 +212,8 @@ impl Session {
         self.document_outcome(&request, on_event).await
     }
 
-    /// Receives the events of a document that an earlier session has sent, skipping the first `offset` events.
+    /// Receives the events of a document that an earlier session has sent, skipping the first
+    /// `offset` events. Returns the number of changes.
     pub async fn follow_document(
         &mut self,
         run_id: &str,
@@ -232,7 +236,7 @@ impl Session {
     ) -> Result<usize, SessionError> {
         match self.send_request_within(DOCUMENT_TIMEOUT, request, on_event).await? {
             Reply::Applied { outcome: Outcome::Done { changed }, .. } => Ok(changed),
-            Reply::Applied { outcome, .. } => Err(SessionError::Ended(outcome)),
+            Reply::Applied { outcome, .. } => Err(SessionError::Incomplete(outcome)),
             other => Err(unexpected(&other)),
         }
     }

@@ -15,10 +15,10 @@ pub struct Proxies {
 
 impl Proxies {
     /// Reads the variables `http_proxy`, `https_proxy`, `all_proxy` and `no_proxy`, in lower or
-    /// upper case, with `variable`.
-    pub fn of(variable: impl Fn(&str) -> Option<String>) -> Self {
+    /// upper case. `lookup` returns the value of an environment variable.
+    pub fn from_env(lookup: impl Fn(&str) -> Option<String>) -> Self {
         let find = |name: &str| {
-            let value = variable(name).or_else(|| variable(&name.to_uppercase()));
+            let value = lookup(name).or_else(|| lookup(&name.to_uppercase()));
             value.filter(|value| !value.trim().is_empty())
         };
         let all = find("all_proxy");

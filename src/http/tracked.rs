@@ -3,8 +3,8 @@ use tokio::sync::watch;
 
 /// Data that reports its changes, so that [`crate::SharedResponses`] can reuse a response until
 /// the data changes. Each mutable access counts as a change.
-/// A change is reported before it is made. Other tasks must therefore ask the owner for the data: if
-/// they read it themselves, they could still see the old value.
+/// A change is reported before it is made. Other tasks must therefore request the data from the
+/// task that owns this value: if they read it directly, they could still see the old value.
 #[derive(Debug)]
 pub struct Tracked<T> {
     data: T,

@@ -215,7 +215,7 @@ impl Authority {
     ///
     /// # Errors
     /// A name is invalid, or a file cannot be written.
-    pub fn issue_enroller(
+    pub fn issue_join_server_certificate(
         &self,
         dir: &Path,
         dns: Vec<String>,

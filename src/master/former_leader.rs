@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Stores the leading master in `former` whenever a master other than `own_candidate` leads. Never returns.
-pub async fn follow(
+pub async fn track_former_leader(
     mut leaders: watch::Receiver<Option<Leader>>,
     own_candidate: &Candidate,
     former: &mut Option<Candidate>,
@@ -34,8 +34,8 @@ pub async fn follow(
 
 /// Marks the agent on the host of `former` as unreachable if that host does not answer. Never returns.
 pub async fn detect_silent_host(former: Option<Candidate>, engine: EngineHandle) -> Infallible {
-    if let Some(Candidate { host, agents, .. }) = former
-        && is_silent(&agents).await
+    if let Some(Candidate { host, agents: agent_api_address, .. }) = former
+        && is_silent(&agent_api_address).await
     {
         tracing::info!(host, "the host of the former leading master does not answer");
         let change = move |core: &mut Core, now| Ok(core.handle_silent_host(&host, now));
@@ -90,7 +90,8 @@ mod tests {
         let (sender, leaders) = watch::channel(leader("m1"));
         let (own_candidate, mut former) = (candidate("m2"), None);
         {
-            let mut following = std::pin::pin!(follow(leaders, &own_candidate, &mut former));
+            let mut following =
+                std::pin::pin!(track_former_leader(leaders, &own_candidate, &mut former));
             for next in [leader("m3"), None, leader("m2")] {
                 assert!(futures::poll!(following.as_mut()).is_pending());
                 sender.send_replace(next);

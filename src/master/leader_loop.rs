@@ -45,7 +45,9 @@ impl<C: Consensus> LeaderLoop<C> {
             let elected = tokio::select! {
                 () = shutdown.cancelled() => return,
                 elected = elected => elected,
-                never = former_leader::follow(leaders, &self.own_candidate, &mut former) => match never {},
+                never = former_leader::track_former_leader(leaders, &self.own_candidate, &mut former) => {
+                    match never {}
+                }
             };
             match elected {
                 Ok(leadership) => self.lead(leadership, started, former, &shutdown).await,

@@ -11,7 +11,7 @@ pub enum RenderError {
     #[error(transparent)]
     Plan(#[from] PlanError),
     #[error("template {name}: {cause}")]
-    Skeleton { name: String, cause: String },
+    DocumentTemplate { name: String, cause: String },
     #[error(
         "{host}: the document has {size} bytes, {} more than the limit of {limit}; the largest \
          parts are: {largest}; remove something (mesoform_extra_files, \
@@ -22,7 +22,7 @@ pub enum RenderError {
     #[error("the document cannot be written as JSON: {0}")]
     Json(#[from] serde_json::Error),
     #[error("a file cannot be compressed: {0}")]
-    Pack(#[from] std::io::Error),
+    Compress(#[from] std::io::Error),
 }
 
 /// Parts of a document and their sizes in bytes, starting with the largest.

@@ -18,7 +18,7 @@ const SHOWN_PARTS: usize = 3;
 ///
 /// # Errors
 /// The document is too large even with all files compressed.
-pub(crate) fn fit(
+pub(crate) fn compress_to_fit(
     boot: &BootConfig,
     compressor: &Compressor,
     limit: Option<usize>,

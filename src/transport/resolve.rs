@@ -107,8 +107,8 @@ fn merge(host_options: &TargetOptions, alias: &str, config: &SshConfig) -> Targe
     let target = Target {
         password: host_options.password.clone(),
         batch_mode: config.batch_mode,
-        uses_password: !config.no_password && prefers("password"),
-        uses_prompts: !config.no_prompts && prefers("keyboard-interactive"),
+        allows_password_auth: !config.no_password && prefers("password"),
+        allows_keyboard_interactive: !config.no_prompts && prefers("keyboard-interactive"),
         identities_only: config.identities_only,
         host_key_checking: host_key_checking(host_options, config),
         host_keys: host_options.host_keys.clone(),

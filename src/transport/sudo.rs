@@ -1,10 +1,10 @@
 //! Runs commands as root with sudo, su or doas.
 //!
 //! The password is sent over standard input, never on a command line. If sudo does not need it
-//! (NOPASSWD, a cached ticket), the root shell receives it as input. So a marker line follows as
-//! soon as the shell has reported that it runs, and the shell skips all input up to this line. If
-//! sudo asks for the password a second time, its input is closed, since more attempts could lock
-//! the account.
+//! (NOPASSWD, a cached ticket), the root shell receives it as input. So, once the shell reports
+//! that it has started, mesoform sends a marker line, and the shell skips all input up to this
+//! line. If sudo asks for the password a second time, its input is closed, since more attempts
+//! could lock the account.
 
 use crate::TransportError;
 use crate::exit::Exit;
@@ -45,7 +45,7 @@ pub struct SudoOptions {
     pub exe: Option<String>,
     /// Further options of this command (`ansible_become_flags`).
     pub flags: Option<String>,
-    /// Name and position of the variable with the password, for messages.
+    /// Name of the password variable and where it is defined, for messages.
     pub password_from: Option<String>,
 }
 
@@ -66,7 +66,7 @@ impl SudoOptions {
 pub(crate) struct SudoUser {
     pub user: String,
     pub method: BecomeMethod,
-    /// Name and position of the variable with the password, or `None` if there is no password.
+    /// Name of the password variable and where it is defined, or `None` if there is no password.
     pub password_from: Option<String>,
     pub password: Option<Secret>,
 }
@@ -176,7 +176,8 @@ pub(crate) fn sudo_error(
                 None if PASSWORD_NEEDED.iter().any(|words| line.contains(words)) => {
                     Some(TransportError::SudoPassword { host, user })
                 }
-                // A wrong password would be an "incorrect password attempt". So sudo has asked another question.
+                // For a wrong password, sudo prints "incorrect password attempt". So this message
+                // means that it has prompted for a second factor.
                 Some(_) if line.contains("password is required") => {
                     let cause = "it accepts the password, and asks for a second factor".to_owned();
                     let remedy = Obstacle::SecondFactor.remedy("sudo", &user).into();

@@ -17,13 +17,13 @@ pub struct Target {
     pub password: Option<Secret>,
     /// If the host wants a password, ask the operator for it. Set for jump hosts, since inventories
     /// have no password for them.
-    pub asks_password: bool,
+    pub may_ask_for_password: bool,
     /// Never ask the operator anything (`BatchMode`).
     pub batch_mode: bool,
     /// Send passwords (`PasswordAuthentication`).
-    pub uses_password: bool,
+    pub allows_password_auth: bool,
     /// Answer prompts of the host (`KbdInteractiveAuthentication`).
-    pub uses_prompts: bool,
+    pub allows_keyboard_interactive: bool,
     /// Private keys from the inventory; each must be readable.
     pub keys: Vec<PathBuf>,
     /// Private keys of the OpenSSH configuration, or in default locations, used if they exist.
@@ -106,10 +106,10 @@ impl Target {
             port,
             user: user.to_owned(),
             password: None,
-            asks_password: false,
+            may_ask_for_password: false,
             batch_mode: false,
-            uses_password: true,
-            uses_prompts: true,
+            allows_password_auth: true,
+            allows_keyboard_interactive: true,
             keys: Vec::new(),
             default_keys: Vec::new(),
             certificates: Vec::new(),

@@ -120,7 +120,7 @@ fn password_authentication_works() {
 /// of password prompts. The first password is wrong.
 fn count_jump_host_prompts(rig: &Rig, host: &Host) -> usize {
     let mut jump = target(rig, host, "guarded");
-    (jump.keys, jump.asks_password) = (Vec::new(), true);
+    (jump.keys, jump.may_ask_for_password) = (Vec::new(), true);
     let mut target = target(rig, host, "admin");
     target.jump_hosts = vec![jump];
     let questions = Arc::new(AtomicUsize::new(0));

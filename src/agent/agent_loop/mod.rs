@@ -159,8 +159,8 @@ impl AgentLoop {
                 self.removing.remove(&key);
                 self.handle_input(Input::FolderRemoved(key)).await
             }
-            Event::Subscription(reply) => {
-                let _ = reply.send(self.subscription());
+            Event::BuildSubscribeRequest(reply) => {
+                let _ = reply.send(self.subscribe_request());
                 Ok(())
             }
             Event::View(reply) => {
@@ -171,7 +171,7 @@ impl AgentLoop {
     }
 
     /// The request with which the agent registers with a master.
-    fn subscription(&self) -> Subscribe {
+    fn subscribe_request(&self) -> Subscribe {
         let info = host::with_engine(&self.info, self.context.engine.borrow().as_ref());
         Subscribe {
             protocol: PROTOCOL,

@@ -43,7 +43,7 @@ pub struct LaunchSettings {
     pub needs_engine: bool,
     /// Whether the unit must hide the agent's files. This is needed if the task's commands run in
     /// the unit, or if the executor fetches files for the task.
-    pub hides_files: bool,
+    pub hides_agent_files: bool,
 }
 
 /// A bind mount.

@@ -147,7 +147,7 @@ fn quote(path: &Path) -> String {
 /// enter other namespaces. /tmp is the host's, as in Mesos without a container image.
 /// systemd needs about 15 ms for these mounts, so units that do not need them have none.
 fn confinement(settings: &LaunchSettings, hidden: &[PathBuf]) -> Vec<String> {
-    if !settings.hides_files {
+    if !settings.hides_agent_files {
         return Vec::new();
     }
     let mut properties: Vec<String> =
@@ -182,7 +182,7 @@ mod tests {
                 Bind { source: "/srv/c".into(), target: "/c".into(), read_only: false },
             ],
             needs_engine: true,
-            hides_files: true,
+            hides_agent_files: true,
         };
         let lines: Vec<String> = launcher
             .arguments(&settings)
@@ -234,7 +234,7 @@ mod tests {
         --dir
         /var/lib/mesoform/agent/tasks/0123456789abcdef
         ");
-        (settings.hides_files, settings.binds) = (false, Vec::new());
+        (settings.hides_agent_files, settings.binds) = (false, Vec::new());
         assert!(confinement(&settings, &launcher.hidden).is_empty(), "the unit needs no namespace");
     }
 
@@ -249,7 +249,7 @@ mod tests {
             grace: Duration::ZERO,
             binds: Vec::new(),
             needs_engine: false,
-            hides_files: true,
+            hides_agent_files: true,
         };
         assert!(!properties(&settings).iter().any(|p| p.contains("Memory") || p.contains("CPU")));
         settings.cpus = 0.001;

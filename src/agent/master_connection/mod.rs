@@ -126,7 +126,7 @@ impl MasterConnection {
         // A new client for each attempt, so that no open connection to a dead master is reused.
         let client = self.client()?;
         let had_engine = self.engine.borrow().is_some();
-        let subscribe = self.subscription().await?;
+        let subscribe = self.subscribe_request().await?;
         let (url, response) = subscribe_at(&client, master, &subscribe).await?;
         // Discard messages that were meant for the previous session.
         while self.outgoing.try_recv().is_ok() {}
@@ -163,9 +163,9 @@ impl MasterConnection {
         client.map_err(|e| ConnectionError::Client { cause: cause(&e) })
     }
 
-    async fn subscription(&self) -> Result<Subscribe, ConnectionError> {
+    async fn subscribe_request(&self) -> Result<Subscribe, ConnectionError> {
         let (reply, subscription) = oneshot::channel();
-        let _ = self.events.send(Event::Subscription(reply)).await;
+        let _ = self.events.send(Event::BuildSubscribeRequest(reply)).await;
         subscription.await.map_err(|_| ConnectionError::AgentStopping)
     }
 

@@ -60,7 +60,7 @@ pub fn launch_settings(key: &TaskKey, task: &Task, paths: &AgentPaths) -> Launch
         grace: task.grace(None),
         binds: Vec::new(),
         needs_engine: false,
-        hides_files: true,
+        hides_agent_files: true,
     }
 }
 

@@ -71,6 +71,6 @@ pub fn prepare(
     file.format = TaskFile::format_of(Some(&container));
     file.container = Some(container);
     launch.needs_engine = true;
-    launch.hides_files = !file.uris.is_empty();
+    launch.hides_agent_files = !file.uris.is_empty();
     Ok(Prepared { file, launch, secrets })
 }

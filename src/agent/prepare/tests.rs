@@ -131,7 +131,7 @@ fn the_agents_files_are_hidden_from_commands_and_downloads() {
         data_dir: None,
         selinux: false,
     };
-    let hides_files = |image: Option<&str>, uris: Vec<CommandUri>| {
+    let hides_agent_files = |image: Option<&str>, uris: Vec<CommandUri>| {
         let command = CommandInfo { uris, ..CommandInfo::shell("true") };
         let mut info = TaskInfo::command("t.1", AgentId::new("a"), command, vec![]);
         let container =
@@ -142,12 +142,12 @@ fn the_agents_files_are_hidden_from_commands_and_downloads() {
         prepare(&key, &task, None, &paths, &unprivileged(), Some(&engine))
             .unwrap()
             .launch
-            .hides_files
+            .hides_agent_files
     };
     let uri = || CommandUri { value: "file:///srv/a".into(), ..CommandUri::default() };
-    assert!(hides_files(None, vec![]));
-    assert!(hides_files(Some("app"), vec![uri()]));
-    assert!(!hides_files(Some("app"), vec![]), "the engine runs the container's processes");
+    assert!(hides_agent_files(None, vec![]));
+    assert!(hides_agent_files(Some("app"), vec![uri()]));
+    assert!(!hides_agent_files(Some("app"), vec![]), "the engine runs the container's processes");
 }
 
 #[test]

@@ -20,7 +20,7 @@ impl Store {
             .map_err(|cause| AgentError::InvalidAcceptedQuorum { path: path.clone(), cause })?;
         let before = state.newest_leader().map(tracing::field::display);
         tracing::warn!(before, %quorum, "the operator has accepted another quorum");
-        // Each leader that this quorum elects is newer than revision 0.
+        // Every master elected through this quorum has a fencing token with a revision above 0.
         state.set_newest_leader(FencingToken::new(quorum, 0));
         self.save(&state)?;
         fs::remove_file(&path).map_err(DiskError::io("removed", &path))?;

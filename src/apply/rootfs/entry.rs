@@ -70,12 +70,12 @@ impl RootFs {
                 Ok(Some(stat.st_mtime))
             }
             Ok(_) | Err(Errno::ENOENT) => Ok(None),
-            Err(errno) => Err(ApplyError::errno("look at", path)(errno)),
+            Err(errno) => Err(ApplyError::errno("read the metadata of", path)(errno)),
         }
     }
 
     pub fn sha256(&self, path: &Path) -> Result<String> {
-        let mut file = self.read(path)?;
+        let mut file = self.open_for_reading(path)?;
         let mut hash = Sha256::new();
         let mut buffer = vec![0; 128 * 1024];
         loop {
@@ -94,13 +94,13 @@ impl RootFs {
             return Ok(None);
         }
         let mut bytes = Vec::new();
-        let read = self.read(path)?.take(limit + 1).read_to_end(&mut bytes);
+        let read = self.open_for_reading(path)?.take(limit + 1).read_to_end(&mut bytes);
         let read = read.map_err(ApplyError::io("read", path))?;
         let is_complete = u64::try_from(read).is_ok_and(|read| read <= limit);
         Ok(if is_complete { String::from_utf8(bytes).ok() } else { None })
     }
 
-    fn read(&self, path: &Path) -> Result<File> {
+    fn open_for_reading(&self, path: &Path) -> Result<File> {
         let fail = ApplyError::errno("read", path);
         let Some(location) = self.open_parent(path)? else { return Err(fail(Errno::ENOENT)) };
         // O_NONBLOCK, since a FIFO may have replaced the file.
@@ -115,7 +115,7 @@ impl OpenParent {
         match fstatat(&self.folder, self.name.as_os_str(), AtFlags::AT_SYMLINK_NOFOLLOW) {
             Ok(stat) => Ok(Some(Entry::new(&stat))),
             Err(Errno::ENOENT) => Ok(None),
-            Err(errno) => Err(ApplyError::errno("look at", &self.path)(errno)),
+            Err(errno) => Err(ApplyError::errno("read the metadata of", &self.path)(errno)),
         }
     }
 }

@@ -32,7 +32,7 @@ pub struct RootFs {
     root: OwnedFd,
     /// Whether this is the file system of this machine. Under any other root folder, symlinks are
     /// never followed, since they could lead out of that folder.
-    is_real: bool,
+    is_system_root: bool,
     #[cfg(test)]
     pub fault: Option<Fault>,
 }
@@ -48,19 +48,19 @@ impl RootFs {
         Self::open(root, false)
     }
 
-    fn open(root: &Path, is_real: bool) -> Result<Self> {
+    fn open(root: &Path, is_system_root: bool) -> Result<Self> {
         let flags = OFlag::O_PATH | OFlag::O_DIRECTORY | OFlag::O_CLOEXEC;
         let fd = open(root, flags, Mode::empty()).map_err(ApplyError::errno("open", root))?;
         Ok(Self {
             root: fd,
-            is_real,
+            is_system_root,
             #[cfg(test)]
             fault: None,
         })
     }
 
-    pub fn is_real(&self) -> bool {
-        self.is_real
+    pub fn is_system_root(&self) -> bool {
+        self.is_system_root
     }
 
     /// Fails if a test wants this operation to fail.

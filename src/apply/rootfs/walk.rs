@@ -55,7 +55,7 @@ impl RootFs {
             return Err(fail(Errno::ENOTDIR));
         }
         let parent_stat = fstat(parent).map_err(fail)?;
-        if !self.is_real || !is_trusted_link(&found, &parent_stat) {
+        if !self.is_system_root || !is_trusted_link(&found, &parent_stat) {
             return Err(ApplyError::UntrustedLink {
                 path: path.to_owned(),
                 link: folder_path.to_owned(),

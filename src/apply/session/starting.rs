@@ -1,4 +1,5 @@
-//! Starts and stops units, and waits until systemd has done so.
+//! Starts and stops units, and waits until systemd has done so. The units that one request starts
+//! together are called a wave.
 
 use super::serve::Session;
 use crate::wave::{StartAction, UnitProgress, Wave};

@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn sbom_is_valid_cyclonedx() {
-        let checkout = Checkout::around(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
+        let checkout = Checkout::containing(Path::new(env!("CARGO_MANIFEST_DIR"))).unwrap();
         let project = Project::of(&checkout, Target::STATIC[0]).unwrap();
         let sbom = create(&project);
         validate(&sbom);

@@ -21,14 +21,14 @@ pub struct Checkout {
 
 impl Checkout {
     /// The checkout in which `executable` was built, if it still exists.
-    pub fn of(executable: &Path) -> Option<Self> {
+    pub fn from_executable(executable: &Path) -> Option<Self> {
         let target_dir = executable.ancestors().find(|dir| dir.ends_with("target"))?;
         let root = target_dir.parent()?;
         is_checkout(root).then(|| Self { root: root.to_owned(), target_dir: target_dir.to_owned() })
     }
 
     /// The checkout that contains `folder`.
-    pub fn around(folder: &Path) -> Option<Self> {
+    pub fn containing(folder: &Path) -> Option<Self> {
         let root = folder.ancestors().find(|dir| is_checkout(dir))?;
         // Cargo resolves a relative path against its working directory.
         let configured = std::env::var_os("CARGO_TARGET_DIR").map(|dir| folder.join(dir));
@@ -57,11 +57,14 @@ mod tests {
         let (crate_dir, executable) =
             (root.join("src/mesoform"), root.join("target/release/mesoform"));
         std::fs::create_dir_all(&crate_dir).unwrap();
-        assert_eq!((Checkout::of(&executable), Checkout::around(&crate_dir)), (None, None));
+        assert_eq!(
+            (Checkout::from_executable(&executable), Checkout::containing(&crate_dir)),
+            (None, None)
+        );
         std::fs::write(crate_dir.join("Cargo.toml"), "").unwrap();
-        assert_eq!(Checkout::of(&executable).unwrap().root, root);
-        assert_eq!(Checkout::around(&crate_dir).unwrap().root, root);
-        assert_eq!(Checkout::of(Path::new("/usr/bin/mesoform")), None);
-        assert_eq!(Checkout::around(dir.path()), None);
+        assert_eq!(Checkout::from_executable(&executable).unwrap().root, root);
+        assert_eq!(Checkout::containing(&crate_dir).unwrap().root, root);
+        assert_eq!(Checkout::from_executable(Path::new("/usr/bin/mesoform")), None);
+        assert_eq!(Checkout::containing(dir.path()), None);
     }
 }

@@ -29,7 +29,9 @@ impl fmt::Display for MemberStep {
                 write!(f, "the voter of {name} ({id:x}) becomes a voting member")
             }
             Self::Remove { id, name } => write!(f, "the voter of {name} ({id:x}) is removed"),
-            Self::Renew { name } => write!(f, "the voter of {name} starts with new data"),
+            Self::Renew { name } => {
+                write!(f, "the voter of {name} starts with an empty data directory")
+            }
         }
     }
 }

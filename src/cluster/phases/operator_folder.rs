@@ -1,5 +1,5 @@
-//! Creates the operator's folder of a cluster after all checks have passed, so that a refused run
-//! leaves no folder behind.
+//! Creates the cluster's folder on the operator's machine (with the CA and the client certificate)
+//! after all checks have passed, so that a refused run leaves no folder behind.
 
 use super::{apply, host_plans};
 use crate::OperatorDir;

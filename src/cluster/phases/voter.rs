@@ -75,9 +75,10 @@ pub(super) fn reachable_host<'r>(
     found.ok_or_else(|| RunError::Refused(format!("{name} is not among the reachable voters")))
 }
 
-/// Replaces the data of a stopped voter. `args` are those of `mesoform voter`: with `renew`, the
-/// voter starts without data; with `begin`, it starts with the prepared data of a new quorum. The old
-/// data is moved aside, and the operator is told where it is.
+/// Replaces the data of a stopped voter. `args` are those of `mesoform voter`: with the
+/// subcommand `renew`, the voter starts without data; with the subcommand `begin`, it starts with
+/// the prepared data of a new quorum.
+/// The old data is moved aside, and the operator is told where it is.
 pub(super) async fn replace_data(run: &mut Run, name: &str, args: &str) -> Result<(), RunError> {
     #[derive(Deserialize)]
     struct ReplacedData {

@@ -104,8 +104,8 @@ async fn busy_host_reports_when_it_is_free() {
         ("false", "if it was aborted, the host is unlocked in at most 23 s"),
         (
             "true",
-            "if it was aborted, the host is unlocked after its job here has ended, and at most 23 s \
-            later",
+            "if it was aborted, the host is unlocked after its job on this host has ended, and at \
+            most 23 s later",
         ),
     ] {
         let busy = format!(

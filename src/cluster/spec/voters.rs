@@ -68,8 +68,8 @@ fn check_count(voters: &[&Host], spec_errors: &mut SpecErrors) {
                 voters.len(),
                 voters.iter().map(|h| h.name()).collect::<Vec<_>>().join(", ")
             ),
-            "use one, three or five voters, since an additional one for an even number does not \
-             increase the fault tolerance; a group [quorum] selects the masters that vote",
+            "use one, three or five voters, since an even number tolerates no more failures \
+             than one voter fewer; a group [quorum] selects the masters that vote",
         );
     }
 }

@@ -217,7 +217,7 @@ async fn proxies_are_used_except_for_no_proxy() {
             let found = variables.iter().find(|(key, _)| *key == name);
             found.map(|(_, value)| value.clone())
         };
-        Settings { proxies: Proxies::of(find), ..settings() }
+        Settings { proxies: Proxies::from_env(find), ..settings() }
     };
     let fixture = TestDir::new();
     let items = [item("http://files.invalid/x")];
@@ -228,7 +228,7 @@ async fn proxies_are_used_except_for_no_proxy() {
     fetch_with(proxied("127.0.0.0/8"), &fixture, &[item(server.url("y"))]).await.unwrap();
     assert_eq!(fixture.read("y"), "direct");
 
-    let wrong = Proxies::of(|name| (name == "https_proxy").then(|| "secret@:x:y".to_owned()));
+    let wrong = Proxies::from_env(|name| (name == "https_proxy").then(|| "secret@:x:y".to_owned()));
     let error = Fetcher::new(Settings { proxies: wrong, ..settings() }).unwrap_err().to_string();
     assert!(error.contains("https_proxy") && !error.contains("secret"), "{error}");
 }

@@ -57,8 +57,8 @@ fn errors_name_the_file() {
     let (own, others) = (good.client.clone().unwrap(), other.client.unwrap());
     let error = error_text(&with(&own.cert, &others.key));
     assert!(error.contains("do not belong together"), "{error}");
-    let no_key = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
-    fs::write(&others.key, no_key).unwrap();
+    let malformed_key_pem = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
+    fs::write(&others.key, malformed_key_pem).unwrap();
     let error = error_text(&with(&own.cert, &others.key));
     let malformed = format!("{}: failed to parse private key", others.key.display());
     assert!(error.starts_with(&malformed), "{error}");

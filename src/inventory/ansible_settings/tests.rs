@@ -97,7 +97,7 @@ fn indented_lines_continue_a_value() {
 }
 
 /// The become settings of a host with these variables.
-fn elevation(settings: &AnsibleSettings, vars: &str) -> Become {
+fn become_settings(settings: &AnsibleSettings, vars: &str) -> Become {
     let (sources, settings) = (vec!["h1,".to_owned()], settings.clone());
     let options = LoadOptions { sources, settings, ..LoadOptions::default() };
     let inventory = options.load(&format!("h1 {vars}\n")).unwrap();
@@ -105,7 +105,7 @@ fn elevation(settings: &AnsibleSettings, vars: &str) -> Become {
 }
 
 #[test]
-fn become_settings_of_files_and_methods_are_read() {
+fn password_files_and_become_plugin_sections_are_read() {
     let config = "[defaults]\nbecome_password_file = secret\nask_pass = yes\n\
         [privilege_escalation]\nbecome_ask_pass = no\nbecome_flags = -E\n\
         [sudo_become_plugin]\nflags = -H -n\n[su_become_plugin]\nflags = -l\n";
@@ -113,19 +113,19 @@ fn become_settings_of_files_and_methods_are_read() {
     let PasswordSource { asks, file } = settings.become_password.clone();
     assert_eq!((asks, file), (false, Some(folder.join("secret"))));
     assert!(settings.login_password.asks && settings.login_password.file.is_none());
-    let sudo = elevation(&settings, "");
+    let sudo = become_settings(&settings, "");
     assert_eq!(sudo.flags.as_deref(), Some("-H -n"));
     assert_eq!(sudo.password.unwrap().expose(), "geheim");
     assert_eq!(sudo.password_from.as_deref(), Some("ansible_sudo_pass (ANSIBLE_SUDO_PASS)"));
     let flags = |method: &str| {
         let (settings, _) = read(config, &[("ANSIBLE_BECOME_METHOD", method)]);
-        elevation(&settings, "").flags
+        become_settings(&settings, "").flags
     };
     assert_eq!(flags("su").as_deref(), Some("-l"));
     assert_eq!(flags("ansible.builtin.sudo").as_deref(), Some("-H -n"));
     assert_eq!(flags("community.general.doas").as_deref(), Some("-E"));
     // The host's become method overrides the configured one.
-    let su = elevation(&settings, "ansible_become_method=su");
+    let su = become_settings(&settings, "ansible_become_method=su");
     assert_eq!((su.flags.as_deref(), su.password), (Some("-l"), None));
 }
 
@@ -134,14 +134,14 @@ fn environment_and_options_win_over_settings_of_a_method() {
     let config = "[sudo_become_plugin]\nflags = -H\nexecutable = /opt/sudo\npassword = file\n";
     let environment = [("ANSIBLE_BECOME_FLAGS", "-E"), ("ANSIBLE_BECOME_PASS", "all")];
     let (mut settings, _) = read(config, &environment);
-    let found = elevation(&settings, "");
+    let found = become_settings(&settings, "");
     assert_eq!((found.flags.as_deref(), found.exe.as_deref()), (Some("-E"), Some("/opt/sudo")));
     assert_eq!(found.password.unwrap().expose(), "all");
-    let flags = elevation(&read(config, &[("ANSIBLE_SUDO_FLAGS", "-n")]).0, "").flags;
+    let flags = become_settings(&read(config, &[("ANSIBLE_SUDO_FLAGS", "-n")]).0, "").flags;
     assert_eq!(flags.as_deref(), Some("-n"));
     settings = read(config, &[("ANSIBLE_SUDO_PASS", "sudo")]).0;
     settings.set(BECOME_PASSWORD, "typed", "--ask-become-pass");
-    assert_eq!(elevation(&settings, "").password.unwrap().expose(), "typed");
+    assert_eq!(become_settings(&settings, "").password.unwrap().expose(), "typed");
 }
 
 /// Settings that equal Ansible's defaults are ignored, so that `ssh` decides about host keys, and

@@ -66,7 +66,7 @@ fn output_option_is_found_in_invalid_command_lines() {
 }
 
 /// All calls of `mesoform` in a Markdown text, after a prompt or in backticks.
-fn calls(document: &str) -> Vec<String> {
+fn command_lines_in(document: &str) -> Vec<String> {
     let (code, prose): (Vec<_>, Vec<_>) =
         document.split("```").enumerate().partition(|(n, _)| n % 2 == 1);
     let prompts = code
@@ -74,10 +74,10 @@ fn calls(document: &str) -> Vec<String> {
         .flat_map(|(_, block)| block.lines())
         .filter_map(|line| line.trim().strip_prefix("$ "));
     let quoted = prose.iter().flat_map(|(_, text)| text.split('`').skip(1).step_by(2));
-    prompts.chain(quoted).filter_map(call).collect()
+    prompts.chain(quoted).filter_map(as_command_line).collect()
 }
 
-fn call(text: &str) -> Option<String> {
+fn as_command_line(text: &str) -> Option<String> {
     const PROGRAMS: [&str; 3] =
         ["mesoform ", "/opt/mesoform/bin/mesoform ", "cargo run --release -- "];
     let text = text.split(" #").next().unwrap_or(text).trim();
@@ -97,7 +97,7 @@ fn commands_that_status_suggests_are_valid() {
         let lines = source.lines().map(str::trim).filter(|line| !line.starts_with("//"));
         // A backslash continues a literal in the next line.
         let code: String = lines.map(|line| line.strip_suffix('\\').unwrap_or(line)).collect();
-        for line in calls(&code) {
+        for line in command_lines_in(&code) {
             // Replaces the placeholders of `format!`, such as `{host}`.
             let fill = |word| if str::starts_with(word, '{') { "h1" } else { word };
             let words = line.split_whitespace().map(fill).chain(["-i", "hosts.ini"]);
@@ -119,7 +119,7 @@ fn documented_commands_are_valid() {
     let pages = pages.filter(|path| path.extension().is_some_and(|end| end == "md"));
     let mut checked = 0;
     for path in named.into_iter().chain(pages) {
-        for line in calls(&std::fs::read_to_string(&path).unwrap()) {
+        for line in command_lines_in(&std::fs::read_to_string(&path).unwrap()) {
             let args: Vec<&str> = line.split_whitespace().collect();
             if let Err(error) = parse_args(&args) {
                 panic!("{}: {line}: {error}", path.display());

@@ -44,7 +44,9 @@ pub async fn run(args: BundleArgs) -> anyhow::Result<Exit> {
 fn checkout() -> anyhow::Result<Checkout> {
     let program = std::env::current_exe().context("the path of this program is unknown")?;
     let current_dir = std::env::current_dir().context("the current folder is unknown")?;
-    let Some(checkout) = Checkout::around(&current_dir).or_else(|| Checkout::of(&program)) else {
+    let Some(checkout) =
+        Checkout::containing(&current_dir).or_else(|| Checkout::from_executable(&program))
+    else {
         bail!(
             "{} is installed, and {} is not in a checkout of mesoform; releases are built from \
              source: run `cargo run --release -- bundle` in a checkout",

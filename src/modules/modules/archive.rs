@@ -48,7 +48,7 @@ impl Module for Archive {
         let exclude = arguments.list("exclusion_patterns");
         let exclude: Vec<Glob> = exclude.iter().map(|pattern| Glob::new(pattern)).collect();
         let (mut changed, mut archived, mut state) = (false, Vec::new(), "absent");
-        // In check mode, an earlier task may create the files.
+        // In check mode, an earlier task that could not be simulated might have created the files.
         if plan.found.is_empty() && !(system.check && system.predicted.is_partial) {
             let extensions = [".tar", ".tar.bz2", ".tar.gz", ".tar.xz", ".tbz2", ".tgz", ".zip"];
             state = match exists {

@@ -62,8 +62,9 @@ fn detailed(paths: &[(&Path, &PathDetail)]) -> String {
     format!("detailed() {{\ncase $1 in\n{cases}*) return 1 ;;\nesac\n}}\n")
 }
 
-/// The shell function `wanted INDEX`, which sets `wanted` to the hash of the file in the plan. The script sends the
-/// content of a file with another hash. `*` matches no hash, so the content is always sent.
+/// The shell function `wanted INDEX`, which sets `wanted` to the hash of the file in the plan.
+/// If the file on the host has a different hash, the script prints its content. `*` matches no
+/// hash, so the content is always printed.
 fn wanted(paths: &[(&Path, &PathDetail)]) -> String {
     let hash = |detail: &PathDetail| match detail {
         PathDetail::Stat | PathDetail::Hash => None,
@@ -78,8 +79,8 @@ fn wanted(paths: &[(&Path, &PathDetail)]) -> String {
     format!("wanted() {{\ncase $1 in\n{cases}*) wanted= ;;\nesac\n}}\n")
 }
 
-/// The shell function `unchanged INDEX PATH`, which succeeds for a file with a known checksum, and sets `sum` to its
-/// hash. Other files need `sha256sum`.
+/// The shell function `unchanged INDEX PATH`, which succeeds if the file's `cksum` CRC and size
+/// match the known ones, and sets `sum` to the known SHA-256. Other files need `sha256sum`.
 fn unchanged(paths: &[(&Path, &PathDetail)], checksums: &BTreeMap<PathBuf, Checksum>) -> String {
     let hashed = paths.iter().enumerate().filter(|(_, (_, detail))| **detail == PathDetail::Hash);
     let cases: String = hashed

@@ -25,7 +25,7 @@ impl Maintenance for Api {
         let size = self.size();
         let leaderless = !self.has_leader();
         let no_leader = leaderless.then(|| NO_LEADER.to_owned());
-        let disk_alarms = self.alarms.all().into_keys().map(nospace_alarm_text);
+        let disk_alarms = self.alarms.active().into_keys().map(nospace_alarm_text);
         Ok(Response::new(StatusResponse {
             header: Some(self.headers.at(progress.revision)),
             version: API_VERSION.to_owned(),
@@ -55,7 +55,7 @@ impl Maintenance for Api {
         }
         let alarm = |(id, _)| AlarmMember { member_id: id, alarm: AlarmType::Nospace as i32 };
         let matches = [AlarmType::None, AlarmType::Nospace].contains(&request.get_ref().alarm());
-        let alarms = if matches { self.alarms.all() } else { Default::default() };
+        let alarms = if matches { self.alarms.active() } else { Default::default() };
         Ok(Response::new(AlarmResponse { header, alarms: alarms.into_iter().map(alarm).collect() }))
     }
 

@@ -1,4 +1,4 @@
-use super::Answers;
+use super::HelloResponses;
 use crate::wire::{LogId, VoterInfo};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 ///
 /// An election is always safe, but useful only if a majority answers, no voter knows a leader, and no voter
 /// has a longer log. If several voters have the same log, the one with the lowest slot (inventory number) starts it.
-pub fn should_campaign(own_info: &VoterInfo, answers: &Answers, voters: &BTreeSet<u64>) -> bool {
+pub fn should_campaign(
+    own_info: &VoterInfo,
+    answers: &HelloResponses,
+    voters: &BTreeSet<u64>,
+) -> bool {
     // A voter that has just moved may answer at two addresses.
     let members: BTreeMap<u64, &VoterInfo> = answers
         .values()
@@ -21,7 +25,7 @@ pub fn should_campaign(own_info: &VoterInfo, answers: &Answers, voters: &BTreeSe
 }
 
 /// Whether this voter was removed: another voter that knows a leader has a newer membership without it.
-pub fn was_removed(own_info: &VoterInfo, answers: &Answers) -> bool {
+pub fn was_removed(own_info: &VoterInfo, answers: &HelloResponses) -> bool {
     let knows_removal = |peer: &VoterInfo| {
         let is_newer = peer.cluster_id == own_info.cluster_id
             && peer.membership_index > own_info.membership_index;

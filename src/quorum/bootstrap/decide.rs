@@ -1,4 +1,4 @@
-use super::Answers;
+use super::HelloResponses;
 use crate::wire::VoterInfo;
 
 /// The next step of a voter without a log. A slot is a voter's number in the inventory.
@@ -27,7 +27,7 @@ pub enum Step {
 ///
 /// Only the voter with the lowest slot creates a cluster, and only if no configured voter has a log or knows
 /// of a cluster. So a voter that has lost its data joins its cluster again and cannot create a second one.
-pub fn next_step(own_info: &VoterInfo, answers: &Answers) -> Step {
+pub fn next_step(own_info: &VoterInfo, answers: &HelloResponses) -> Step {
     let initialized_slots: Vec<u8> =
         answers.iter().filter(|(_, peer)| peer.initialized).map(|(slot, _)| *slot).collect();
     if !initialized_slots.is_empty() {
@@ -66,14 +66,14 @@ pub fn next_step(own_info: &VoterInfo, answers: &Answers) -> Step {
 
 /// The cluster's level (see [`crate::levels`]). This is the highest level that its voters report,
 /// since some voters may not have applied the last raise yet.
-pub fn cluster_level(own_info: &VoterInfo, answers: &Answers) -> Option<u32> {
+pub fn cluster_level(own_info: &VoterInfo, answers: &HelloResponses) -> Option<u32> {
     let is_same_cluster = |peer: &&VoterInfo| {
         peer.initialized && (own_info.cluster_id == 0 || peer.cluster_id == own_info.cluster_id)
     };
     answers.values().filter(is_same_cluster).map(|peer| peer.level).max()
 }
 
-fn create_or_wait(own_info: &VoterInfo, answers: &Answers, slots: &[u8]) -> Step {
+fn create_or_wait(own_info: &VoterInfo, answers: &HelloResponses, slots: &[u8]) -> Step {
     let id_of = |slot: u8| {
         if u32::from(slot) == own_info.slot { own_info.node_id } else { answers[&slot].node_id }
     };

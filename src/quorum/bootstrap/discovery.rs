@@ -1,4 +1,4 @@
-use super::Answers;
+use super::HelloResponses;
 use crate::data_dir::DataDir;
 use crate::leadership::{Leader, Leadership};
 use crate::log::LogStore;
@@ -68,7 +68,7 @@ impl PeerDiscovery {
     }
 
     /// Sends a hello request to all other voters at the same time, and returns the responses.
-    pub async fn query_others(&self) -> Answers {
+    pub async fn query_others(&self) -> HelloResponses {
         let mut requests = JoinSet::new();
         for voter in self.other_voters() {
             let discovery = self.clone();
@@ -161,7 +161,7 @@ impl PeerDiscovery {
     }
 
     /// Removes the responses of voters in another Raft cluster, and returns their slots.
-    pub fn remove_foreign(&self, answers: &mut Answers) -> Vec<u8> {
+    pub fn remove_foreign(&self, answers: &mut HelloResponses) -> Vec<u8> {
         let own = self.directory.cluster_id();
         let is_foreign = |peer: &VoterInfo| own != 0 && ![0, own].contains(&peer.cluster_id);
         let foreign: Vec<u8> =

@@ -1,6 +1,6 @@
 use super::campaign::{should_campaign, was_removed};
 use super::decide::{Step, cluster_level, next_step};
-use super::{Answers, PeerDiscovery};
+use super::{HelloResponses, PeerDiscovery};
 use crate::data_dir::cluster_id;
 use crate::error::{QuorumError, Result};
 use crate::leadership::Leader;
@@ -168,7 +168,7 @@ async fn wait_until_member(
 /// Checks that this build supports the level (version of the data format, see [`crate::levels`]) of
 /// the other voters' cluster. Otherwise the service must exit, since the cluster would refuse this
 /// voter forever.
-fn check_level(discovery: &PeerDiscovery, answers: &Answers) -> Result<()> {
+fn check_level(discovery: &PeerDiscovery, answers: &HelloResponses) -> Result<()> {
     if let Some(level) = cluster_level(&discovery.own_info(), answers) {
         LevelError::check(level, discovery.directory.cluster_level().own_levels())?;
     }
@@ -193,7 +193,7 @@ fn is_member_as_configured(discovery: &PeerDiscovery) -> bool {
 fn report_missing_leader(
     discovery: &PeerDiscovery,
     status: &Notifier,
-    answers: &Answers,
+    answers: &HelloResponses,
     foreign: &[u8],
 ) {
     let unreachable: Vec<u8> = discovery
@@ -220,7 +220,7 @@ fn report_missing_leader(
 }
 
 /// Starts an election if this voter is the best candidate.
-async fn elect_if_best_candidate(discovery: &PeerDiscovery, raft: &Raft, answers: &Answers) {
+async fn elect_if_best_candidate(discovery: &PeerDiscovery, raft: &Raft, answers: &HelloResponses) {
     let metrics = discovery.leadership.metrics();
     let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
     if should_campaign(&discovery.own_info(), answers, &voters) {

@@ -17,7 +17,7 @@ use crate::wire::VoterInfo;
 use std::collections::BTreeMap;
 
 /// The responses of the other voters, by their slots in this voter's settings.
-pub type Answers = BTreeMap<u8, VoterInfo>;
+pub type HelloResponses = BTreeMap<u8, VoterInfo>;
 
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,4 @@
-use super::Answers;
+use super::HelloResponses;
 use super::campaign::{should_campaign, was_removed};
 use super::decide::{Step, cluster_level, next_step};
 use crate::wire::{LogId, VoterInfo};
@@ -29,7 +29,7 @@ fn voter_with_lost_data(slot: u8) -> VoterInfo {
 }
 
 /// The responses of these voters.
-fn answers(voters: impl IntoIterator<Item = VoterInfo>) -> Answers {
+fn answers(voters: impl IntoIterator<Item = VoterInfo>) -> HelloResponses {
     voters.into_iter().map(|voter| (u8::try_from(voter.slot).unwrap(), voter)).collect()
 }
 

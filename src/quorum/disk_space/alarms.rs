@@ -153,8 +153,8 @@ impl Alarms {
         is_recent.then(|| !state.full_disks(now).paused.contains_key(&id))
     }
 
-    /// Whether the leader, which may be this voter, has paused the member `id`.
-    pub fn is_member_paused(&self, id: u64) -> bool {
+    /// Whether the leader, which may be this voter, has paused replication to the member `id`.
+    pub fn is_replication_paused(&self, id: u64) -> bool {
         self.state().full_disks(Instant::now()).paused.contains_key(&id)
     }
 
@@ -185,7 +185,7 @@ impl Alarms {
 
     /// The members for which this voter raises an alarm: those whose full disks block writes, and this
     /// voter while it is paused.
-    pub fn all(&self) -> BTreeMap<u64, DiskSpace> {
+    pub fn active(&self) -> BTreeMap<u64, DiskSpace> {
         let (mut state, now) = (self.state(), Instant::now());
         let FullDisks { mut needed, paused } = state.full_disks(now);
         needed.extend(paused.get_key_value(&state.own_id).map(|(id, space)| (*id, *space)));

@@ -1,5 +1,5 @@
 use super::MemberError;
-use super::join_step::with_replacement;
+use super::join_step::voters_after_promotion;
 use crate::raft::Membership;
 use std::collections::BTreeSet;
 
@@ -31,7 +31,7 @@ pub fn check_promotion(
     if !in_sync || !alive.contains(&id) {
         return Err(MemberError::LearnerNotReady);
     }
-    let new_voters = with_replacement(membership, &voters, id, &node.name);
+    let new_voters = voters_after_promotion(membership, &voters, id, &node.name);
     if new_voters.intersection(alive).count() < majority(new_voters.len()) {
         return Err(MemberError::NotEnoughStarted);
     }

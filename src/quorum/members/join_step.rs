@@ -30,7 +30,7 @@ pub fn next_join_step(membership: &Membership, id: u64, member: &Member) -> Join
         Some(known) if known != member => JoinStep::UpdateAddress,
         Some(_) if voters.contains(&id) => JoinStep::UpToDate,
         Some(_) => {
-            let new_voters = with_replacement(membership, &voters, id, &member.name);
+            let new_voters = voters_after_promotion(membership, &voters, id, &member.name);
             if new_voters.len() > voters.len() {
                 JoinStep::AwaitPromotion
             } else {
@@ -42,7 +42,7 @@ pub fn next_join_step(membership: &Membership, id: u64, member: &Member) -> Join
 
 /// Returns `voters` with `id` added and all other members named `name` removed, since a host has
 /// only one voter.
-pub(super) fn with_replacement(
+pub(super) fn voters_after_promotion(
     membership: &Membership,
     voters: &BTreeSet<u64>,
     id: u64,

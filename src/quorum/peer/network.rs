@@ -110,7 +110,7 @@ impl RaftNetwork<Config> for Connection {
         cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
         _: RPCOption,
     ) -> Result<SnapshotResponse<u64>, StreamingError<Config, Fatal<u64>>> {
-        if self.alarms.is_member_paused(self.target) {
+        if self.alarms.is_replication_paused(self.target) {
             // The snapshot is an open read transaction, which keeps old pages of the database in
             // use.
             drop(snapshot);

@@ -20,7 +20,8 @@ impl State {
             self.cluster_level.prepare_for(level)?;
         }
         let flush = self.must_flush();
-        // Readers wait while entries are applied without a commit, so that must not take long.
+        // Readers wait while entries are applied without committing the database transaction, so
+        // that must not take long.
         let result = if decoded.takes_bounded_time() && !flush {
             self.apply_uncommitted(&decoded)?
         } else {

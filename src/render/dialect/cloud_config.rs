@@ -61,7 +61,8 @@ fn skeleton(boot: &BootConfig, context: &RenderContext) -> Result<Value, RenderE
     let (cluster, host) = (boot.cluster.as_str(), boot.host.as_str());
     let variables = Context { cluster, host, hostname: boot.hostname.as_deref() };
     let text = context.templates.render(SKELETON, variables)?;
-    let skeleton_error = |cause: String| RenderError::Skeleton { name: SKELETON.to_owned(), cause };
+    let skeleton_error =
+        |cause: String| RenderError::DocumentTemplate { name: SKELETON.to_owned(), cause };
     match serde_saphyr::from_str(&text).map_err(|e| skeleton_error(e.to_string()))? {
         Value::Null => Ok(Value::Object(serde_json::Map::new())),
         document @ Value::Object(_) => Ok(document),

@@ -1,11 +1,11 @@
 //! Writes a boot configuration in one of several formats. All formats set up the machine in the
-//! same way. Commands replace features that a format does not have.
+//! same way. If a format lacks a feature, the document runs shell commands instead.
 
 mod cloud_config;
 mod coreos;
 mod ignition;
 
-use crate::fit::{CompressedFiles, fit};
+use crate::fit::{CompressedFiles, compress_to_fit};
 use crate::{BootConfig, RenderContext, RenderError};
 use ignition::Spacing;
 use std::fmt;
@@ -47,13 +47,13 @@ pub fn document(
         Dialect::Ignition => ignition::embedded_size,
     };
     let compressor = context.compressor;
-    let document = fit(boot, compressor, limit, embedded_size, |compressed| {
+    let document = compress_to_fit(boot, compressor, limit, embedded_size, |compressed| {
         write_compressed(dialect, boot, context, compressed)
     });
     match document {
         // Without indentation, the document may be small enough.
         Err(RenderError::TooLarge { .. }) if dialect == Dialect::Ignition => {
-            fit(boot, compressor, limit, embedded_size, |compressed| {
+            compress_to_fit(boot, compressor, limit, embedded_size, |compressed| {
                 ignition::write(boot, compressed, Spacing::Flat)
             })
         }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 /// to versions in the apps' histories instead.
 const MAX_INLINE_BYTES: usize = 256 * 1024;
 /// The maximum size of a deployment's record, in bytes. The key-value store accepts 1.5 MiB, and
-/// the record grows when the journal escapes its quotes.
+/// the record grows when it is embedded as a JSON string in the transaction journal.
 const MAX_RECORD_BYTES: usize = 1 << 20;
 /// Deployments with at most this many apps always fit into a record, so their size is not checked.
 const MAX_UNCHECKED_APPS: usize = 1000;
@@ -44,7 +44,7 @@ impl Core {
         let stores_group_version =
             draft.changes_groups && !(draft.apps.is_empty() && draft.groups.is_empty());
         if stores_group_version {
-            // Store the version before the change, if it is not stored yet.
+            // Store the root group's previous version, if it is not stored yet.
             self.store_group_version(None, output);
         }
         // As in Marathon, only a change of a single app causes an `Event::App`.
@@ -85,7 +85,7 @@ impl Core {
 
     /// Builds the deployment for `draft`.
     pub(super) fn deployment(&mut self, draft: &Draft, now: Now) -> Result<Deployment, Refusal> {
-        let orders = self.step_numbers(draft)?;
+        let step_numbers = self.step_numbers(draft)?;
         let version = draft.apps.iter().find_map(|p| p.definition.as_ref().map(|d| d.version));
         let version = version.unwrap_or_else(|| self.next_version(now));
         let current = |planned: &PlannedChange| self.state.apps.get(&planned.app).cloned();
@@ -103,7 +103,7 @@ impl Core {
             id: id.clone(),
             group: self.state.groups.get(id).map(|group| (**group).clone()),
         };
-        let targets = draft.apps.iter().zip(&orders);
+        let targets = draft.apps.iter().zip(&step_numbers);
         let target = |(planned, order): (&PlannedChange, &u32)| Target {
             app: planned.app.clone(),
             action: planned.action,
@@ -114,7 +114,7 @@ impl Core {
             originals: draft.apps.iter().map(original).collect(),
             groups: draft.groups.keys().map(group).collect(),
             // Step 1 starts immediately, as do deletions, which are in step 0.
-            reached: u32::from(orders.iter().any(|order| *order > 0)),
+            reached: u32::from(step_numbers.iter().any(|order| *order > 0)),
             id: self.random.uuid().to_string(),
             version,
         };

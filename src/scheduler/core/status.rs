@@ -1,7 +1,7 @@
 //! Handles the status updates of tasks.
 
 use super::{Core, Effect, Event, Now, Output, StatusUpdate, TaskRef};
-use crate::model::{Goal, Instance, InstanceId, TaskFailure, delays_next_launch, task_exists};
+use crate::model::{Goal, Instance, InstanceId, TaskFailure, delays_next_launch, is_active_state};
 use mesoform_mesos::{TaskState, reason};
 use std::sync::Arc;
 
@@ -16,25 +16,27 @@ impl Core {
         let tracked = InstanceId::of_task(&update.task_id)
             .and_then(|(id, app)| self.state.instance(&app, &id).cloned());
         if let Some(instance) = &tracked {
-            let connection_changed = task_exists(update.state)
+            let connection_changed = is_active_state(update.state)
                 && self.set_agent_disconnected(&instance.id, update.reason.as_deref());
             if connection_changed || instance.state != update.state {
                 self.add_status_event(instance, update, now);
             }
         }
         match tracked {
-            Some(instance) if task_exists(update.state) => {
+            Some(instance) if is_active_state(update.state) => {
                 self.update_existing_task(&instance, update, now, output)
             }
             Some(instance) => {
-                let may_return = self.record_unreachable(&instance, update, now, output);
-                if !may_return {
+                let may_come_back = self.record_if_unreachable(&instance, update, now, output);
+                if !may_come_back {
                     self.task_ended(&instance, update, now, output);
                 }
             }
             // The task has no record. Either its instance was removed and replaced while its agent
             // was unreachable, or a backup from before its launch was restored.
-            None if task_exists(update.state) => output.add_effect(Effect::Kill(task_of(update))),
+            None if is_active_state(update.state) => {
+                output.add_effect(Effect::Kill(task_of(update)))
+            }
             None => {}
         }
         if let (Some(uuid), Some(_)) = (&update.uuid, &update.agent_id) {

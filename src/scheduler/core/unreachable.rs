@@ -81,7 +81,7 @@ impl UnreachableInstances {
 impl Core {
     /// Records that the agent of `instance` is unreachable, and keeps the instance for now. Returns
     /// false without a change if the task has ended, is being killed, or must be replaced at once.
-    pub(super) fn record_unreachable(
+    pub(super) fn record_if_unreachable(
         &mut self,
         instance: &Arc<Instance>,
         update: &StatusUpdate,

@@ -1,10 +1,11 @@
 //! Atomic changes that are too large for a transaction of the quorum (the key-value store).
 //!
 //! All operations are first written to the journal, and then committed by writing a marker in one
-//! transaction. After that they are applied, and the journal is deleted. A new leader replays a
-//! committed journal before it reads the records, and deletes an uncommitted one. The marker is
-//! stored under the deployments' key prefix, but is not a deployment. Versions of mesoform without
-//! a journal cannot decode it, so they refuse to become leader while a change is incomplete.
+//! transaction. After that they are applied, and the journal is deleted. A newly elected scheduler
+//! replays a committed journal before it reads the records, and deletes an uncommitted one. The
+//! marker is stored under the deployments' key prefix, but is not a deployment. Schedulers of
+//! versions without a journal cannot decode it, so they refuse to lead while a change is
+//! incomplete.
 
 use super::Store;
 use super::batch::split;

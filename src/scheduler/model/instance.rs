@@ -16,7 +16,7 @@ pub enum Goal {
 }
 
 /// Whether a task in `state` exists. An unreachable task may or may not exist, and does not count.
-pub const fn task_exists(state: TaskState) -> bool {
+pub const fn is_active_state(state: TaskState) -> bool {
     matches!(
         state,
         TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing

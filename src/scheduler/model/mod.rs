@@ -43,7 +43,7 @@ pub use env_value::{EnvValue, SecretSource};
 pub use failure::TaskFailure;
 pub use group::{Group, GroupChange, GroupId, GroupUpdate, GroupVersion};
 pub use health_check::{HealthCheck, HealthProtocol, IpProtocol};
-pub use instance::{Goal, Instance, delays_next_launch, task_exists};
+pub use instance::{Goal, Instance, delays_next_launch, is_active_state};
 pub use instance_id::InstanceId;
 pub use network::{MESOS_BRIDGE, NO_NETWORK, Network, NetworkMode};
 pub use port_definition::PortDefinition;

@@ -13,7 +13,7 @@ mod tests;
 pub(crate) use input::{Effect, Input, Notification};
 
 use crate::{Backoff, UnitExit};
-use state::{State, UnitSlot};
+use state::{State, SupervisedUnit};
 use std::time::{Duration, Instant};
 
 /// If a unit was ready for this long, its next restart delay is the initial one.
@@ -23,7 +23,7 @@ const STABLE_AFTER: Duration = Duration::from_secs(10);
 pub(crate) const RESTART_GRACE: Duration = Duration::from_secs(10);
 
 pub(crate) struct Core {
-    slots: Vec<UnitSlot>,
+    slots: Vec<SupervisedUnit>,
     /// The grace period of a requested stop. While it is set, no unit starts.
     stop_grace: Option<Duration>,
     /// Whether the result of the start was reported: all ready, or the first failure.
@@ -34,8 +34,8 @@ pub(crate) struct Core {
 impl Core {
     /// `needs` has the dependencies of each unit, without cycles.
     pub fn new(needs: &[Vec<usize>], backoffs: &[Backoff]) -> Self {
-        let mut slots: Vec<UnitSlot> =
-            needs.iter().zip(backoffs).map(|(needs, b)| UnitSlot::new(needs, *b)).collect();
+        let mut slots: Vec<SupervisedUnit> =
+            needs.iter().zip(backoffs).map(|(needs, b)| SupervisedUnit::new(needs, *b)).collect();
         for (unit, needs) in needs.iter().enumerate() {
             needs.iter().for_each(|need| slots[*need].needed_by.push(unit));
         }
@@ -69,7 +69,7 @@ impl Core {
     fn start_unblocked(&mut self, now: Instant) {
         for unit in 0..self.slots.len() {
             let slot = &self.slots[unit];
-            let dependencies_ready = slot.needs.iter().all(|need| self.slots[*need].was_ready);
+            let dependencies_ready = slot.needs.iter().all(|need| self.slots[*need].has_been_ready);
             if slot.state == State::Waiting && dependencies_ready && self.stop_grace.is_none() {
                 self.spawn(unit, now);
             }
@@ -99,7 +99,7 @@ impl Core {
             (Notification::Status(text), _) => self.effects.push(Effect::Status { unit, text }),
             (Notification::Ready, State::Starting { since }) => {
                 slot.state = State::Ready { since: now };
-                slot.was_ready = true;
+                slot.has_been_ready = true;
                 let took = now.saturating_duration_since(since);
                 self.effects.push(Effect::Ready { unit, took });
                 self.start_unblocked(now);
@@ -137,7 +137,7 @@ impl Core {
         let delay = slot.delay;
         slot.delay = slot.backoff.after(delay);
         slot.state = State::BackingOff { until: now + delay };
-        let first_failure = !slot.was_ready && !self.start_reported;
+        let first_failure = !slot.has_been_ready && !self.start_reported;
         if first_failure {
             self.start_reported = true;
             self.effects.push(Effect::Failed { unit, exit: exit.clone() });
@@ -224,7 +224,7 @@ impl Core {
     }
 
     fn report_if_all_ready(&mut self) {
-        if !self.start_reported && self.slots.iter().all(|slot| slot.was_ready) {
+        if !self.start_reported && self.slots.iter().all(|slot| slot.has_been_ready) {
             self.start_reported = true;
             self.effects.push(Effect::AllReady);
         }

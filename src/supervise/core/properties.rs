@@ -43,7 +43,7 @@ struct Model {
     needs: Vec<Vec<usize>>,
     now: Instant,
     alive: Vec<bool>,
-    was_ready: Vec<bool>,
+    has_been_ready: Vec<bool>,
     generation: Vec<u64>,
     last_end: Vec<Option<Instant>>,
     restart_requested: Vec<bool>,
@@ -58,7 +58,7 @@ impl Model {
             needs,
             now: Instant::now(),
             alive: vec![false; count],
-            was_ready: vec![false; count],
+            has_been_ready: vec![false; count],
             generation: vec![0; count],
             last_end: vec![None; count],
             restart_requested: vec![false; count],
@@ -90,7 +90,7 @@ impl Model {
         assert!(!self.stopping, "a unit starts after the stop was requested");
         assert!(!self.alive[unit], "a unit has two processes");
         assert!(
-            self.needs[unit].iter().all(|need| self.was_ready[*need]),
+            self.needs[unit].iter().all(|need| self.has_been_ready[*need]),
             "a unit starts before its dependencies were ready"
         );
         if let Some(end) = self.last_end[unit].filter(|_| !self.restart_requested[unit]) {
@@ -106,7 +106,7 @@ impl Model {
 
     fn ready(&mut self, unit: usize) {
         if self.alive[unit] {
-            self.was_ready[unit] = true;
+            self.has_been_ready[unit] = true;
             let generation = self.generation[unit];
             self.handle(Input::Notified { unit, generation, notification: Notification::Ready });
         }
@@ -178,6 +178,6 @@ proptest! {
         for _ in 0..model.needs.len() {
             (0..model.needs.len()).for_each(|unit| model.ready(unit));
         }
-        prop_assert!(model.was_ready.iter().all(|ready| *ready));
+        prop_assert!(model.has_been_ready.iter().all(|ready| *ready));
     }
 }

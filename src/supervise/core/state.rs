@@ -2,13 +2,13 @@ use crate::Backoff;
 use std::time::{Duration, Instant};
 
 /// State of a unit.
-pub(super) struct UnitSlot {
+pub(super) struct SupervisedUnit {
     pub needs: Vec<usize>,
     pub needed_by: Vec<usize>,
     pub state: State,
     /// Number of starts, to ignore events of earlier processes.
     pub generation: u64,
-    pub was_ready: bool,
+    pub has_been_ready: bool,
     pub backoff: Backoff,
     /// The next restart delay.
     pub delay: Duration,
@@ -36,14 +36,14 @@ pub(super) enum State {
     Stopped,
 }
 
-impl UnitSlot {
+impl SupervisedUnit {
     pub fn new(needs: &[usize], backoff: Backoff) -> Self {
         Self {
             needs: needs.to_vec(),
             needed_by: Vec::new(),
             state: State::Waiting,
             generation: 0,
-            was_ready: false,
+            has_been_ready: false,
             backoff,
             delay: backoff.initial,
         }

@@ -45,7 +45,7 @@ pub(crate) async fn log_in<H: Handler>(
         needs_another_method: false,
         locked_key: None,
         allows_password,
-        is_final: false,
+        stop_trying: false,
         refusal: None,
     };
     match login.try_all(keys).await {
@@ -75,7 +75,7 @@ pub(super) struct Login<'a, H: Handler> {
     /// Whether passwords and the operator's answers may be sent to the host.
     allows_password: bool,
     /// The failure is final: no other password can succeed.
-    pub is_final: bool,
+    pub stop_trying: bool,
     /// The host's message about why it refuses the user, if the reason is an [`Obstacle`].
     pub refusal: Option<String>,
 }
@@ -112,7 +112,7 @@ impl<H: Handler> Login<'_, H> {
             // authentication.
             let request = self.handle.authenticate_none(&self.target.user);
             let answer = with_timeout(RESPONSE_TIMEOUT, request).await?;
-            if self.record_answer(answer) {
+            if self.record_auth_result(answer) {
                 return Ok(true);
             }
         }
@@ -162,7 +162,7 @@ impl<H: Handler> Login<'_, H> {
 
     fn record_signed_answer(&mut self, answer: Result<AuthResult, AgentAuthError>) -> bool {
         match answer {
-            Ok(answer) => self.record_answer(answer),
+            Ok(answer) => self.record_auth_result(answer),
             Err(error) => {
                 self.tried.push(format!("(it cannot sign: {error})"));
                 false
@@ -207,7 +207,7 @@ impl<H: Handler> Login<'_, H> {
         if let Some(offer) = offer
             && let Ok(answer) = self.offer(offer.clone(), Probe).await?
         {
-            self.record_answer(answer);
+            self.record_auth_result(answer);
             return Ok(None);
         }
         if self.handle.is_closed() {
@@ -234,7 +234,7 @@ impl<H: Handler> Login<'_, H> {
     }
 
     /// Records which methods the host still accepts. Returns whether the login has succeeded.
-    pub(super) fn record_answer(&mut self, answer: AuthResult) -> bool {
+    pub(super) fn record_auth_result(&mut self, answer: AuthResult) -> bool {
         match answer {
             AuthResult::Success => true,
             AuthResult::Failure { remaining_methods, partial_success } => {
@@ -297,7 +297,8 @@ impl<H: Handler> Login<'_, H> {
             matches!(method, MethodKind::Password | MethodKind::KeyboardInteractive)
         };
         let takes_passwords = self.methods.iter().flatten().any(is_password);
-        match (self.target.asks_password, takes_passwords && self.target.password.is_none()) {
+        match (self.target.may_ask_for_password, takes_passwords && self.target.password.is_none())
+        {
             (true, true) => {
                 "run the command in a terminal to type the password, or correct the settings of this host in ~/.ssh/config"
             }

@@ -21,7 +21,7 @@ impl<H: Handler> Login<'_, H> {
     /// failures. For a jump host, asks the operator for the password.
     pub(super) async fn try_passwords(&mut self) -> LoginResult {
         if self.target.password.is_some()
-            && !(self.target.uses_password || self.target.uses_prompts)
+            && !(self.target.allows_password_auth || self.target.allows_keyboard_interactive)
         {
             self.tried.push("(no password, since the OpenSSH configuration forbids it)".to_owned());
         }
@@ -30,7 +30,7 @@ impl<H: Handler> Login<'_, H> {
             if self.try_password_once().await? {
                 return Ok(true);
             }
-            if self.is_final || self.handle.is_closed() {
+            if self.stop_trying || self.handle.is_closed() {
                 break;
             }
         }
@@ -43,7 +43,7 @@ impl<H: Handler> Login<'_, H> {
         if self.try_prompts(&mut password).await? {
             return Ok(true);
         }
-        if self.is_final {
+        if self.stop_trying {
             return Ok(false);
         }
         // `try_password` sets this flag again if the host accepts the password but wants another
@@ -57,7 +57,7 @@ impl<H: Handler> Login<'_, H> {
     }
 
     async fn try_password(&mut self, password: Option<Secret>) -> LoginResult {
-        if !self.target.uses_password || !self.accepts(MethodKind::Password) {
+        if !self.target.allows_password_auth || !self.accepts(MethodKind::Password) {
             return Ok(false);
         }
         let is_typed = password.is_none();
@@ -65,7 +65,7 @@ impl<H: Handler> Login<'_, H> {
             Some(password) => password,
             None if self.operator_types_password() => {
                 let Some(password) = self.typed_password("'s password: ").await else {
-                    self.is_final = true;
+                    self.stop_trying = true;
                     return Ok(false);
                 };
                 password
@@ -75,7 +75,7 @@ impl<H: Handler> Login<'_, H> {
         self.tried.push("the password".to_owned());
         let request = self.handle.authenticate_password(&self.target.user, password.expose());
         let answer = with_timeout(RESPONSE_TIMEOUT, request).await?;
-        let succeeds = self.record_answer(answer);
+        let succeeds = self.record_auth_result(answer);
         if is_typed && !succeeds && !self.needs_another_method {
             self.forget_password().await;
         }
@@ -88,7 +88,8 @@ impl<H: Handler> Login<'_, H> {
         let knows_methods = self.methods.as_ref().is_some_and(|methods| !methods.is_empty());
         let can_answer =
             password.is_some() || self.needs_another_method || self.operator_types_password();
-        let is_possible = self.target.uses_prompts && self.accepts(MethodKind::KeyboardInteractive);
+        let is_possible = self.target.allows_keyboard_interactive
+            && self.accepts(MethodKind::KeyboardInteractive);
         if !(knows_methods && can_answer && is_possible) {
             return Ok(false);
         }
@@ -103,7 +104,7 @@ impl<H: Handler> Login<'_, H> {
                     if !partial_success {
                         self.forget_password().await;
                     }
-                    return Ok(self.record_answer(AuthResult::Failure {
+                    return Ok(self.record_auth_result(AuthResult::Failure {
                         remaining_methods,
                         partial_success,
                     }));
@@ -115,7 +116,7 @@ impl<H: Handler> Login<'_, H> {
             let texts = prompts.iter().map(|question| question.prompt.as_str());
             let message = texts.fold(instructions.clone(), |message, text| message + " " + text);
             if Obstacle::find(&message) == Some(Obstacle::PasswordExpired) {
-                (self.is_final, self.refusal) = (true, Some(message));
+                (self.stop_trying, self.refusal) = (true, Some(message));
                 return Ok(false);
             }
             let mut answers = Vec::with_capacity(prompts.len());
@@ -127,7 +128,7 @@ impl<H: Handler> Login<'_, H> {
                 };
                 if answer.is_none() && self.operator_types_password() {
                     // There is no terminal, so another attempt would fail, too.
-                    self.is_final = true;
+                    self.stop_trying = true;
                     return Ok(false);
                 }
                 // The host expects an answer to each prompt, so a missing one is empty.
@@ -138,7 +139,7 @@ impl<H: Handler> Login<'_, H> {
             response = with_timeout(RESPONSE_TIMEOUT, request_with_answers).await?;
         }
         // russh ignores other requests until the last message has an answer.
-        self.is_final = true;
+        self.stop_trying = true;
         Ok(false)
     }
 
@@ -151,7 +152,7 @@ impl<H: Handler> Login<'_, H> {
     }
 
     /// Asks the operator. The strings come from the host, so control characters are stripped.
-    /// Takes `&mut self`, since the agent's connection is not `Sync`, and tasks move between threads.
+    /// Takes `&mut self`, since the ssh-agent connection is not `Sync` and the future must be `Send`.
     async fn answer(&mut self, instructions: &str, question: &Question) -> Option<Secret> {
         let text = format!("{} {}", one_line(instructions), one_line(&question.prompt));
         let text = text.trim_start();
@@ -165,7 +166,9 @@ impl<H: Handler> Login<'_, H> {
 
     /// Whether the operator types the password. True only for jump hosts, since inventories have no password for them.
     fn operator_types_password(&self) -> bool {
-        self.target.asks_password && self.target.password.is_none() && self.prompt().is_some()
+        self.target.may_ask_for_password
+            && self.target.password.is_none()
+            && self.prompt().is_some()
     }
 
     async fn typed_password(&mut self, question: &str) -> Option<Secret> {

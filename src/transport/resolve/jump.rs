@@ -27,7 +27,7 @@ pub(super) async fn resolve_all(
             });
         }
         let mut target = resolve(parse_jump_host(host_options, text)?, depth + 1).await?;
-        target.asks_password = true;
+        target.may_ask_for_password = true;
         let earlier_jump_hosts = std::mem::take(&mut target.jump_hosts);
         if index == 0 {
             jump_hosts.extend(earlier_jump_hosts);
@@ -47,7 +47,7 @@ pub(super) async fn resolve_one(host_options: TargetOptions, depth: usize) -> Re
         });
     }
     let mut target = resolve(host_options, depth + 1).await?;
-    target.asks_password = true;
+    target.may_ask_for_password = true;
     let mut jump_hosts = std::mem::take(&mut target.jump_hosts);
     jump_hosts.push(target);
     Ok(jump_hosts)

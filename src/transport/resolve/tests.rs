@@ -153,7 +153,7 @@ async fn ssh_config_is_used() {
         (jump_host.address.as_str(), jump_host.port, jump_host.user.as_str()),
         ("10.0.0.1", 2200, "bob")
     );
-    assert!(jump_host.asks_password && !target.asks_password);
+    assert!(jump_host.may_ask_for_password && !target.may_ask_for_password);
 }
 
 #[test]

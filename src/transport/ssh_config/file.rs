@@ -27,7 +27,7 @@ const DEFAULT_KEYS: [&str; 5] =
 pub(super) fn read(host: &str, arguments: &[String]) -> Result<SshConfig, String> {
     let arguments = SshArguments::parse(arguments.iter().cloned());
     let arguments = arguments.ok_or("the last option of ssh has no value")?;
-    let mut reader = Reader { original: host.to_owned(), ..Reader::default() };
+    let mut reader = Reader { original_host: host.to_owned(), ..Reader::default() };
     let mut file = None;
     for (option, value) in arguments.options {
         match option {
@@ -54,7 +54,7 @@ pub(super) fn read(host: &str, arguments: &[String]) -> Result<SshConfig, String
 #[derive(Default)]
 struct Reader {
     /// The name of the host for which the configuration is read, as given to `ssh`.
-    original: String,
+    original_host: String,
     settings: Vec<(String, String)>,
     /// Whether there is a `Match final` block, for which the files are read a second time.
     has_match_final: bool,
@@ -100,7 +100,7 @@ impl Reader {
         for line in text.trim_start_matches('\u{feff}').lines() {
             let Some((keyword, words)) = split_line(line) else { continue };
             match keyword.as_str() {
-                "host" => applies = host_matches(&words, &self.original),
+                "host" => applies = host_matches(&words, &self.original_host),
                 "match" => applies = self.matches(&words),
                 "include" if applies => {
                     for file in words.iter().flat_map(|word| included_files(word, folder)) {
@@ -145,9 +145,9 @@ impl Reader {
     }
 
     fn tokens(&self) -> Tokens {
-        let address = self.get("hostname").unwrap_or("%h").replace("%h", &self.original);
+        let address = self.get("hostname").unwrap_or("%h").replace("%h", &self.original_host);
         Tokens {
-            original: self.original.clone(),
+            original: self.original_host.clone(),
             address: address.replace("%%", "%").to_lowercase(),
             port: self.get("port").and_then(|port| port.parse().ok()).unwrap_or(22),
             user: self.get("user").map_or_else(local_user, str::to_owned),
@@ -190,7 +190,9 @@ impl Reader {
         let tokens = self.tokens();
         Some(match criterion {
             "host" => list_matches(&value.to_lowercase(), &tokens.address),
-            "originalhost" => list_matches(&value.to_lowercase(), &self.original.to_lowercase()),
+            "originalhost" => {
+                list_matches(&value.to_lowercase(), &self.original_host.to_lowercase())
+            }
             "user" => list_matches(value, &tokens.user),
             "localuser" => list_matches(value, &local_user()),
             "exec" => {

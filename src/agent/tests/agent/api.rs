@@ -179,7 +179,10 @@ async fn metrics_and_statistics_have_the_names_of_mesos() {
         assert!(usage["timestamp"].as_f64() > Some(1e9), "{usage}");
         assert_eq!(usage["cpus_limit"], 0.5);
         assert_eq!(usage["mem_limit_bytes"], 64 << 20);
-        assert!(usage["mem_rss_bytes"].is_null(), "the tasks of this agent share a group: {usage}");
+        assert!(
+            usage["mem_rss_bytes"].is_null(),
+            "the tasks of this agent share one cgroup: {usage}"
+        );
     }
 }
 

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 /// Thousands of random values from parts of literals, as host and as group variables.
 #[test]
-fn random_values_have_same_types() {
+fn random_values_have_same_types_as_in_ansible() {
     const COUNT: usize = 3000;
     let Some(ansible) = Ansible::find() else { return };
     let mut random = Random(20_240_601);
@@ -43,7 +43,7 @@ fn random_values_have_same_types() {
 
 /// Nested groups in random order, with variables that override each other.
 #[test]
-fn random_groups_match() {
+fn random_groups_match_ansible() {
     const COUNT: usize = 12;
     let Some(ansible) = Ansible::find() else { return };
     let folder = tempfile::tempdir().unwrap();

@@ -53,7 +53,8 @@ impl Certificate {
 
     fn of(authority: Arc<Authority>, dns: Vec<String>, ips: Vec<IpAddr>) -> anyhow::Result<Self> {
         let folder = tempfile::tempdir().context("cannot create a temporary folder")?;
-        let paths = authority.issue_enroller(folder.path(), dns.clone(), ips.clone())?;
+        let paths =
+            authority.issue_join_server_certificate(folder.path(), dns.clone(), ips.clone())?;
         let identity = Identity::load(&paths)?;
         Ok(Self { authority, dns, ips, folder, paths, identity })
     }
@@ -73,8 +74,8 @@ impl Certificate {
         }
     }
 
-    /// Renews the certificate if it is due, at the same remaining lifetime as on hosts. Returns
-    /// whether it was due.
+    /// Renews the certificate if it expires within `RENEW_BEFORE`, the threshold that host
+    /// certificates use too. Returns whether the renewal was due.
     fn renew(&self, now: Timestamp) -> anyhow::Result<bool> {
         let renew_before = SignedDuration::try_from(RENEW_BEFORE)?;
         let is_valid_long_enough =
@@ -87,7 +88,7 @@ impl Certificate {
             DirBuilder::new().mode(0o700).create(self.folder.path())?;
         }
         let (dns, ips) = (self.dns.clone(), self.ips.clone());
-        self.authority.issue_enroller(self.folder.path(), dns, ips)?;
+        self.authority.issue_join_server_certificate(self.folder.path(), dns, ips)?;
         Ok(true)
     }
 }

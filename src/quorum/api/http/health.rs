@@ -48,7 +48,7 @@ pub async fn health(
 }
 
 async fn problem(api: &Api, query: &HealthQuery) -> Option<String> {
-    if !query.has("exclude", NOSPACE) && !api.alarms.all().is_empty() {
+    if !query.has("exclude", NOSPACE) && !api.alarms.active().is_empty() {
         return Some(format!("ALARM {NOSPACE}"));
     }
     if query.serializable() {

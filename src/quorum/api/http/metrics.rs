@@ -100,7 +100,7 @@ fn add_server_metrics(api: &Api, out: Exposition) -> Exposition {
 /// One alarm per member, with etcd's labels.
 fn alarms(api: &Api) -> Vec<(String, u8)> {
     let labels = |id| format!("alarm_type=\"NOSPACE\",server_id=\"{id:x}\"");
-    api.alarms.all().into_keys().map(|id| (labels(id), 1)).collect()
+    api.alarms.active().into_keys().map(|id| (labels(id), 1)).collect()
 }
 
 fn lags(metrics: &RaftMetrics<u64, Member>) -> Vec<(String, u64)> {

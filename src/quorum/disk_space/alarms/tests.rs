@@ -69,7 +69,7 @@ fn fewer_commands_are_accepted_as_the_disk_fills() {
 }
 
 #[test]
-fn reusable_pages_count_up_to_the_free_space() {
+fn reusable_pages_count_as_space_capped_by_free_disk_space() {
     let (alarms, free, reusable) = alarms_with_reusable_space(15 * MIB);
     assert_eq!(allowed_commands(&alarms), [false, true, true]);
     assert!(alarms.is_disk_low());
@@ -126,12 +126,14 @@ fn reports_of_other_voters_expire() {
     make_leader(&alarms, &[1, 2, 3]);
     alarms.record_member(3, member(DiskSpace::Plenty));
     alarms.record_member(2, member(DiskSpace::Scarce));
-    assert!(alarms.is_member_paused(2) && !alarms.may_have_space(2) && alarms.all().is_empty());
+    assert!(
+        alarms.is_replication_paused(2) && !alarms.may_have_space(2) && alarms.active().is_empty()
+    );
     assert_eq!(allowed_commands(&alarms), [true, true, true]);
     // Once the report of voter 3 has expired, voter 2 is needed for a majority.
     alarms.state().others.get_mut(&3).unwrap().0 -= REPORT_LIFETIME;
-    assert!(!alarms.is_member_paused(2));
-    assert_eq!(alarms.all(), BTreeMap::from([(2, DiskSpace::Scarce)]));
+    assert!(!alarms.is_replication_paused(2));
+    assert_eq!(alarms.active(), BTreeMap::from([(2, DiskSpace::Scarce)]));
     assert_eq!(allowed_commands(&alarms), [false, true, true]);
     alarms.record_member(2, member(DiskSpace::Plenty));
     assert_eq!(allowed_commands(&alarms), [true, true, true]);
@@ -142,14 +144,14 @@ fn voter_pauses_as_told_by_the_leader() {
     let (alarms, _) = alarms_with_free_space(10 * MIB);
     make_follower(&alarms);
     assert_eq!(
-        alarms.all(),
+        alarms.active(),
         BTreeMap::from([(1, DiskSpace::Scarce)]),
         "there is no leader to decide"
     );
     let paused = BTreeMap::from([(1, DiskSpace::Scarce)]);
     alarms.record_decision(FullDisks { paused: paused.clone(), ..FullDisks::default() });
     assert!(alarms.is_paused());
-    assert_eq!(alarms.all(), paused);
+    assert_eq!(alarms.active(), paused);
     alarms.state().decision.as_mut().unwrap().0 -= REPORT_LIFETIME;
     alarms.update_pause();
     assert!(!alarms.is_paused());
@@ -194,9 +196,9 @@ fn full_disk_message_names_voters_and_fix() {
         || alarms.disk_problem(|id| (id == 2).then(|| "h2".to_owned())).unwrap_or_default();
     assert_eq!(problem(), "");
     alarms.record_member(2, member(DiskSpace::Scarce));
-    let another = "refuses writes, since the disk of h2 is nearly full: free some space there, or \
+    let other_disk_full = "refuses writes, since the disk of h2 is nearly full: free some space there, or \
                    delete and compact";
-    assert_eq!(problem(), another);
+    assert_eq!(problem(), other_disk_full);
     alarms.record_member(0xab, member(DiskSpace::Plenty));
     assert_eq!(
         problem(),
@@ -205,9 +207,9 @@ fn full_disk_message_names_voters_and_fix() {
     free.store(7 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);
     alarms.record_member(0xab, member(DiskSpace::Scarce));
-    let all = "refuses writes and deletions, since /data is nearly full, and the disk of h2, ab is \
+    let all_disks_full = "refuses writes and deletions, since /data is nearly full, and the disk of h2, ab is \
                nearly full: free some space there, or compact";
-    assert_eq!(problem(), all);
+    assert_eq!(problem(), all_disks_full);
     make_follower(&alarms);
     let paused = BTreeMap::from([(1, DiskSpace::None)]);
     alarms.record_decision(FullDisks { paused, ..FullDisks::default() });

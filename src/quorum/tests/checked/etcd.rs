@@ -1,7 +1,7 @@
 //! The checkers find no violations in etcd itself.
 
 use crate::support::{Cluster, Kind, TEST_TIMEOUT};
-use crate::workload::{extend_if_long, run_workload};
+use crate::workload::{extend_in_long_test_mode, run_workload};
 use mesoform_checks::{SeededRng, TestRun, Workload, WorkloadConfig};
 use std::time::Duration;
 use tokio::time::sleep;
@@ -23,7 +23,8 @@ const MIN_LEASE_CALLS: u64 = 50;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_etcd_members_pass_all_checks_under_faults() {
     let Some(mut cluster) = Cluster::up(Kind::Etcd, 3).await else { return };
-    run_workload(&mut cluster, "etcd", WORKLOAD, extend_if_long(Duration::from_secs(10))).await;
+    run_workload(&mut cluster, "etcd", WORKLOAD, extend_in_long_test_mode(Duration::from_secs(10)))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,7 +1,7 @@
 //! Runs a workload with clients, watchers, leases and elections while members are killed, paused and disconnected.
 
 use crate::support::{Cluster, Kind};
-use crate::workload::{extend_if_long, run_workload};
+use crate::workload::{extend_in_long_test_mode, run_workload};
 use mesoform_checks::WorkloadConfig;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const WORKLOAD: WorkloadConfig = WorkloadConfig {
 
 async fn run_with_faults(name: &str, voters: usize, length: Duration) {
     let mut cluster = Cluster::up(Kind::Mesoform, voters).await.unwrap();
-    run_workload(&mut cluster, name, WORKLOAD, extend_if_long(length)).await;
+    run_workload(&mut cluster, name, WORKLOAD, extend_in_long_test_mode(length)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -41,7 +41,7 @@ fn cloud_config_installs_engine_with_settings() {
 fn settings_file_of_the_operator_is_written_once() {
     let file = "mesoform_extra_files=[{'path': '/etc/docker/daemon.json', 'content': '{}'}]\n";
     let cluster = Cluster::of(&format!("{CONTAINER_ENGINES}{file}"));
-    let files = cluster.boot(cluster.spec.host("a1").unwrap()).files;
+    let files = cluster.boot_config(cluster.spec.host("a1").unwrap()).files;
     let settings = files.iter().filter(|file| file.path.ends_with("docker/daemon.json"));
     let contents: Vec<&str> = settings.map(|file| file.content.as_str()).collect();
     assert!(contents.len() == 1 && contents[0].contains("10.0.0.100:5000"), "{contents:?}");
@@ -61,7 +61,7 @@ fn unit_of_the_operator_for_the_engine_is_written_once() {
 }
 
 #[test]
-fn images_without_packages_use_existing_engine() {
+fn os_images_without_package_manager_use_preinstalled_engine() {
     let ignition = document(Dialect::Ignition, "a1");
     let unit = find(&ignition["systemd"]["units"], "name", "docker.service").unwrap();
     assert_eq!(unit, &json!({"enabled": true, "name": "docker.service"}));
@@ -74,7 +74,7 @@ fn images_without_packages_use_existing_engine() {
 #[test]
 fn file_tree_has_installation_unit() {
     let cluster = Cluster::of(CONTAINER_ENGINES);
-    let tree = tree(&cluster.boot(cluster.spec.host("a1").unwrap()));
+    let tree = tree(&cluster.boot_config(cluster.spec.host("a1").unwrap()));
     let entry = |path: &str| {
         let found = tree.0.iter().find(|(host_path, _)| host_path.to_str() == Some(path));
         &found.unwrap().1
@@ -82,7 +82,10 @@ fn file_tree_has_installation_unit() {
     let unit = "/etc/systemd/system/mesoform-packages.service";
     let Entry::File { content, .. } = entry(unit) else { panic!("a file") };
     assert!(content.contains("\nEnvironment=DEBIAN_FRONTEND=noninteractive\n"), "{content}");
-    assert!(!content.contains("\nCondition"), "a skipped unit does not remove itself: {content}");
+    assert!(
+        !content.contains("\nCondition"),
+        "the unit must have no Condition, since a skipped unit cannot remove itself: {content}"
+    );
     let link = "/etc/systemd/system/multi-user.target.wants/mesoform-packages.service";
     assert_eq!(entry(link), &Entry::Link { target: unit.into() });
 }
@@ -90,7 +93,8 @@ fn file_tree_has_installation_unit() {
 #[test]
 fn installation_unit_installs_packages_only_if_image_has_no_engine() {
     let cluster = Cluster::of(CONTAINER_ENGINES);
-    let unit = cluster.boot(cluster.spec.host("a1").unwrap()).engine.unwrap().install.content;
+    let unit =
+        cluster.boot_config(cluster.spec.host("a1").unwrap()).engine.unwrap().install.content;
     let root = tempfile::tempdir().unwrap();
     let calls = root.path().join("calls");
     fs::create_dir_all(root.path().join("usr/bin")).unwrap();

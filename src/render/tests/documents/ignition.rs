@@ -51,7 +51,7 @@ fn ignition_result_matches_plan() {
         for stage in ["fetch", "files"] {
             run_ignition(&programs.join("ignition"), stage, &document, folder.path());
         }
-        check(&cluster.boot(cluster.spec.host(host).unwrap()), &root);
+        check(&cluster.boot_config(cluster.spec.host(host).unwrap()), &root);
     }
 }
 

@@ -135,7 +135,7 @@ fn systemd_accepts_units() {
         (CONTAINER_ENGINES, "a1"),
     ] {
         let cluster = Cluster::of(inventory);
-        let boot = cluster.boot(cluster.spec.host(host).unwrap());
+        let boot = cluster.boot_config(cluster.spec.host(host).unwrap());
         let root = tempfile::tempdir().unwrap();
         create_units_and_programs(&boot, root.path());
         let install = boot.engine.iter().map(|engine| &engine.install);

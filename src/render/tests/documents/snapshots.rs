@@ -45,7 +45,7 @@ fn extra_files_and_units() {
 #[test]
 fn file_tree_of_units() {
     let cluster = Cluster::of(THREE_MASTERS);
-    let tree = tree(&cluster.boot(cluster.spec.host("a1").unwrap()));
+    let tree = tree(&cluster.boot_config(cluster.spec.host("a1").unwrap()));
     let mut text = String::new();
     for (path, entry) in tree.0 {
         let path = path.display();

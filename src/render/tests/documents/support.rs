@@ -137,7 +137,7 @@ impl Cluster {
         make(&BootConfig::of(&self.plan(host), &context).unwrap(), &context)
     }
 
-    pub fn boot(&self, host: &HostSpec) -> BootConfig {
+    pub fn boot_config(&self, host: &HostSpec) -> BootConfig {
         self.with(host, |boot, _| boot.clone())
     }
 

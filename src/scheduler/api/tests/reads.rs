@@ -47,7 +47,7 @@ async fn apps_are_found_by_command_id_and_labels() {
 }
 
 #[tokio::test]
-async fn paths_are_read_with_and_without_slashes() {
+async fn extra_and_encoded_slashes_in_paths_are_accepted() {
     let scheduler = scheduler_with_apps().await;
     for path in [
         "/v2/apps/shop/web",

@@ -8,7 +8,7 @@ use serde_json::json;
 
 const APPS: [&str; 3] = ["/a", "/b/c", "/d"];
 
-/// Unnamed fields are indexes of apps, tasks or agents, except for `Wait`, which is in seconds.
+/// Fields of type `usize` are indexes of apps, tasks or agents. `Wait` is in seconds.
 #[derive(Debug, Clone)]
 enum Step {
     Put {
@@ -39,8 +39,8 @@ enum Step {
     AgentLost(usize),
     AgentBack(usize),
     Failover,
-    CrashWithOffers {
-        committed: bool,
+    CrashWhileHandlingOffers {
+        after_commit: bool,
     },
     Disconnect,
     Connect,
@@ -96,7 +96,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0..3usize).prop_map(Step::AgentLost),
         2 => (0..3usize).prop_map(Step::AgentBack),
         1 => Just(Step::Failover),
-        1 => any::<bool>().prop_map(|committed| Step::CrashWithOffers { committed }),
+        1 => any::<bool>().prop_map(|after_commit| Step::CrashWhileHandlingOffers { after_commit }),
         1 => Just(Step::Disconnect),
         3 => Just(Step::Connect),
         3 => (1..400u16).prop_map(Step::Wait),
@@ -173,9 +173,9 @@ fn perform(simulation: &mut Simulation, step: Step) {
         Step::AgentLost(agent) => drop(simulation.agent_lost(agent)),
         Step::AgentBack(agent) => drop(simulation.agent_back(agent)),
         Step::Failover => drop(simulation.failover()),
-        Step::CrashWithOffers { committed } => {
+        Step::CrashWhileHandlingOffers { after_commit } => {
             let input = Input::Offers(simulation.make_offers());
-            match committed {
+            match after_commit {
                 true => simulation.crash_after_commit(input),
                 false => simulation.crash_before_commit(input),
             };
@@ -237,7 +237,7 @@ proptest! {
             let wanted = simulation.state().apps.get(&id(app)).map_or(0, |a| a.instances as usize);
             prop_assert_eq!(simulation.running(app), wanted);
             let tasks = simulation.task_count(app);
-            prop_assert_eq!(tasks, wanted, "tasks of {} without a record", app);
+            prop_assert_eq!(tasks, wanted, "Mesos runs tasks of {} that the scheduler does not track", app);
         }
     }
 }

@@ -134,7 +134,8 @@ async fn password_of_a_jump_host_is_asked_for_at_the_first_connection_only() {
         (MethodKind::KeyboardInteractive, "Password:", "ann@jump: Password: "),
     ] {
         let (mut target, received) = serve(&[method], prompt, "").await;
-        (target.name, target.password, target.asks_password) = ("jump".to_owned(), None, true);
+        (target.name, target.password, target.may_ask_for_password) =
+            ("jump".to_owned(), None, true);
         let without_terminal = Connection::open(&target, &Auth::default()).await.unwrap_err();
         assert!(without_terminal.to_string().contains("in a terminal"), "{without_terminal}");
 
@@ -182,7 +183,7 @@ async fn questions_after_the_password_do_not_block() {
 #[tokio::test]
 async fn openssh_configuration_may_forbid_passwords() {
     let (mut target, received) = serve(&[MethodKind::Password], "", "right").await;
-    (target.uses_password, target.uses_prompts) = (false, false);
+    (target.allows_password_auth, target.allows_keyboard_interactive) = (false, false);
     let error = Connection::open(&target, &Auth::default()).await.unwrap_err().to_string();
     assert!(error.contains("the OpenSSH configuration forbids it"), "{error}");
     assert!(received.lock().unwrap().is_empty());

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 const CANDIDATES: usize = 2;
 
 /// The length of a test: ten times as long with `MESOFORM_LONG`.
-pub fn extend_if_long(length: Duration) -> Duration {
+pub fn extend_in_long_test_mode(length: Duration) -> Duration {
     let long = std::env::var_os("MESOFORM_LONG").is_some_and(|long| long != "0");
     if long { length * 10 } else { length }
 }
