@@ -5,7 +5,7 @@ use mesoform_plan::FileKind;
 use nix::errno::Errno;
 use nix::fcntl::{AtFlags, OFlag, openat, readlinkat};
 use nix::sys::stat::{FileStat, Mode, fstatat};
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256};
 use std::fs::File;
 use std::io::Read;
 use std::os::fd::AsRawFd;
@@ -76,12 +76,12 @@ impl RootFs {
 
     pub fn sha256(&self, path: &Path) -> Result<String> {
         let mut file = self.open_for_reading(path)?;
-        let mut hash = Sha256::new();
+        let mut hash = Context::new(&SHA256);
         let mut buffer = vec![0; 128 * 1024];
         loop {
             let read = file.read(&mut buffer).map_err(ApplyError::io("read", path))?;
             if read == 0 {
-                return Ok(hex::encode(hash.finalize()));
+                return Ok(hex::encode(hash.finish()));
             }
             hash.update(&buffer[..read]);
         }

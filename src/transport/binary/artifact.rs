@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use sha2::{Digest, Sha256};
+use ring::digest::{Context, SHA256, digest};
 use tokio::sync::OnceCell;
 
 use super::cksum::Cksum;
@@ -94,7 +94,7 @@ impl Artifact {
                     return Ok(Arc::new(cached));
                 }
                 let content = read(&inner.path)?;
-                if hex::encode(Sha256::digest(&content)) != inner.sha256 {
+                if hex::encode(digest(&SHA256, &content)) != inner.sha256 {
                     return Err("the file changed during this run".to_owned());
                 }
                 let gz = compress(&content).map_err(|error| error.to_string())?;
@@ -118,7 +118,7 @@ impl Checksums {
     fn of(path: &Path) -> Result<Self, String> {
         let to_text = |error: std::io::Error| error.to_string();
         let mut file = std::fs::File::open(path).map_err(to_text)?.take(MAX_SIZE + 1);
-        let (mut sha256, mut cksum) = (Sha256::new(), Cksum::new());
+        let (mut sha256, mut cksum) = (Context::new(&SHA256), Cksum::new());
         let mut buffer = vec![0; BUFFER_SIZE];
         loop {
             let length = match file.read(&mut buffer) {
@@ -128,13 +128,13 @@ impl Checksums {
                 Err(error) => return Err(to_text(error)),
             };
             let chunk = &mut buffer[..length];
-            sha256.update(&*chunk);
+            sha256.update(chunk);
             // Must be last, since it changes the bytes of `chunk`.
             cksum.update_and_reverse(chunk);
         }
         let size = cksum.length();
         check_size(size)?;
-        Ok(Self { sha256: hex::encode(sha256.finalize()), cksum: cksum.finish(), size })
+        Ok(Self { sha256: hex::encode(sha256.finish()), cksum: cksum.finish(), size })
     }
 }
 
