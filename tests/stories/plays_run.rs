@@ -168,7 +168,7 @@ fn connection_breaks_during_a_play() {
     rig.log("the operator was informed");
 }
 
-/// The host continues, and the new connection gets the results.
+/// The host continues, and the new connection gets the results. A second play is refused in the meantime.
 #[test]
 fn plays_continue_after_a_lost_connection() {
     let Some(rig) = Rig::with_binary("plays_continue_after_a_lost_connection") else { return };
@@ -180,6 +180,9 @@ fn plays_continue_after_a_lost_connection() {
         assert!(play.is_running(), "{}{}", play.stdout(), play.stderr());
         h1.run("test -e /tmp/begun").success()
     });
+    let second = rig.mesoform(&["play", "long.yml", "-i", "cluster.ini"]);
+    assert!(!second.success(), "the first play has locked the host: {second}");
+    second.expect_output("is changing this host");
     h1.run("kill $(pgrep -f 'apply --sessio[n]')").expect_success();
     h1.run("touch /tmp/go").expect_success();
     play.wait(TIMEOUT).expect_success().expect_output("ok=2    changed=2");
