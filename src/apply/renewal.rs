@@ -272,7 +272,7 @@ impl InstalledCertificate {
     fn verified_expiry(&self, chain_pem: &str) -> std::result::Result<Timestamp, String> {
         let new = inspect(chain_pem, &self.ca_pem).map_err(|e| e.to_string())?;
         if (&new.dns, &new.ips) != (&self.info.dns, &self.info.ips) {
-            return Err("the new certificate has other names".to_owned());
+            return Err("the DNS names or IP addresses of the new certificate differ".to_owned());
         }
         if new.not_after <= self.info.not_after {
             return Err("the new certificate expires no later than the old one".to_owned());

@@ -188,7 +188,7 @@ fn wrong_join_answers_are_refused() {
     with_other_credential.secrets.insert("credentials".into(), "admin:other\n".into());
     for (answer, message) in [
         (with_agent_chain(other_ca.sign(&agent, &grant).unwrap()), "not signed by the CA"),
-        (with_agent_chain(fixture.root.sign(&agent, &grant).unwrap()), "other names"),
+        (with_agent_chain(fixture.root.sign(&agent, &grant).unwrap()), "addresses differ"),
         (with_agent_chain(good.chains[&Role::Master].clone()), "prod/master/h1"),
         (without_agent_chain, "certificate"),
         (with_other_credential, "credentials"),

@@ -130,7 +130,7 @@ fn wrong_certificates_are_refused() {
             &fixture.root,
             "prod/operator/h1",
         ),
-        (Box::new(sign_with(Grant { dns: vec![], ..correct() })), &fixture.root, "other names"),
+        (Box::new(sign_with(Grant { dns: vec![], ..correct() })), &fixture.root, "DNS names"),
         (
             Box::new(sign_with(Grant { lifetime: 5 * DAY, ..correct() })),
             &fixture.root,

@@ -29,9 +29,9 @@ fn agent_of_other_quorum_is_reported() {
     assert_eq!(
         fenced.to_string(),
         "a1.example.org: its agent has accepted messages from the masters of quorum a1 up to \
-         revision 90, and refuses those of quorum b2 (revision 4); if the first quorum is lost \
-         for good, restore its backup (`mesoform restore FILE --overwrite`), or, without a \
-         backup, run `mesoform restart agent --accept-quorum`; otherwise start that quorum again"
+         revision 90, and refuses those of quorum b2 (revision 4); if the first quorum is \
+         permanently lost, restore its backup (`mesoform restore FILE --overwrite`), or, without \
+         a backup, run `mesoform restart agent --accept-quorum`; otherwise start that quorum again"
     );
 }
 
