@@ -184,10 +184,3 @@ pub enum Reply {
         has_active_job: bool,
     },
 }
-
-impl Reply {
-    /// Whether this is the last reply to a request.
-    pub fn is_final(&self) -> bool {
-        !matches!(self, Self::Event { .. })
-    }
-}

@@ -17,7 +17,6 @@ const MAX_ERROR_BODY: usize = 4096;
 #[derive(Debug, Clone)]
 pub(super) struct Connector {
     http: Client,
-    options: ClientOptions,
     masters: Vec<Url>,
 }
 
@@ -35,7 +34,7 @@ impl Connector {
         if masters.is_empty() {
             return Err(ClientError::NoMasters);
         }
-        Ok(Self { http: http_client(&options)?, options, masters })
+        Ok(Self { http: http_client(&options)?, masters })
     }
 
     pub fn masters(&self) -> &[Url] {
@@ -86,9 +85,6 @@ impl Connector {
             .body(body);
         if let Some(id) = stream_id {
             request = request.header(STREAM_ID, id);
-        }
-        if let Some(login) = &self.options.credentials {
-            request = request.basic_auth(&login.user, Some(&login.password));
         }
         match tokio::time::timeout(RESPONSE_TIMEOUT, request.send()).await {
             Ok(result) => result.map_err(|e| ClientError::Unreachable {

@@ -14,7 +14,7 @@ mod tests;
 
 pub use call_sender::CallSender;
 pub use error::ClientError;
-pub use options::{BasicCredentials, ClientOptions};
+pub use options::ClientOptions;
 pub use subscription::{ClientEvent, Subscription};
 
 use crate::FrameworkInfo;

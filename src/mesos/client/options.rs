@@ -8,8 +8,6 @@ pub struct ClientOptions {
     pub masters: Vec<String>,
     /// For HTTPS. If set, `host:port` means HTTPS; otherwise only plain HTTP is used.
     pub tls: Option<Arc<rustls::ClientConfig>>,
-    /// For masters that require Basic credentials instead of a client certificate.
-    pub credentials: Option<BasicCredentials>,
 }
 
 impl fmt::Debug for ClientOptions {
@@ -17,20 +15,6 @@ impl fmt::Debug for ClientOptions {
         f.debug_struct("ClientOptions")
             .field("masters", &self.masters)
             .field("tls", &self.tls.is_some())
-            .field("credentials", &self.credentials)
             .finish()
-    }
-}
-
-/// `Debug` does not show the password.
-#[derive(Clone)]
-pub struct BasicCredentials {
-    pub user: String,
-    pub password: String,
-}
-
-impl fmt::Debug for BasicCredentials {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("BasicCredentials").field("user", &self.user).finish_non_exhaustive()
     }
 }

@@ -20,7 +20,7 @@ pub fn client(
     // The client always uses the masters' internal port. The public port may use plain HTTP and
     // passwords for old clients.
     let tls = Some(identity.client_config_to(&[Role::Master], &[b"http/1.1"])?);
-    let options = ClientOptions { masters: settings.masters.clone(), tls, credentials: None };
+    let options = ClientOptions { masters: settings.masters.clone(), tls };
     Ok(SchedulerClient::new(options)?)
 }
 
