@@ -1,7 +1,7 @@
 //! The part of HTTP/1.1 that health checks need: a `GET` request, and the status and `Location` of
 //! the response.
 
-use std::fmt::Write as _;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use std::io;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
@@ -30,15 +30,8 @@ pub fn request(host: &str, port: u16, tls: bool, path: &str) -> String {
 
 /// Percent-encodes characters that would end the request line or a header.
 fn escape(text: &str) -> String {
-    text.bytes().fold(String::with_capacity(text.len()), |mut escaped, byte| {
-        if byte.is_ascii_graphic() {
-            escaped.push(char::from(byte));
-        } else {
-            // Writing to a string cannot fail.
-            let _ = write!(escaped, "%{byte:02X}");
-        }
-        escaped
-    })
+    const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
+    utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 /// The part of a response that matters for a check.

@@ -2,7 +2,6 @@
 //! -G` prints them unexpanded.
 
 use std::ffi::OsString;
-use std::fmt::Write;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
@@ -77,11 +76,7 @@ impl Tokens {
     /// SHA-1 of `%l%h%p%r%j`.
     fn hash(&self) -> String {
         let text = self.expand("%l%h%p%r%j");
-        let digest = digest(&SHA1_FOR_LEGACY_USE_ONLY, text.as_bytes());
-        digest.as_ref().iter().fold(String::new(), |mut hash, byte| {
-            let _ = write!(hash, "{byte:02x}");
-            hash
-        })
+        hex::encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, text.as_bytes()))
     }
 }
 

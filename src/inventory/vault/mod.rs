@@ -73,7 +73,5 @@ impl<'a> Vault<'a> {
 }
 
 fn unhex(text: &str) -> Option<Vec<u8>> {
-    let digits = text.trim().as_bytes();
-    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).ok()?, 16).ok();
-    digits.len().is_multiple_of(2).then(|| digits.chunks(2).map(byte).collect()).flatten()
+    hex::decode(text.trim()).ok()
 }

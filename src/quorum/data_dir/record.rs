@@ -62,7 +62,7 @@ impl Record {
         if *format > FIRST {
             fields = format!("{fields} {version}");
         }
-        Sha256::digest(fields).iter().map(|byte| format!("{byte:02x}")).collect()
+        hex::encode(Sha256::digest(fields))
     }
 
     fn is_damaged(&self) -> bool {

@@ -7,9 +7,16 @@ use crate::yaml::YamlStyle;
 use base64::Engine as _;
 use base64::engine::general_purpose::{GeneralPurpose, STANDARD, URL_SAFE};
 use mesoform_modules::{JsonStyle, Pattern, expand_replacement, text_of};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value as Json, json};
 use std::path::Path;
 use std::sync::Arc;
+
+/// The characters that Python's `urllib.parse.quote` encodes if no others are marked as safe.
+const URL_ESCAPED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'_').remove(b'.').remove(b'-').remove(b'~');
+const PATH_ESCAPED: &AsciiSet = &URL_ESCAPED.remove(b'/');
+const QUERY_ESCAPED: &AsciiSet = &URL_ESCAPED.remove(b' ');
 
 pub const FILTERS: &[(&str, Filter)] = &[
     ("b64decode", |value, call_args| {
@@ -174,10 +181,11 @@ pub const FILTERS: &[(&str, Filter)] = &[
     ("type_debug", |value, _| Ok(type_name(&value).into())),
     ("urlencode", |value, _| {
         let Json::Object(map) = &value else {
-            return Ok(url_encoded(&python_text(&value), "_.-~/").into());
+            return Ok(utf8_percent_encode(&python_text(&value), PATH_ESCAPED).to_string().into());
         };
         // In the query of a URL, spaces are encoded as `+`.
-        let encoded = |text: &str| url_encoded(text, "_.-~ ").replace(' ', "+");
+        let encoded =
+            |text: &str| utf8_percent_encode(text, QUERY_ESCAPED).to_string().replace(' ', "+");
         let pairs = map
             .iter()
             .map(|(name, value)| format!("{}={}", encoded(name), encoded(&python_text(value))));
@@ -211,15 +219,6 @@ fn yaml(
         true => format!("---{}{text}", if is_block { "\n" } else { " " }),
         false => text,
     }
-}
-
-/// Percent-encodes all characters except letters, digits and those in `safe`.
-fn url_encoded(text: &str, safe: &str) -> String {
-    let encoded = text.bytes().map(|byte| match char::from(byte) {
-        c if c.is_ascii_alphanumeric() || safe.contains(c) => c.to_string(),
-        _ => format!("%{byte:02X}"),
-    });
-    encoded.collect()
 }
 
 /// The pattern of `regex_findall(regex, multiline, ignorecase)`. Other filters have these arguments in another order.
