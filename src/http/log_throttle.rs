@@ -1,3 +1,4 @@
+use mesoform_identity::RateLimiter;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -5,21 +6,27 @@ use tokio::time::Instant;
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// Limits how often a message is logged that clients can cause at any rate.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(crate) struct LogThrottle {
-    last: Option<Instant>,
+    limiter: RateLimiter<()>,
     suppressed: u64,
+}
+
+impl Default for LogThrottle {
+    fn default() -> Self {
+        let (burst, max_clients) = (1, 1);
+        Self { limiter: RateLimiter::new(burst, INTERVAL, max_clients), suppressed: 0 }
+    }
 }
 
 impl LogThrottle {
     /// Returns `None` if the message must not be logged now, and otherwise the number of messages
     /// that were suppressed since the last one.
     pub(crate) fn allow(&mut self, now: Instant) -> Option<u64> {
-        if self.last.is_some_and(|last| now < last + INTERVAL) {
+        if !self.limiter.allow((), now.into_std()) {
             self.suppressed += 1;
             return None;
         }
-        self.last = Some(now);
         Some(std::mem::take(&mut self.suppressed))
     }
 }

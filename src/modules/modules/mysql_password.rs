@@ -14,11 +14,11 @@ const SALT_LENGTH: usize = 20;
 /// How an account logs in.
 pub struct Authentication {
     plugin: String,
-    secret: Secret,
+    secret: AuthString,
 }
 
 #[derive(PartialEq, Eq)]
-enum Secret {
+enum AuthString {
     None,
     Hash(String),
     /// A password that the server hashes, or a setting of the plugin.
@@ -38,29 +38,31 @@ impl Authentication {
                          *SHA1(SHA1(your_password))",
                     ));
                 }
-                (NATIVE.to_owned(), Secret::Hash(hash.to_uppercase()))
+                (NATIVE.to_owned(), AuthString::Hash(hash.to_uppercase()))
             }
             (Some(password), _) if client.has_native_passwords => {
-                (NATIVE.to_owned(), Secret::Hash(native_hash(&password)))
+                (NATIVE.to_owned(), AuthString::Hash(native_hash(&password)))
             }
-            (Some(password), _) => (SHA2.to_owned(), Secret::Text(password)),
+            (Some(password), _) => (SHA2.to_owned(), AuthString::Text(password)),
             (None, Some(plugin)) => {
-                let hash = non_empty("plugin_hash_string").map(Secret::Hash);
-                let text = non_empty("plugin_auth_string").map(Secret::Text);
-                (plugin, hash.or(text).unwrap_or(Secret::None))
+                let hash = non_empty("plugin_hash_string").map(AuthString::Hash);
+                let text = non_empty("plugin_auth_string").map(AuthString::Text);
+                (plugin, hash.or(text).unwrap_or(AuthString::None))
             }
             (None, None) => return Ok(None),
         };
         let secret = match (secret, non_empty("salt")) {
-            (Secret::Text(password), Some(salt)) if plugin == SHA2 => {
+            (AuthString::Text(password), Some(salt)) if plugin == SHA2 => {
                 if salt.len() != SALT_LENGTH {
                     return Err(ModuleError::new("salt must be 20 characters long"));
                 }
                 // `005` means 5000 rounds.
                 let digest = sha256_crypt_digest(&password, salt.as_bytes(), 5000);
-                Secret::Hash(format!("$A$005${salt}{digest}"))
+                AuthString::Hash(format!("$A$005${salt}{digest}"))
             }
-            (Secret::Text(password), _) if plugin == NATIVE => Secret::Hash(native_hash(&password)),
+            (AuthString::Text(password), _) if plugin == NATIVE => {
+                AuthString::Hash(native_hash(&password))
+            }
             (secret, _) => secret,
         };
         Ok(Some(Self { plugin, secret }))
@@ -68,7 +70,8 @@ impl Authentication {
 
     /// The authentication of an account, from its columns in `mysql.user`.
     pub fn of_account(plugin: &str, hash: &str) -> Self {
-        let secret = if hash.is_empty() { Secret::None } else { Secret::Hash(hash.to_owned()) };
+        let secret =
+            if hash.is_empty() { AuthString::None } else { AuthString::Hash(hash.to_owned()) };
         // Old servers have accounts without a plugin.
         let plugin = if plugin.is_empty() { NATIVE } else { plugin };
         Self { plugin: plugin.to_owned(), secret }
@@ -79,9 +82,9 @@ impl Authentication {
         let stored = Self::of_account(plugin, hash);
         self.plugin == stored.plugin
             && match &self.secret {
-                Secret::None => true,
-                Secret::Text(text) => text == hash || is_sha2_hash_of(hash, text),
-                secret @ Secret::Hash(_) => *secret == stored.secret,
+                AuthString::None => true,
+                AuthString::Text(text) => text == hash || is_sha2_hash_of(hash, text),
+                secret @ AuthString::Hash(_) => *secret == stored.secret,
             }
     }
 
@@ -89,18 +92,18 @@ impl Authentication {
     pub fn clause(&self, client: &Client) -> String {
         let plugin = quoted(&self.plugin);
         match &self.secret {
-            Secret::None => format!("IDENTIFIED WITH {plugin}"),
-            Secret::Hash(hash) if self.plugin == NATIVE && !client.has_alter_user() => {
+            AuthString::None => format!("IDENTIFIED WITH {plugin}"),
+            AuthString::Hash(hash) if self.plugin == NATIVE && !client.has_alter_user() => {
                 format!("IDENTIFIED BY PASSWORD {}", quoted(hash))
             }
-            Secret::Hash(hash) => format!("IDENTIFIED WITH {plugin} AS {}", quoted(hash)),
-            Secret::Text(text) if !client.is_mariadb => {
+            AuthString::Hash(hash) => format!("IDENTIFIED WITH {plugin} AS {}", quoted(hash)),
+            AuthString::Text(text) if !client.is_mariadb => {
                 format!("IDENTIFIED WITH {plugin} BY {}", quoted(text))
             }
-            Secret::Text(text) if self.plugin == "pam" => {
+            AuthString::Text(text) if self.plugin == "pam" => {
                 format!("IDENTIFIED WITH {plugin} USING {}", quoted(text))
             }
-            Secret::Text(text) => {
+            AuthString::Text(text) => {
                 format!("IDENTIFIED WITH {plugin} USING PASSWORD({})", quoted(text))
             }
         }
@@ -109,7 +112,7 @@ impl Authentication {
     /// The statement that changes an account.
     pub fn change(&self, account: &str, client: &Client) -> String {
         match &self.secret {
-            Secret::Hash(hash) if !client.has_alter_user() => {
+            AuthString::Hash(hash) if !client.has_alter_user() => {
                 format!("SET PASSWORD FOR {account} = {}", quoted(hash))
             }
             _ => format!("ALTER USER {account} {}", self.clause(client)),
