@@ -2,6 +2,7 @@
 
 use crate::host_state::{FileStatus, HostReader, PathKind};
 use crate::{CloudInitError, Result};
+use mesoform_files::normalize;
 use std::path::{Path, PathBuf};
 
 /// A longer chain of symlinks is treated as a loop.
@@ -36,17 +37,4 @@ fn link_target(reader: &dyn HostReader, path: &Path) -> Result<Option<PathBuf>> 
     let cause = "it is a link that root does not own";
     let remedy = "remove the link, or make root its owner";
     Err(CloudInitError::host(path.display().to_string(), cause, remedy))
-}
-
-/// Removes `.` and `..` like Python's `os.path.abspath`.
-pub fn normalize(path: &Path) -> PathBuf {
-    let mut normalized = PathBuf::from("/");
-    for part in path.components() {
-        match part {
-            std::path::Component::Normal(name) => normalized.push(name),
-            std::path::Component::ParentDir => drop(normalized.pop()),
-            _ => {}
-        }
-    }
-    normalized
 }

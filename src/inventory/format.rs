@@ -5,12 +5,13 @@ use crate::diagnostics::Diagnostics;
 use crate::draft::Draft;
 use crate::group_tree::GroupTree;
 use crate::node::{Data, Entry, kind_of};
-use crate::source::{folder_of, read_text, sorted_names};
+use crate::source::{read_text, sorted_names};
 use crate::vault::{VaultPasswords, is_encrypted};
 use crate::{
     AnsibleSettings, ExtraVars, InventoryErrorKind, Origin, Value, ini, script, toml, yaml,
 };
 use fancy_regex::Regex;
+use mesoform_files::folder_of;
 use serde_json::Map;
 use std::fs::File;
 use std::io::{ErrorKind, Read as _};

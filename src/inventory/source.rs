@@ -1,4 +1,5 @@
 use crate::InventoryErrorKind;
+use mesoform_files::folder_of;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -42,14 +43,6 @@ impl Source {
             Self::Folder(path) => Some(path),
             Self::HostList(_) => None,
         }
-    }
-}
-
-/// The folder that contains a file.
-pub(crate) fn folder_of(file: &Path) -> &Path {
-    match file.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
     }
 }
 

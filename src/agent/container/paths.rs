@@ -1,5 +1,6 @@
 //! Decides which paths of the host may be mounted into containers.
 
+use mesoform_files::normalize;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -83,19 +84,6 @@ impl HostPathPolicy {
 
 fn normalized_and_resolved(path: &Path) -> [PathBuf; 2] {
     [normalize(path), resolve(path)]
-}
-
-/// Removes `.`, `..` and doubled slashes, without access to the file system.
-pub(super) fn normalize(path: &Path) -> PathBuf {
-    let mut normalized = PathBuf::from("/");
-    for component in path.components() {
-        match component {
-            Component::Normal(name) => normalized.push(name),
-            Component::ParentDir => drop(normalized.pop()),
-            Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
-        }
-    }
-    normalized
 }
 
 /// Resolves symlinks. Unlike `canonicalize`, this also works for paths that are missing or inaccessible.

@@ -2,9 +2,10 @@
 //! replace a writable folder with a symlink, for example to the cluster's keys. To avoid this race, each path is
 //! checked after it is opened.
 
-use super::paths::{normalize, resolve};
+use super::paths::resolve;
 use super::{HostPathPolicy, Mount, Source};
 use crate::path_handle::{path_handle, path_of};
+use mesoform_files::normalize;
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};

@@ -16,14 +16,6 @@ const MAX_FILE_SIZE: u64 = 64 * 1024 * 1024;
 /// Extensions of files with variables or tasks, by priority.
 const EXTENSIONS: [&str; 4] = ["", ".yml", ".yaml", ".json"];
 
-/// The folder of a file. `.` if the path has none.
-pub fn folder_of(file: &Path) -> PathBuf {
-    match file.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
-        _ => PathBuf::from("."),
-    }
-}
-
 impl Loader<'_> {
     /// Reads a file as YAML. `None` if it is empty or has errors.
     pub(super) fn read_file(&mut self, path: &Path) -> Option<Node> {

@@ -50,7 +50,7 @@ pub fn load(files: &[PathBuf], options: &LoadOptions) -> Result<Playbook, Playbo
     loader.checked_includes = Some(BTreeSet::new());
     let mut plays = Vec::new();
     for file in files {
-        loader.playbook_dir = files::folder_of(file);
+        loader.playbook_dir = mesoform_files::folder_of(file).to_owned();
         loader.find_extensions(&loader.playbook_dir.clone());
         let location = SourceLocation::new(&Path::new("command line").into(), 1, 1);
         let mut file_plays = loader.read_playbook(file, &location, 0);

@@ -85,7 +85,8 @@ impl Loader<'_> {
         let mut tags = tags_of(tags);
         tags.extend(tags_of(node.get("tags").map(Node::value)));
         let when = items_of(node.get("when").map(Node::value));
-        let outer_dir = std::mem::replace(&mut self.playbook_dir, super::files::folder_of(&file));
+        let outer_dir =
+            std::mem::replace(&mut self.playbook_dir, mesoform_files::folder_of(&file).to_owned());
         let outer_vars = std::mem::replace(&mut self.import_vars, Arc::new(import_vars));
         self.find_extensions(&self.playbook_dir.clone());
         let mut plays = self.read_playbook(&file, &import.location, depth + 1);
