@@ -14,7 +14,6 @@ mod fetch;
 mod find;
 mod named;
 mod target;
-mod version_marker;
 
 pub use artifact::Artifact;
 pub use bundle::{BundleError, BundleOptions, PackageFormat, ReleaseFile, bundle};
@@ -22,6 +21,5 @@ pub use checkout::{BuildEvent, Checkout};
 pub use error::ArtifactError;
 pub use fetch::ReleaseServer;
 pub use find::{Search, SearchScope};
-pub use named::ExplicitBinaries;
+pub use named::{ExplicitBinaries, VERSION_MARKER};
 pub use target::{Target, binary_name, static_target};
-pub use version_marker::VERSION_MARKER;

@@ -1,5 +1,10 @@
-use crate::{Artifact, ArtifactError, elf, version_marker};
+use crate::{Artifact, ArtifactError, elf};
+use std::hint::black_box;
 use std::path::{Path, PathBuf};
+
+/// Identifies binaries of this version of mesoform without running them.
+pub const VERSION_MARKER: &str =
+    concat!("\nmesoform binary, version ", env!("CARGO_PKG_VERSION"), "\n");
 
 /// Binaries that were given explicitly. They take precedence over the search.
 #[derive(Debug, Clone, Default)]
@@ -59,16 +64,21 @@ impl ExplicitBinaries {
 fn usable_arch(file: &Path) -> Result<&'static str, String> {
     let content = std::fs::read(file).map_err(|error| error.to_string())?;
     let arch = elf::static_arch(&*content).map_err(|cause| cause.to_string())?;
-    match version_marker::contains_marker(&content) {
+    match contains_marker(&content) {
         true => Ok(arch),
         false => Err(format!("it is not mesoform {}", env!("CARGO_PKG_VERSION"))),
     }
 }
 
+fn contains_marker(content: &[u8]) -> bool {
+    // Without `black_box`, the compiler could inline the comparison and remove the text from this binary.
+    let marker = black_box(VERSION_MARKER).as_bytes();
+    content.windows(marker.len()).any(|bytes| bytes == marker)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::VERSION_MARKER;
     use crate::elf::tests::{RISCV, X86_64};
 
     /// Writes a file with an ELF header for `machine` and this content.

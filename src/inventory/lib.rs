@@ -31,7 +31,6 @@ mod group_data;
 mod group_tree;
 mod hash_behaviour;
 mod host;
-mod host_list;
 mod host_pattern;
 mod host_vars;
 mod ini;

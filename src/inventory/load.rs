@@ -4,7 +4,7 @@ use crate::ansible_settings::AnsibleSettings;
 use crate::connection::typos;
 use crate::constructed::RunExpressions;
 use crate::diagnostics::Diagnostics;
-use crate::draft::Draft;
+use crate::draft::{Draft, UNGROUPED};
 use crate::format::InventoryReader;
 use crate::hash_behaviour::{HASH_BEHAVIOUR, HashBehaviour};
 use crate::merge::VarSources;
@@ -12,7 +12,7 @@ use crate::notice::NoticeKind;
 use crate::var_files::VarFiles;
 use crate::vault::VaultPasswords;
 use crate::{
-    ExtraVars, Inventory, InventoryErrors, Origin, Source, host_list, ini, merge, reconcile,
+    ExtraVars, Inventory, InventoryErrors, Origin, Source, address, ini, merge, reconcile,
 };
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
@@ -75,7 +75,7 @@ impl LoadOptions {
                     None
                 }
                 Source::HostList(list) => {
-                    host_list::parse(list, reader.draft, reader.diagnostics);
+                    parse_host_list(list, reader.draft, reader.diagnostics);
                     None
                 }
             };
@@ -156,6 +156,21 @@ fn main_source(sources: &[Source]) -> Source {
         Source::HostList(lists.collect::<Vec<_>>().join(","))
     };
     sources.iter().find(|source| source.path().is_some()).cloned().unwrap_or_else(lists)
+}
+
+/// Reads `host,host2:22,`. New hosts are ungrouped, and existing hosts are unchanged. Ranges are errors.
+fn parse_host_list(list: &str, draft: &mut Draft, diagnostics: &mut Diagnostics) {
+    let origin = Origin::option("-i");
+    for entry in list.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+        match address::host_and_port(entry, address::Ranges::Refused) {
+            Ok((name, port)) => {
+                if !draft.hosts.contains_key(name) {
+                    draft.add_host(name.to_owned(), port, UNGROUPED, &origin, diagnostics);
+                }
+            }
+            Err(error_kind) => diagnostics.error(origin.clone(), error_kind),
+        }
+    }
 }
 
 fn origin(source: &Source) -> Origin {

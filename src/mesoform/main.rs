@@ -7,7 +7,6 @@ mod log;
 #[cfg(all(target_arch = "x86_64", any(target_env = "musl", test)))]
 mod memory;
 mod render;
-mod supervisor;
 
 use std::process::ExitCode;
 

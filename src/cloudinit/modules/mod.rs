@@ -31,7 +31,6 @@ mod resizefs;
 mod runcmd;
 mod script;
 mod shutdown;
-mod size;
 mod ssh;
 mod sshd;
 mod sudo;

@@ -1,4 +1,3 @@
-use super::size;
 use crate::fields::{Fields, wrong_type};
 use crate::host::HostReader;
 use crate::yaml::{Node, Value};
@@ -104,13 +103,26 @@ fn suggested_size(memory: u64, free: Option<u64>, max_size: Option<u64>) -> u64 
 fn read_size(node: &Node, location: &str, fields: &Fields<'_>) -> Option<u64> {
     let bytes = match &node.value {
         Value::Int(bytes, _) => u64::try_from(*bytes).ok(),
-        Value::Text(text) => size::bytes(text),
+        Value::Text(text) => parse_size(text),
         _ => None,
     };
     if bytes.is_none() {
         wrong_type(fields.errors, node, location, "a size in bytes, or for example 512M or 2G");
     }
     bytes
+}
+
+/// Parses a size such as `2G`, `.5G`, `10MB` or `512` into bytes.
+fn parse_size(text: &str) -> Option<u64> {
+    let text = text.trim();
+    let text = text.strip_suffix('B').unwrap_or(text);
+    let powers_of_two = [('K', 10), ('M', 20), ('G', 30), ('T', 40)];
+    let mut units = powers_of_two.into_iter();
+    let with_unit = units.find_map(|(letter, power)| Some((text.strip_suffix(letter)?, power)));
+    let (digits, power) = with_unit.unwrap_or((text, 0));
+    let number: f64 = digits.parse().ok()?;
+    let bytes = number * 2_f64.powi(power);
+    (bytes.is_finite() && (0.0..9e18).contains(&bytes)).then_some(bytes as u64)
 }
 
 /// Creates a non-sparse swap file that only root can read. Arguments: the path, and the size in MiB.
@@ -136,5 +148,23 @@ mod tests {
         assert_eq!(suggested_size(64 * GIB, Some(100 * GIB), None), 8 * GIB);
         assert_eq!(suggested_size(64 * GIB, Some(8 * GIB), None), 2 * GIB);
         assert_eq!(suggested_size(8 * GIB, Some(100 * GIB), Some(10 * MIB)), 10 * MIB);
+    }
+
+    #[test]
+    fn units_are_powers_of_two() {
+        let all = ["512", "1K", "10M", ".5G", "2GB", "1T", "x", "-1", "1KK", "1MK"].map(parse_size);
+        let wanted = [
+            Some(512),
+            Some(1024),
+            Some(10 << 20),
+            Some(1 << 29),
+            Some(2 << 30),
+            Some(1 << 40),
+            None,
+            None,
+            None,
+            None,
+        ];
+        assert_eq!(all, wanted);
     }
 }

@@ -10,12 +10,11 @@ mod shell;
 #[cfg(test)]
 mod tests;
 mod undeclared_groups;
-mod var_line;
 
 use crate::diagnostics::Diagnostics;
 use crate::draft::{Draft, GroupId, UNGROUPED};
 use crate::notice::NoticeKind;
-use crate::{InventoryErrorKind, Origin};
+use crate::{InventoryErrorKind, Origin, Var, literal};
 use header::{Header, Kind};
 use undeclared_groups::UndeclaredGroups;
 
@@ -124,7 +123,7 @@ impl Parser<'_> {
     }
 
     fn set_variable(&mut self, group: GroupId, line: &Line, origin: &Origin) {
-        match var_line::parse(line, origin) {
+        match parse_variable(line, origin) {
             Ok((name, var)) => {
                 let is_for_mesoform = name.starts_with("ansible_") || name.starts_with("mesoform_");
                 if is_for_mesoform && var.value.as_str().is_some_and(|text| text.contains(" #")) {
@@ -136,4 +135,24 @@ impl Parser<'_> {
             Err(error_kind) => self.diagnostics.error(origin.clone(), error_kind),
         }
     }
+}
+
+/// Parses `key = value`. Trims both sides. A comment after the value is removed only if the rest is
+/// a Python literal (`80 # c`).
+fn parse_variable<'a>(
+    line: &Line<'a>,
+    origin: &Origin,
+) -> Result<(&'a str, Var), InventoryErrorKind> {
+    let Some((name, value)) = line.text.split_once('=') else {
+        return Err(InventoryErrorKind::NoVariable { line: line.text.to_owned() });
+    };
+    let name = name.trim();
+    if name.is_empty() {
+        return Err(InventoryErrorKind::NoName);
+    }
+    let origin = origin.at(origin.line.unwrap_or(0) as usize, Some(line.offset + 1));
+    let value = value.trim();
+    // The value as written, without a trailing comment. It is used only if it is a literal.
+    let source_text = value.split('#').next().unwrap_or(value).trim_end();
+    Ok((name, Var::unquoted(literal::value(value), source_text, origin)))
 }

@@ -2,8 +2,12 @@
 
 use crate::cli::ServiceArgs;
 use crate::exit::Exit;
-use crate::{log, supervisor};
+use crate::log;
 use mesoform_settings::{Settings, load};
+use mesoform_supervise::SUPERVISOR_FD;
+use std::fs::File;
+use std::io::{ErrorKind, Read};
+use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 use std::path::Path;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -35,7 +39,7 @@ pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
 /// Starts logging, and reads the settings. The token tells the service to shut down. In a cluster on one machine, the
 /// process also ends with its supervisor.
 fn init<S: Settings>(config: &Path) -> anyhow::Result<(S, CancellationToken)> {
-    supervisor::exit_when_gone();
+    exit_with_supervisor();
     log::start();
     Ok((load(config)?, shutdown()?))
 }
@@ -54,4 +58,21 @@ pub fn shutdown() -> anyhow::Result<CancellationToken> {
         cancel.cancel();
     });
     Ok(token)
+}
+
+/// Starts a thread that ends this process when the supervisor of a cluster on one machine has exited. Each service
+/// inherits a socket whose other end only the supervisor holds, so the socket closes no matter how the supervisor ends.
+/// Does nothing without a supervisor.
+fn exit_with_supervisor() {
+    let fd = std::env::var(SUPERVISOR_FD).ok().and_then(|fd| fd.parse::<RawFd>().ok());
+    let Some(fd) = fd else { return };
+    std::thread::spawn(move || {
+        // SAFETY: the supervisor passed this descriptor to this process, and no other code uses it.
+        let mut socket = File::from(unsafe { OwnedFd::from_raw_fd(fd) });
+        // The supervisor writes nothing, so the read returns when it has closed its end.
+        while matches!(socket.read(&mut [0]), Err(error) if error.kind() == ErrorKind::Interrupted)
+        {
+        }
+        std::process::exit(0);
+    });
 }

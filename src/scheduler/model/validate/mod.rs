@@ -1,10 +1,9 @@
 //! Validates definitions with Marathon's rules and messages.
 
-mod container;
 mod health;
 mod network;
 
-use super::{AppDefinition, EnvValue, Problems, ResourceLimit};
+use super::{AppDefinition, ContainerKind, EnvValue, Problems, ResourceLimit, Volume};
 use std::collections::BTreeSet;
 
 /// Maximum size of a definition, in bytes, so that it fits into a record.
@@ -18,12 +17,37 @@ pub fn definition(app: &AppDefinition) -> Problems {
     check_resources(app, &mut problems);
     check_ports(app, &mut problems);
     network::check(app, &mut problems);
-    container::check(app, &mut problems);
+    check_container(app, &mut problems);
     health::check(app, &mut problems);
     check_roles(app, &mut problems);
     check_timing(app, &mut problems);
     check_size(app, &mut problems);
     problems
+}
+
+/// Validates the container with its volumes.
+fn check_container(app: &AppDefinition, problems: &mut Problems) {
+    let Some(container) = &app.container else { return };
+    if container.kind == ContainerKind::Docker && container.docker.is_none() {
+        problems.add("/container/docker", "not defined");
+    }
+    let pull_config = container.docker.as_ref().and_then(|docker| docker.pull_config.as_ref());
+    if pull_config.is_some_and(|config| !app.secrets.contains_key(&config.secret)) {
+        let message = "pullConfig.secret must refer to an existing secret";
+        problems.add("/container/docker/pullConfig", message);
+    }
+    for (index, volume) in container.volumes.iter().enumerate() {
+        let path = format!("/container/volumes({index})");
+        if let Volume::Secret { secret, .. } = volume
+            && !app.secrets.contains_key(secret)
+        {
+            problems.add(&path, "volume.secret must refer to an existing secret");
+        }
+        let (Volume::Host { container_path, .. } | Volume::Secret { container_path, .. }) = volume;
+        if container_path.split('/').any(|part| part == "..") {
+            problems.add(&format!("{path}/containerPath"), "must not contain '..'");
+        }
+    }
 }
 
 fn check_command(app: &AppDefinition, problems: &mut Problems) {
