@@ -36,18 +36,7 @@ impl Module for Lvol {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let group = arguments.value("vg");
-        let columns = "vg_name,size,free,vg_extent_size";
-        let query = [
-            "--noheadings",
-            "--nosuffix",
-            "-o",
-            columns,
-            "--units",
-            "m",
-            "--separator",
-            ";",
-            &group,
-        ];
+        let query = report_options("vg_name,size,free,vg_extent_size", &group);
         let group_row = table(Command::new("vgs").args(query), system)?
             .and_then(|rows| rows.into_iter().next());
         let Some(group_row) = group_row else {
@@ -57,20 +46,9 @@ impl Module for Lvol {
             }
             return Err(ModuleError::new(format!("Volume group {group} does not exist.")));
         };
-        let columns = "lv_name,size,lv_attr";
-        let query = [
-            "-a",
-            "--noheadings",
-            "--nosuffix",
-            "-o",
-            columns,
-            "--units",
-            "m",
-            "--separator",
-            ";",
-            &group,
-        ];
-        let volumes = table(Command::new("lvs").args(query), system)?.unwrap_or_default();
+        let query = report_options("lv_name,size,lv_attr", &group);
+        let volumes =
+            table(Command::new("lvs").args(["-a"]).args(query), system)?.unwrap_or_default();
         let (volume, snapshot) = (arguments.text("lv"), arguments.text("snapshot"));
         let pool = arguments.text("thinpool");
         // Hidden volumes are in brackets.
@@ -293,6 +271,11 @@ fn resize_volume(
     args.extend(arguments.list("pvs").into_iter().filter(|_| verb == "lvextend"));
     system.run_change(&Command::new(verb).args(args))?;
     Ok(true)
+}
+
+/// The arguments with which `vgs` and `lvs` print these columns for [`table`], with sizes in MiB.
+fn report_options<'a>(columns: &'a str, group: &'a str) -> [&'a str; 9] {
+    ["--noheadings", "--nosuffix", "-o", columns, "--units", "m", "--separator", ";", group]
 }
 
 #[cfg(test)]
