@@ -41,23 +41,31 @@ impl Fleet {
         }
         // An interrupted run may have ordered machines from any of the accounts.
         let interrupted = state.time_since_interruption();
-        for account in &self.accounts {
+        for (index, account) in self.accounts.iter().enumerate() {
+            // The record of the interrupted run must remain unchanged until the last account is checked.
+            let mut settled = state.clone();
+            if index + 1 == self.accounts.len() {
+                settled.end_orders();
+            }
             let creation = Creation::new(self.timing, interrupted);
-            self.create_in_account(account, creation, binaries, &mut state, observer).await?;
-        }
-        if state.unconfirmed_order.is_some() {
-            state.end_orders();
-            self.file.write(&state)?;
+            self.create_in_account(account, creation, binaries, &mut state, &settled, observer)
+                .await?;
+            if state != settled {
+                state = settled;
+                self.file.write(&state)?;
+            }
         }
         self.wait(observer).await
     }
 
+    /// `settled` is the state to store once the results of this account's orders are known.
     async fn create_in_account(
         &self,
         account: &AccountOrders,
         mut creation: Creation,
         binaries: &ExplicitBinaries,
         state: &mut FleetState,
+        settled: &FleetState,
         observer: &dyn RunObserver,
     ) -> Result<(), FleetError> {
         let begin = Instant::now();
@@ -112,8 +120,7 @@ impl Fleet {
                             lost_response = Some(error);
                         }
                         Err(error) => {
-                            state.end_orders();
-                            self.file.write(state)?;
+                            self.file.write(settled)?;
                             return Err(self.with_missing_hosts(account, &state.id, error).await);
                         }
                     }

@@ -18,7 +18,7 @@ pub(super) struct StateFile {
 }
 
 /// The content of the file.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FleetState {
     /// The id of the cluster in the labels of its machines. Empty before the first machine is created.
     #[serde(default)]

@@ -180,3 +180,28 @@ async fn machines_of_an_interrupted_run_may_belong_to_another_account() {
     operator.create().await.unwrap();
     assert_eq!(agents.hostnames(), ["a1"]);
 }
+
+/// The interrupted run has ordered the agent from the second account, where the order is still queued.
+#[tokio::test]
+async fn refusal_in_one_account_does_not_repeat_the_queued_order_of_another() {
+    let (masters, agents) = (Metal::on_loopback(), Metal::on_loopback());
+    let agent = format!("a1 mesoform_metal_url={}\n[all:vars]\n", agents.url());
+    let inventory = inventory(&masters.url()).replace("[all:vars]\n", &agent);
+    let mut operator = Operator::with(&inventory, Metal::TOKEN);
+    // A run that waits fails at once.
+    operator.timing.queue_limit = Duration::ZERO;
+    let refusal = ApiFault::Error(422, r#"{"errors":["Something else is wrong"]}"#);
+    // The first run only creates the state file.
+    masters.inject("POST", refusal);
+    operator.create().await.unwrap_err();
+    agents.add_order("a1");
+    operator.set_interrupted(LONG_AGO);
+
+    masters.inject("POST", refusal);
+    let error = operator.create().await.unwrap_err().to_string();
+    assert!(error.contains("HTTP 422"), "{error}");
+    let result = operator.create().await;
+    assert!(matches!(result, Err(FleetError::NotListed { .. })), "{result:?}");
+    assert_eq!(masters.hostnames(), ["m1", "m2", "m3"]);
+    assert!(agents.hostnames().is_empty());
+}
