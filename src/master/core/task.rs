@@ -40,6 +40,12 @@ impl Task {
         }
     }
 
+    /// The role to which the task's resources are allocated. `None` if an older master did not store it.
+    pub fn role(&self) -> Option<&str> {
+        // As in Mesos, all resources of a task have the same role.
+        self.info.resources.first()?.allocation_info.as_ref()?.role.as_deref()
+    }
+
     /// Whether the task uses resources of its agent.
     pub fn holds_resources(&self) -> bool {
         !self.state.is_terminal() && !self.unreachable

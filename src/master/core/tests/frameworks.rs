@@ -1,7 +1,7 @@
 use super::Simulation;
 use crate::core::Refusal;
 use mesoform_mesos::agent_protocol::MasterMessageKind;
-use mesoform_mesos::scheduler::{CallBody, Event, UpdateFramework};
+use mesoform_mesos::scheduler::{CallBody, Event, Suppress, UpdateFramework};
 use mesoform_mesos::{FrameworkInfo, TaskState, capability};
 use serde_json::json;
 use std::time::Duration;
@@ -77,6 +77,31 @@ fn each_role_has_its_frameworks_and_their_resources() {
         (all["frameworks"].as_array().unwrap().len(), &b["resources"]["cpus"]),
         (2, &json!(0.0))
     );
+}
+
+#[test]
+fn resources_count_for_the_role_to_which_they_are_allocated() {
+    let mut simulation = Simulation::new();
+    let mut info = FrameworkInfo::new("batch", "root").with_capability(capability::MULTI_ROLE);
+    info.roles = vec!["a".to_owned(), "b".to_owned()];
+    let batch = simulation.subscribe_framework(info);
+    let cpus_of_roles = |simulation: &Simulation| {
+        let roles = simulation.core.roles_json();
+        [0_usize, 1].map(|index| roles["roles"][index]["resources"]["cpus"].clone())
+    };
+    simulation.add_agent("h1", 4.0);
+    simulation.await_offers();
+    let offer = simulation.take_offers(batch).remove(0);
+    simulation.accept(batch, &offer, &[("t1", 4.0)]);
+
+    let suppress = Suppress { roles: vec!["a".to_owned()] };
+    simulation.call(batch, &offer.framework_id, CallBody::Suppress(suppress));
+    simulation.add_agent("h2", 2.0);
+    simulation.await_offers();
+    assert_eq!(cpus_of_roles(&simulation), [json!(4.0), json!(2.0)]);
+    let offer = simulation.take_offers(batch).remove(0);
+    simulation.accept(batch, &offer, &[("t2", 1.0)]);
+    assert_eq!(cpus_of_roles(&simulation), [json!(4.0), json!(1.0)]);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::core::framework::Framework;
 use crate::core::task::Task;
 use mesoform_mesos::{FrameworkId, Resources};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Core {
@@ -20,17 +20,27 @@ impl Core {
 
     /// Mesos' `/roles`. All roles have the same weight, and none has a quota.
     pub fn roles_json(&self) -> Value {
-        let mut roles: BTreeMap<String, (Vec<&str>, Resources)> = BTreeMap::new();
+        let mut roles: BTreeMap<String, (BTreeSet<&str>, Resources)> = BTreeMap::new();
         for (id, framework) in &self.frameworks {
-            // Frameworks with several roles get offers for the first one.
-            let mut allocated = Some(sum(&used(framework), &self.offered(framework)));
-            for role in framework.info.effective_roles() {
-                let (frameworks, resources) = roles.entry(role).or_default();
-                frameworks.push(id.as_str());
-                resources.add(&allocated.take().unwrap_or_default());
+            let mut add = |role: &str, allocated: &Resources| {
+                let (frameworks, resources) = roles.entry(role.to_owned()).or_default();
+                frameworks.insert(id.as_str());
+                resources.add(allocated);
+            };
+            let subscribed = framework.info.effective_roles();
+            for role in &subscribed {
+                add(role, &Resources::new());
+            }
+            // As in Mesos, a framework is also listed in a role that it has left, while it has resources there.
+            let first_role = subscribed.first().map_or("*", String::as_str);
+            for task in framework.tasks.values().filter(|task| task.holds_resources()) {
+                add(task.role().unwrap_or(first_role), &task.resources);
+            }
+            for offer in framework.offers.iter().filter_map(|offer| self.offers.get(offer)) {
+                add(&offer.role, &offer.resources);
             }
         }
-        let render = |(name, (frameworks, resources)): (String, (Vec<&str>, Resources))| {
+        let render = |(name, (frameworks, resources)): (String, (BTreeSet<&str>, Resources))| {
             let resources = resources_json(&resources);
             json!({ "name": name, "weight": 1.0, "resources": resources, "frameworks": frameworks })
         };

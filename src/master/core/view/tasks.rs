@@ -43,9 +43,7 @@ pub fn render(framework_id: &FrameworkId, task: &Task) -> Value {
     put("slave_id", json!(task.agent_id.value));
     put("state", json!(Core::visible_state(task)));
     put("resources", resources_json(&task.resources));
-    // As in Mesos, all resources of a task have the same role. Older masters did not store it.
-    let role = info.resources.first().and_then(|r| r.allocation_info.as_ref()?.role.as_deref());
-    put("role", json!(role.unwrap_or("*")));
+    put("role", json!(task.role().unwrap_or("*")));
     put("statuses", task.statuses.iter().map(status).collect());
     for (name, value) in [
         ("labels", json!(info.labels.as_ref().map(|l| &l.labels))),
