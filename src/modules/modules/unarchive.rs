@@ -4,7 +4,7 @@ use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::http::Request;
 use crate::system::{
-    Attributes, FileKind, FileState, Mode, System, absolute, expand_path, set_file_times, time_spec,
+    Attributes, FileKind, FileState, Mode, System, expand_path, file_id, set_file_times, time_spec,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule};
 use nix::sys::time::TimeSpec;
@@ -409,11 +409,28 @@ fn write_entry(
             let owners = Attributes { owner, group, ..Attributes::default() };
             changed |= system.set_attributes(path, &owners)?;
         }
-        Content::HardLink(source) => {
-            let missing = || ModuleError::new(format!("{} does not exist", source.display()));
-            let bytes = system.read(&absolute(source))?.ok_or_else(missing)?;
-            changed |= system.write(path, &bytes, attributes)?.changed;
-        }
+        // As in tar, a hard link has the attributes of its source, and not those of its own entry.
+        Content::HardLink(source) => changed |= write_hard_link(path, source, system)?,
     }
     Ok(changed)
+}
+
+/// Makes `path` a hard link to the file `source`. Returns whether something has changed.
+fn write_hard_link(path: &Path, source: &Path, system: &mut System) -> Result<bool> {
+    let Some(file) = system.lstat(source)? else {
+        return Err(ModuleError::new(format!("{} does not exist", source.display())));
+    };
+    let id = |path: &Path| fs::symlink_metadata(path).ok().map(|found| file_id(&found));
+    let is_linked = match system.lstat(path)? {
+        None => false,
+        // Files that check mode predicts have no inode.
+        Some(existing) if file.is_predicted => {
+            existing == file && system.read(path)? == system.read(source)?
+        }
+        Some(_) => id(path) == id(source),
+    };
+    if !is_linked {
+        system.hard_link(path, source)?;
+    }
+    Ok(!is_linked)
 }

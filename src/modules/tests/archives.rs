@@ -59,6 +59,22 @@ fn hard_links_do_not_copy_files_from_outside() {
 }
 
 #[test]
+fn hard_links_share_the_inode_of_their_source() {
+    let folder = folder();
+    let path = |name: &str| folder.path().join("out").join(name);
+    let inode = |name: &str| fs::metadata(path(name)).unwrap().ino();
+    // A copy with the same content is replaced, too.
+    fs::write(path("b"), "one").unwrap();
+    for (content, changed) in [("one", true), ("one", false), ("two", true)] {
+        let entries = [(Regular, "a", content), (Link, "b", "a"), (Link, "sub/c", "a")];
+        let result = unpack(folder.path(), &entries, json!({}));
+        assert_eq!(result["changed"], changed, "{result:?}");
+        assert_eq!([inode("b"), inode("sub/c")], [inode("a"); 2]);
+        assert_eq!(fs::read_to_string(path("b")).unwrap(), content);
+    }
+}
+
+#[test]
 fn a_hard_link_to_a_symlink_is_a_symlink() {
     let folder = folder();
     let entries =
