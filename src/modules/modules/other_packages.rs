@@ -244,6 +244,7 @@ impl Module for Pacman {
             Argument::text("state").default("present").one_of(STATES),
             Argument::flag("update_cache"),
             Argument::flag("upgrade"),
+            Argument::flag("force"),
             Argument::text("extra_args"),
         ]];
         ALL
@@ -255,13 +256,19 @@ impl Module for Pacman {
         }
         let mut options = words(&["--noconfirm", "--noprogressbar"]);
         options.extend(split_words(&arguments.text("extra_args").unwrap_or_default())?);
+        let (mut refresh, mut remove) = (vec!["--sync", "--refresh"], vec!["--remove"]);
+        if arguments.flag("force") {
+            // Given twice, these options download even unchanged package lists, and skip all dependency checks.
+            refresh.push("--refresh");
+            remove.extend(["--nodeps", "--nodeps"]);
+        }
         let manager = PackageManager {
             program: "pacman",
             options,
             query: &["pacman", "--query"],
-            refresh: &["--sync", "--refresh"],
+            refresh: &refresh,
             install: &["--sync", "--needed"],
-            remove: &["--remove"],
+            remove: &remove,
             update: &["--sync", "--needed"],
             upgrade: &["--sync", "--sysupgrade"],
             no_change_markers: &["there is nothing to do"],

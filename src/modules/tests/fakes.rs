@@ -46,6 +46,7 @@ pub const PACKAGES: &[Script] = &[
     ("dpkg-deb", include_str!("packages/dpkg-deb")),
     ("dpkg-query", include_str!("packages/dpkg-query")),
     ("package-manager", include_str!("packages/package-manager")),
+    ("pacman", include_str!("packages/pacman")),
     ("rpm", include_str!("packages/rpm")),
 ];
 

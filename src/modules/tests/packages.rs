@@ -172,6 +172,23 @@ fn zypper_installs_older_versions_if_the_task_names_one() {
 }
 
 #[test]
+fn pacman_forces_removals_and_refreshes() {
+    for (arguments, options) in [
+        (json!({ "name": "jq", "state": "absent" }), "--remove jq"),
+        (
+            json!({ "name": "jq", "state": "absent", "force": true }),
+            "--remove --nodeps --nodeps jq",
+        ),
+        (json!({ "update_cache": true }), "--sync --refresh"),
+        (json!({ "update_cache": true, "force": true }), "--sync --refresh --refresh"),
+        (json!({ "name": "git", "force": true }), "--sync --needed git"),
+    ] {
+        let command = format!("pacman --noconfirm --noprogressbar {options}\n");
+        assert_eq!(changes("pacman", arguments), command);
+    }
+}
+
+#[test]
 fn package_accepts_all_arguments_of_the_package_managers() {
     for (mut arguments, commands) in [
         (
