@@ -27,20 +27,33 @@ pub fn is_stored(password: &str, stored: &str, role: &str, method: &str) -> bool
 }
 
 /// Hashes a password, so that it does not appear in the server's log. A password that is a hash
-/// already is returned unchanged.
+/// already is returned unchanged, and so is one that SCRAM may have to normalize.
 pub fn hashed(password: &str, role: &str, method: &str) -> Result<String> {
     let is_md5 = password.starts_with("md5") && password.len() == 35;
-    // Non-ASCII passwords are sent unhashed, since the server must normalize them (SASLprep) first.
-    if is_md5 || password.starts_with(SCRAM) || !password.is_ascii() {
+    if is_md5 || password.starts_with(SCRAM) {
         return Ok(password.to_owned());
     }
     if method != "scram-sha-256" {
         return Ok(md5_hash(password, role));
     }
+    // SCRAM hashes the normalized password, which only the server can compute.
+    if !password.chars().all(is_normalized) {
+        return Ok(password.to_owned());
+    }
     let mut salt = [0; 16];
     let filled = SystemRandom::new().fill(&mut salt);
     filled.map_err(|_| ModuleError::new("the system's random number generator failed"))?;
     Ok(scram_hash(password, &salt, ROUNDS))
+}
+
+/// Whether SASLprep (RFC 4013) is known to keep this character. None of these ranges has a combining mark, or a
+/// character that SASLprep maps or that NFKC changes.
+fn is_normalized(character: char) -> bool {
+    let is_sign = matches!(character, '\u{a1}'..='\u{a7}' | '€');
+    let is_latin =
+        matches!(character, '\u{c0}'..='\u{131}' | '\u{141}'..='\u{148}' | '\u{14a}'..='\u{17e}');
+    let is_cyrillic = matches!(character, '\u{400}'..='\u{45f}');
+    character.is_ascii() || is_sign || is_latin || is_cyrillic
 }
 
 fn md5_hash(password: &str, role: &str) -> String {
@@ -79,5 +92,17 @@ mod tests {
             assert!(hash != "secret" && is_stored("secret", &hash, "u3", method), "{hash}");
         }
         assert_eq!(hashed("secret", "u2", "md5").unwrap(), md5);
+    }
+
+    #[test]
+    fn non_ascii_passwords_are_hashed_unless_scram_may_normalize_them() {
+        for method in ["scram-sha-256", "md5"] {
+            let hash = hashed("Grüße§€", "u1", method).unwrap();
+            assert!(hash.is_ascii() && is_stored("Grüße§€", &hash, "u1", method), "{hash}");
+        }
+        // SASLprep replaces a no-break space with a space.
+        let password = "a\u{a0}b";
+        assert_eq!(hashed(password, "u1", "scram-sha-256").unwrap(), password);
+        assert!(hashed(password, "u1", "md5").unwrap().starts_with("md5"));
     }
 }
