@@ -125,6 +125,21 @@ fn new_options_are_applied_by_remount_or_else_by_umount_and_mount() {
     assert_eq!(run("mount", &[], named).1, "mount -o remount,ro /proc\n");
 }
 
+/// An entry that cannot be mounted would stop the next boot.
+#[test]
+fn a_failed_mount_leaves_no_entry_in_a_new_fstab() {
+    let folder = tempfile::tempdir().unwrap();
+    let fstab = folder.path().join("fstab");
+    let refused = format!("mount -T {} DIR/data\n", fstab.display());
+    let arguments = json!({
+        "path": "DIR/data", "src": "none", "fstype": "tmpfs", "state": "mounted", "fstab": fstab,
+    });
+    let (result, commands) = run("mount", &[("refused", refused.as_str())], arguments);
+    assert_eq!(commands, refused, "{result:?}");
+    assert_eq!(result["failed"], true, "{result:?}");
+    assert!(!fstab.exists());
+}
+
 /// If an unreadable rule counted as absent, the module would report success without removing it.
 #[test]
 fn firewall_rules_that_cannot_be_read_are_errors() {

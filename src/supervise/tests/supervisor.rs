@@ -12,7 +12,10 @@ use mesoform_supervise::{
 use std::io::{BufRead, BufReader, Read};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::PathBuf;
+use std::pin::pin;
 use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::task::{Context, Wake, Waker};
 use std::time::Duration;
 use tempfile::TempDir;
 use tokio::sync::mpsc;
@@ -276,6 +279,31 @@ fn folder_is_locked_by_one_supervisor() {
     );
     drop(lock);
     SupervisorLock::take(folder.path()).unwrap();
+}
+
+/// A waker that tries to lock a folder, and reports whether it could.
+struct LockOnWake {
+    folder: PathBuf,
+    results: mpsc::UnboundedSender<bool>,
+}
+
+impl Wake for LockOnWake {
+    fn wake(self: Arc<Self>) {
+        let _ = self.results.send(SupervisorLock::take(&self.folder).is_ok());
+    }
+}
+
+/// The waker runs while the supervisor sends its reply, which is the earliest time at which a caller can continue.
+#[tokio::test]
+async fn lock_is_released_before_stop_returns() {
+    let running = UnitSet::new().unit("a", &[], &["ready"]).start();
+    running.wait_until_ready().await.unwrap();
+    let (results, mut receiver) = mpsc::unbounded_channel();
+    let folder = running.folder.path().to_owned();
+    let waker = Waker::from(Arc::new(LockOnWake { folder, results }));
+    let mut stop = pin!(running.handle.stop(TEST_TIMEOUT));
+    assert!(stop.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
+    assert_eq!(timeout(TEST_TIMEOUT, receiver.recv()).await.unwrap(), Some(true));
 }
 
 /// Socket paths have a length limit, but data folders may have long paths.

@@ -246,3 +246,21 @@ pub fn tasks_in_order(program: &Program) -> Vec<usize> {
     }
     tasks
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mesoform_inventory::ExtraVars;
+    use std::path::Path;
+
+    #[test]
+    fn loopback_addresses_count_as_localhost() {
+        let inventory =
+            Inventory::parse("a\n", Path::new("hosts.ini"), &ExtraVars::default()).unwrap();
+        for host in ["localhost", "127.0.0.1", "::1"] {
+            assert_eq!(select(&inventory, host).unwrap(), [host]);
+            assert_eq!(vars_of(&inventory, host)["ansible_connection"], "local");
+            assert!(is_local(host, &Map::new(), None, &RunOptions::default()), "{host}");
+        }
+    }
+}
