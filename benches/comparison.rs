@@ -3,8 +3,8 @@ use mesoform_tests::Rig;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A program that exceeds this duration is measured only once per host count, unless the
-/// environment variable `FULL` is set.
+/// A program that exceeds this duration is not measured again with the same number of hosts, unless
+/// the environment variable `FULL` is set.
 const SLOW_THRESHOLD: Duration = Duration::from_secs(10);
 
 /// Runs `site.yml` on the hosts and returns the duration. The string is the destination folder (the variable `dir`).
@@ -49,7 +49,7 @@ pub struct Comparison {
 }
 
 impl Comparison {
-    /// Reads the selection from the environment.
+    /// Reads the host counts and delays from the environment.
     pub fn new(passes: &'static [&'static str]) -> Self {
         let counts = selected("HOSTS", vec![1, 5, 20]);
         Self { counts, delays: selected("DELAYS", vec![0, 25]), passes }

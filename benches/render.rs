@@ -1,4 +1,5 @@
-//! Renders the boot configurations of 1,000 hosts, from the inventory, in memory.
+//! Measures how long it takes to render the boot configurations (user data) of 1,000 hosts. The
+//! time includes parsing the inventory. The output stays in memory.
 
 #![allow(
     clippy::unwrap_used,

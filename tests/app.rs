@@ -20,7 +20,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause of the client of [`App::expect_no_downtime`] between two requests.
 const CLIENT_PAUSE: Duration = Duration::from_millis(30);
 
-/// How many times that client reloads the list of instances before it gives up.
+/// How many times the client of `App::expect_no_downtime` reloads the list of instances before it
+/// gives up.
 const CLIENT_ATTEMPTS: usize = 3;
 
 /// An app in the Marathon API.

@@ -54,7 +54,8 @@ fn remove_host(dir: &Path, machine: &str) {
     }
 }
 
-/// Waits for a minute at most. Continues after errors, since a failed cleanup must not fail a story.
+/// Waits until `done` returns true, for a minute at most. Ignores a timeout, since a failed cleanup
+/// must not fail a story.
 fn wait_for(mut done: impl FnMut() -> bool) {
     for _ in 0..2400 {
         if done() {

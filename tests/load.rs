@@ -12,7 +12,7 @@ pub struct MachineLoad {
 }
 
 impl MachineLoad {
-    /// Starts to measure.
+    /// Starts to measure the load of the machine.
     pub fn measure() -> Self {
         Self { start: Instant::now(), waited: waiting_time() }
     }

@@ -105,7 +105,7 @@ impl Server<'_> {
         self.running = None;
     }
 
-    /// Starts the server again and waits until it accepts connections.
+    /// Starts or restarts the server, and waits until it accepts connections.
     #[track_caller]
     pub fn start(&mut self) {
         let mut running = Running::start(&mut (self.command)());

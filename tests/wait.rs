@@ -19,7 +19,7 @@ pub fn eventually(what: &str, timeout: Duration, mut condition: impl FnMut() -> 
 }
 
 /// Sleeps for three times the duration of the last check, which began at `check_start`.
-/// Checks may start programs, and the hosts need the CPU.
+/// This leaves CPU time for the hosts, since a check may start programs.
 pub fn pause_after(check_start: Instant) {
     const MIN_PAUSE: Duration = Duration::from_millis(25);
     const MAX_PAUSE: Duration = Duration::from_secs(2);

@@ -28,11 +28,11 @@ pub fn measure(table: &mut Table) {
     table.row(format!("  to {HOSTS} hosts, to each directly"), &to_each, ratio(&to_each));
 }
 
-/// Returns the time to copy the binary to all hosts, then removes the cluster. `pass_on` (`yes` or `no`) enables
-/// host-to-host forwarding.
-fn upload(cluster: &Cluster<'_>, pass_on: &str) -> Duration {
-    let pass_on = format!("mesoform_pass_on={pass_on}");
-    let up = cluster.run(&["up", "--output", "json", "-e", &pass_on]).expect_success();
+/// Returns the time to copy the binary to all hosts, then removes the cluster. `forwarding`
+/// (`yes` or `no`) sets whether hosts forward the binary to each other.
+fn upload(cluster: &Cluster<'_>, forwarding: &str) -> Duration {
+    let variable = format!("mesoform_pass_on={forwarding}");
+    let up = cluster.run(&["up", "--output", "json", "-e", &variable]).expect_success();
     let events = up.events();
     // In JSON events, the phase "Upload the binary" is named `carry`.
     let is_upload =

@@ -7,7 +7,7 @@ use std::time::Instant;
 const LEASES: usize = 10_000;
 /// Each client renews its share of the leases over one stream.
 const CLIENTS: usize = 16;
-/// Concurrent requests of each client. etcd refuses requests above a few thousand in total.
+/// Concurrent requests of each client. etcd refuses more than a few thousand in total.
 const PARALLEL: usize = 64;
 const TTL: i64 = 600;
 

@@ -69,7 +69,7 @@ impl Search<'_> {
                 if self.scope == SearchScope::Build
                     || checkout.up_to_date_binary(target, Profile::Release).is_some() =>
             {
-                // If the binary is up to date, cargo only confirms this.
+                // If the binary is up to date, cargo compiles nothing.
                 build(&checkout, target, on_event).await
             }
             (_, _, Some(remote)) if self.scope != SearchScope::Local => {

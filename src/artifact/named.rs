@@ -71,7 +71,8 @@ fn usable_arch(file: &Path) -> Result<&'static str, String> {
 }
 
 fn contains_marker(content: &[u8]) -> bool {
-    // Without `black_box`, the compiler could inline the comparison and remove the text from this binary.
+    // Without `black_box`, the compiler could inline the comparison and remove the
+    // marker from this binary.
     let marker = black_box(VERSION_MARKER).as_bytes();
     content.windows(marker.len()).any(|bytes| bytes == marker)
 }

@@ -14,8 +14,8 @@ pub struct User {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(untagged)]
 pub enum UserEntry {
-    /// The word `default` for the image's default user, which cloud-init would not create
-    /// otherwise.
+    /// The word `default`, which stands for the image's default user. If `users` does not contain
+    /// it, cloud-init does not create that user.
     Word(&'static str),
     Named(User),
 }

@@ -7,7 +7,8 @@ use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Component, Path, PathBuf};
 use tempfile::{Builder, NamedTempFile};
 
-/// Writes `content` to `path`. A power failure can lose it; use [`write_durable`] where that matters.
+/// Writes `content` to `path`. The new content can be lost in a power failure; use
+/// [`write_durable`] where that matters.
 ///
 /// # Errors
 /// The folder is missing, or the file cannot be written.
@@ -51,7 +52,7 @@ pub fn persist_durable(file: NamedTempFile, path: &Path) -> io::Result<()> {
     File::open(folder_of(path))?.sync_all()
 }
 
-/// The folder that contains `path`. `.` if the path names none.
+/// The folder that contains `path`. Returns `.` for a bare file name.
 pub fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

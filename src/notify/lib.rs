@@ -28,7 +28,7 @@ impl Notifier {
         }
     }
 
-    /// Like [`Self::set_status`], but without the log. Returns whether the text has changed.
+    /// Like [`Self::set_status`], but does not log. Returns whether the text has changed.
     pub fn set_status_without_log(&self, text: &str) -> bool {
         let mut last_status = self.last_status.lock().unwrap_or_else(PoisonError::into_inner);
         let changed = *last_status != text;

@@ -8,14 +8,14 @@ use std::net::IpAddr;
 /// A machine at a provider.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Device {
-    /// The provider's id.
+    /// The provider's id of the machine.
     pub id: String,
     pub state: State,
-    /// The provider's name for its state.
+    /// The provider's name for the machine's state.
     pub provider_state: String,
     /// How much of the installation is complete, in percent.
     pub progress: Option<u8>,
-    /// IPv4 if there is one, else IPv6.
+    /// The public address: IPv4 if there is one, else IPv6.
     pub public: Option<IpAddr>,
     pub private: Option<IpAddr>,
     /// The type of its hardware, such as `c3.small.x86` or `cx22`.
@@ -24,9 +24,9 @@ pub struct Device {
     pub created: Option<Timestamp>,
     /// When the provider deletes the machine.
     pub terminate_at: Option<Timestamp>,
-    /// The labels of mesoform.
+    /// The labels that mesoform has set.
     pub labels: Labels,
-    /// All other labels; `name=value` if the provider has names and values.
+    /// All other labels, as `name=value` if the provider's labels have both a name and a value.
     pub tags: Vec<String>,
 }
 
@@ -47,7 +47,7 @@ pub struct NewDevice {
     pub hostname: String,
     /// As in [`Device::plan`].
     pub plan: String,
-    /// Metro or location.
+    /// The metro (Equinix Metal) or location (Hetzner Cloud).
     pub location: String,
     /// Operating system or image.
     pub image: String,
@@ -79,7 +79,8 @@ pub struct QueuedOrder {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Purchase {
     OnDemand,
-    /// The highest price per hour. The provider deletes the machine when its market price is higher.
+    /// The highest price per hour. The provider deletes the machine when the market price
+    /// exceeds this limit.
     Spot(f64),
     /// A reservation's id, or `next-available`.
     Reserved(String),

@@ -45,7 +45,7 @@ fn advice(remedy: Option<&str>) -> String {
 }
 
 impl ProviderError {
-    /// Whether the machine or other resource of the request does not exist.
+    /// Whether the requested resource, such as a machine, does not exist.
     pub fn is_missing(&self) -> bool {
         matches!(self, Self::Refused { status: 404 | 410, .. })
     }
@@ -55,7 +55,7 @@ impl ProviderError {
         matches!(self, Self::Lost { .. } | Self::NotCreated { .. } | Self::Failed { .. })
     }
 
-    /// Whether the token has no access to the machine or other resource of the request.
+    /// Whether the token has no access to the requested resource, such as a machine.
     pub fn is_forbidden(&self) -> bool {
         matches!(self, Self::Token { status: 403, .. })
     }

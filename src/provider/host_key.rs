@@ -17,7 +17,8 @@ const PREFIX: &[u8] = b"\0\0\0\x0bssh-ed25519\0\0\0\x20";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct HostKey([u8; 32]);
 
-/// A host key in a machine's user-data, where all its processes can read it. The first login replaces it.
+/// A host key in a machine's user-data. All processes on the machine can read the user-data, so the
+/// first login replaces this key.
 pub struct OneTimeKey {
     pub public: HostKey,
     /// In OpenSSH's format.
@@ -40,7 +41,8 @@ impl HostKey {
         format!("{KEY_TYPE} {}", STANDARD.encode(bytes))
     }
 
-    /// 45 characters. The first and the last are letters, since Hetzner Cloud requires this of labels.
+    /// Encodes the key as a label value of 45 characters. The first and the last are letters, since
+    /// Hetzner Cloud rejects values that begin or end with punctuation.
     pub fn to_label(self) -> String {
         format!("k{}k", URL_SAFE_NO_PAD.encode(self.0))
     }

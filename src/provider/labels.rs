@@ -44,7 +44,7 @@ impl HostKeys {
 }
 
 impl Labels {
-    /// Names and values.
+    /// The names and values of all labels that are set.
     pub fn pairs(&self) -> Vec<(&'static str, String)> {
         let key = |key: Option<HostKey>| key.map(HostKey::to_label).unwrap_or_default();
         let number = |count: usize| match count {

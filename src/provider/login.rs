@@ -14,8 +14,8 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check for a failure of the user-data while the login is impossible.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Waits up to 40 s until cloud-init has applied the user-data, and generates the new key. After an interruption, the
-/// next call returns the same key.
+/// A script that waits up to 40 s until cloud-init has applied the user-data, then generates the
+/// new host key and prints its public key. After an interruption, it prints the same key again.
 const PREPARE: &str = r#"
 tries=0
 while [ -d /run/cloud-init ] && [ ! -e /run/cloud-init/disabled ] && [ ! -e /run/cloud-init/result.json ]; do
@@ -60,7 +60,8 @@ done
 }
 
 /// Replaces the host key from the user-data, or gets the one that the machine has reported, and stores the public key
-/// in its labels. `sets_itself_up`: its user-data installs what the host needs.
+/// in its labels. With `sets_itself_up`, the user-data installs mesoform, and this function also
+/// waits until the host has downloaded the binary.
 ///
 /// # Errors
 /// The login fails until the time limit, or the host cannot download the binary.
@@ -119,7 +120,8 @@ impl Login<'_> {
         let mut labels = self.device.labels.clone();
         let connection = self.connect(&labels.keys.accepted()).await?;
         let next = self.prepare(&connection).await?;
-        // Store the key first: if the run is interrupted after the next step, the labels contain it.
+        // Store the new key in the labels before installing it, so that the host's key is still
+        // known if the run is interrupted.
         labels.keys.next = Some(next);
         self.provider.label(self.device, &labels).await?;
         self.run(&connection, REPLACE).await?;

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(crate) struct SetupDocuments<'a> {
     spec: &'a ClusterSpec,
     templates: Templates,
-    /// By architecture. The documents contain their hashes.
+    /// The binary for each architecture. The documents contain the hashes of these binaries.
     binaries: BTreeMap<String, BinaryRef>,
 }
 
@@ -51,8 +51,8 @@ impl<'a> SetupDocuments<'a> {
         Ok(Some(Self { spec, templates, binaries }))
     }
 
-    /// The document of a host, in at most `limit` bytes. `login`: the part for its first login, with users and SSH
-    /// keys.
+    /// Renders the user-data of a host, in at most `limit` bytes. `login` is the cloud-config with
+    /// the users and SSH keys for the first login, which is merged into the user-data.
     ///
     /// # Errors
     /// The document is too large, or cannot be rendered.
@@ -67,14 +67,15 @@ impl<'a> SetupDocuments<'a> {
         let builder = PlanBuilder {
             spec: self.spec,
             templates: &self.templates,
-            // The document contains nothing of the CA.
+            // The document contains no data from the CA.
             ca_pem: "",
             ca_fingerprint: "",
             credentials: None,
             etcd: None,
         };
         let mut plan = builder.host(host, binary).map_err(|error| failed(error.to_string()))?;
-        // The settings contain addresses. The other files in this folder belong to the CA, which may not exist yet.
+        // Leave out all files in the settings folder. The settings contain addresses, and the other
+        // files come from the CA, which may not exist yet.
         let settings = HostPaths::system().etc;
         plan.steps
             .retain(|step| !matches!(step, Step::File { path, .. } if path.starts_with(&settings)));

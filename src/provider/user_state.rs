@@ -3,9 +3,10 @@
 use crate::user_data::HOST_KEY_EVENT;
 use crate::{Event, HostKey, Labels};
 
-/// The labels store how many reports came before the last installation, so these can be skipped.
+/// The labels store how many reports the machine sent before its last reinstallation, so that those
+/// old reports can be skipped.
 impl Labels {
-    /// Remembers that the machine sent these reports before it is installed again.
+    /// Marks the reports in `events` as old. Called before the machine is reinstalled.
     pub(crate) fn ignore_reports(&mut self, events: &[Event]) {
         self.old_reports = host_keys(events).count();
         self.old_failures = failures(events).count();

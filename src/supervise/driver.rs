@@ -223,8 +223,8 @@ impl Driver {
         }
     }
 
-    /// Called after all units have stopped. Processes that they have left behind watch the supervisor's
-    /// socket and end when it is closed. Closes the socket, and waits for those processes.
+    /// Closes the supervisor's socket after all units have stopped, and waits for the processes
+    /// that the units have left behind. These processes exit when the socket is closed.
     async fn finish(self, mut commands: mpsc::Receiver<Command>) {
         commands.close();
         let all_ended = self.supervisor_socket.close(LEFTOVER_TIMEOUT).await;

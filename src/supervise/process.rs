@@ -16,8 +16,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-/// Time limit for the rest of the output after the process has ended. Only needed if a process
-/// outside of the group keeps the output open.
+/// How long to wait for the rest of the output after the process has ended. The limit only matters
+/// if a process outside of the unit's process group keeps the output pipe open.
 const OUTPUT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The running process of a unit, in its own process group.

@@ -27,8 +27,8 @@ impl SupervisorSocket {
         self.unit_end.as_raw_fd()
     }
 
-    /// Shuts down the supervisor's end for writing, so all processes see EOF and exit, and waits. Returns whether they
-    /// ended in time.
+    /// Shuts down the supervisor's end for writing, so that all processes see EOF and exit. Returns
+    /// whether they have exited within `limit`.
     pub async fn close(self, limit: Duration) -> bool {
         // Close the supervisor's copy of the units' end. Otherwise the socket would stay open after
         // the last process has ended.

@@ -10,7 +10,7 @@ pub struct Unit {
     pub name: String,
     /// The program and its arguments.
     pub command: Vec<OsString>,
-    /// Variables of the program, in addition to those of the supervisor.
+    /// Environment variables of the program, in addition to those of the supervisor.
     pub env: Vec<(OsString, OsString)>,
     /// Units that must have been ready before this one starts.
     pub needs: Vec<String>,

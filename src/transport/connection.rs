@@ -68,8 +68,8 @@ impl Connection {
     }
 
     /// Runs a command as root, with the sudo settings of the target. Commands with text as input run
-    /// in one root shell, so that sudo is called once. For binary input, the command replaces that
-    /// shell, as in [`Self::stream_as_root`].
+    /// in one root shell, so that sudo is called once. For binary input, that shell `exec`s the
+    /// command, as in [`Self::stream_as_root`].
     pub async fn exec_as_root(&self, command: &str, stdin: &[u8]) -> Result<Output> {
         let encoded = encode_newlines(command.as_bytes()).zip(encode_newlines(stdin));
         if let Some((command, input)) = encoded {
@@ -97,8 +97,8 @@ impl Connection {
         self.transport.start(&with_sh(command)).await
     }
 
-    /// Starts a command as root, with the sudo settings of the target. The command replaces the
-    /// root shell, and the next command starts a new root shell.
+    /// Starts a command as root, with the sudo settings of the target. The root shell `exec`s the
+    /// command, so the next command needs a new root shell.
     pub async fn stream_as_root(&self, command: &str) -> Result<Channel> {
         let Some(encoded) = encode_newlines(command.as_bytes()) else {
             let (host, command) = (self.target.name.clone(), shorten(command));

@@ -1,8 +1,9 @@
-//! Recognises messages that require a user at a terminal, for example to change an expired password.
+//! Recognises messages that say why a non-interactive login or root shell is impossible, for
+//! example because of an expired password.
 
 /// A condition of a host or an account that blocks a non-interactive login or root shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Obstacle {
+pub(crate) enum AuthRestriction {
     PasswordExpired,
     AccountExpired,
     /// `requiretty` in sudoers.
@@ -12,9 +13,9 @@ pub(crate) enum Obstacle {
 }
 
 /// Messages of PAM modules, sshd, sudo, su and doas, in lower case.
-const MESSAGES: [(Obstacle, &[&str]); 4] = [
+const MESSAGES: [(AuthRestriction, &[&str]); 4] = [
     (
-        Obstacle::PasswordExpired,
+        AuthRestriction::PasswordExpired,
         &[
             "required to change your password",
             "password change required",
@@ -30,12 +31,12 @@ const MESSAGES: [(Obstacle, &[&str]); 4] = [
         ],
     ),
     (
-        Obstacle::AccountExpired,
+        AuthRestriction::AccountExpired,
         &["account has expired", "account expired", "is your account locked"],
     ),
-    (Obstacle::TerminalRequired, &["must have a tty"]),
+    (AuthRestriction::TerminalRequired, &["must have a tty"]),
     (
-        Obstacle::SecondFactor,
+        AuthRestriction::SecondFactor,
         &[
             "verification code",
             "authentication code",
@@ -49,17 +50,17 @@ const MESSAGES: [(Obstacle, &[&str]); 4] = [
     ),
 ];
 
-impl Obstacle {
-    /// The first obstacle in `MESSAGES` that the text mentions.
+impl AuthRestriction {
+    /// The first restriction in `MESSAGES` that the text mentions.
     pub fn find(text: &str) -> Option<Self> {
         let text = text.to_lowercase();
         let is_in = |(_, messages): &&(Self, &[&str])| {
             messages.iter().any(|message| text.contains(message))
         };
-        MESSAGES.iter().find(is_in).map(|(obstacle, _)| *obstacle)
+        MESSAGES.iter().find(is_in).map(|(restriction, _)| *restriction)
     }
 
-    /// What the operator can do about the obstacle. `program` is the program that reported it:
+    /// What the operator can do about the restriction. `program` is the program that reported it:
     /// `ssh` for a login, or else sudo, su or doas.
     pub fn remedy(self, program: &str, user: &str) -> String {
         // `su` checks the account of root, while the other programs check the calling user's.
@@ -95,35 +96,35 @@ mod tests {
     /// The strings were recorded on Debian 12.
     #[test]
     fn messages_of_programs_are_recognised() {
-        for (text, obstacle) in [
+        for (text, restriction) in [
             (
                 "You are required to change your password immediately (administrator enforced).",
-                Some(Obstacle::PasswordExpired),
+                Some(AuthRestriction::PasswordExpired),
             ),
             (
                 "WARNING: Your password has expired.\nPassword change required but no TTY available.",
-                Some(Obstacle::PasswordExpired),
+                Some(AuthRestriction::PasswordExpired),
             ),
             (
                 "sudo: Account or password is expired, reset your password and try again",
-                Some(Obstacle::PasswordExpired),
+                Some(AuthRestriction::PasswordExpired),
             ),
             (
                 "Your account has expired; please contact your system administrator.",
-                Some(Obstacle::AccountExpired),
+                Some(AuthRestriction::AccountExpired),
             ),
-            ("sudo: sorry, you must have a tty to run sudo", Some(Obstacle::TerminalRequired)),
-            ("Password: Verification code: ", Some(Obstacle::SecondFactor)),
+            ("sudo: sorry, you must have a tty to run sudo", Some(AuthRestriction::TerminalRequired)),
+            ("Password: Verification code: ", Some(AuthRestriction::SecondFactor)),
             ("su: Authentication failure", None),
             ("Password: ", None),
         ] {
-            assert_eq!(Obstacle::find(text), obstacle, "{text}");
+            assert_eq!(AuthRestriction::find(text), restriction, "{text}");
         }
     }
 
     #[test]
     fn second_factor_of_a_login_is_configured_for_sshd() {
-        let remedy = Obstacle::SecondFactor.remedy("ssh", "ann");
+        let remedy = AuthRestriction::SecondFactor.remedy("ssh", "ann");
         assert_eq!(remedy, "exempt ann from the second factor in /etc/pam.d/sshd on the host");
     }
 }

@@ -28,7 +28,7 @@ impl TargetOptions {
         resolve(self, 0).await
     }
 
-    /// The requested private key.
+    /// The path of the private key that the inventory names, with `~` expanded.
     pub fn key_file(&self) -> Option<PathBuf> {
         self.key.as_deref().map(expand_home)
     }
@@ -184,9 +184,10 @@ fn expand_home(key: &Path) -> PathBuf {
     }
 }
 
-/// The inventory has priority. `StrictHostKeyChecking no` in ssh_config counts as `accept-new`.
-/// Only the inventory and Ansible's configuration (including their ssh options) can turn the check
-/// off, except for this machine (`NoHostAuthenticationForLocalhost`).
+/// Decides how host keys are checked. The inventory takes precedence over ssh_config, where
+/// `StrictHostKeyChecking no` counts as `accept-new`. Only the inventory and Ansible's
+/// configuration (including their ssh options) can turn the check off. The exception is
+/// `NoHostAuthenticationForLocalhost`, which turns it off for connections to this machine.
 fn host_key_checking(host_options: &TargetOptions, config: &SshConfig) -> HostKeyChecking {
     let environment = || std::env::var("ANSIBLE_HOST_KEY_CHECKING").ok().map(|v| from_ansible(&v));
     if let Some(checking) = host_options.host_key_checking.or_else(environment) {

@@ -26,7 +26,7 @@ pub(crate) const SLOW_SUDO: Duration = Duration::from_secs(5);
 /// A shell that runs as root: started by sudo, or by the login itself.
 pub(crate) struct RootShell {
     host: String,
-    /// Begins the last line of each answer (see `root_shell.sh`).
+    /// The prefix of the line that the shell prints after each command (see `root_shell.sh`).
     marker: String,
     input: ChannelWriter,
     output: BufReader<ChannelReader>,

@@ -8,7 +8,7 @@
 
 use crate::TransportError;
 use crate::exit::Exit;
-use crate::obstacle::Obstacle;
+use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 use crate::shell::quote;
 use mesoform_secret::Secret;
@@ -81,7 +81,7 @@ impl SudoUser {
     }
 }
 
-/// The variable with the password, for messages, if its position is not known.
+/// The name of the password variable in messages, if it is unknown where the password is defined.
 pub(crate) const PASSWORD_VARIABLE: &str = "ansible_become_password";
 
 /// Returns the command line that runs `command` as root. If there is a password, sudo asks for it
@@ -176,11 +176,11 @@ pub(crate) fn sudo_error(
                 None if PASSWORD_NEEDED.iter().any(|words| line.contains(words)) => {
                     Some(TransportError::SudoPassword { host, user })
                 }
-                // For a wrong password, sudo prints "incorrect password attempt". So this message
-                // means that it has prompted for a second factor.
+                // For a wrong password, sudo prints "incorrect password attempt". So
+                // "password is required" means that sudo has prompted for a second factor.
                 Some(_) if line.contains("password is required") => {
                     let cause = "it accepts the password, and asks for a second factor".to_owned();
-                    let remedy = Obstacle::SecondFactor.remedy("sudo", &user).into();
+                    let remedy = AuthRestriction::SecondFactor.remedy("sudo", &user).into();
                     Some(TransportError::BecomeRefused {
                         host,
                         program: "sudo",
@@ -193,7 +193,7 @@ pub(crate) fn sudo_error(
                     let variable = variable.clone();
                     Some(TransportError::SudoWrongPassword { host, user, variable })
                 }
-                _ if Obstacle::find(line).is_some() => Some(refusal(&host, sudo_user, line)),
+                _ if AuthRestriction::find(line).is_some() => Some(refusal(&host, sudo_user, line)),
                 _ => {
                     let cause = line.trim().to_owned();
                     Some(TransportError::SudoRefused { host, user, cause })
@@ -237,8 +237,8 @@ fn is_refusal(line: &str) -> bool {
 /// The error if sudo, su or doas does not start the root shell, with its messages.
 pub(crate) fn refusal(host: &str, sudo_user: &SudoUser, message: &str) -> TransportError {
     let (program, user) = (sudo_user.method.name(), sudo_user.user.clone());
-    let remedy: Box<str> = match (Obstacle::find(message), sudo_user.method) {
-        (Some(obstacle), _) => obstacle.remedy(program, &user).into(),
+    let remedy: Box<str> = match (AuthRestriction::find(message), sudo_user.method) {
+        (Some(restriction), _) => restriction.remedy(program, &user).into(),
         (None, BecomeMethod::Doas) => {
             "allow it without a password in doas.conf (`permit nopass`), since doas reads passwords from terminals only"
                 .into()

@@ -18,7 +18,7 @@ pub struct TargetOptions {
     pub port: Option<u16>,
     pub user: Option<String>,
     pub password: Option<Secret>,
-    /// May start with `~/`.
+    /// The path of the private key. May start with `~/`.
     pub key: Option<PathBuf>,
     /// Arguments for `ssh` (`ansible_ssh_common_args` and related variables).
     pub ssh_arguments: Vec<String>,
@@ -32,7 +32,7 @@ pub struct TargetOptions {
     /// `None`: become root unless the login user is root.
     pub sudo: Option<bool>,
     pub sudo_password: Option<Secret>,
-    /// Name and position of the variable with `sudo_password`, for messages.
+    /// The name of the variable that sets `sudo_password` and where it is defined, for messages.
     pub sudo_password_from: Option<String>,
     /// `ansible_become_exe`
     pub sudo_exe: Option<String>,

@@ -74,7 +74,9 @@ pub enum ClientResponse {
 pub struct FoundKey {
     pub key: String,
     pub value: String,
+    /// etcd's `create_revision`.
     pub created: i64,
+    /// etcd's `mod_revision`.
     pub modified: i64,
     pub version: i64,
     pub lease: i64,

@@ -319,7 +319,7 @@ impl Action {
         objects::action(self.id, &self.command, self.server, "running")
     }
 
-    /// The action after its end.
+    /// The API's JSON for the action after it has ended.
     fn ended(&self) -> Value {
         let status = if self.fails { "error" } else { "success" };
         objects::action(self.id, &self.command, self.server, status)

@@ -43,7 +43,7 @@ impl Machines {
         }
     }
 
-    /// The host with this name. At some providers, the name starts with that of the cluster.
+    /// The host with this name. Some providers' host names have the cluster name as a prefix.
     fn host(&self, hostname: &str) -> &Host {
         let Self::Hosts(hosts) = self else { panic!("there are no hosts") };
         let found = hosts.iter().find(|host| hostname.ends_with(host.name()));

@@ -36,14 +36,14 @@ struct Inner {
     quota: AtomicUsize,
     /// Replaces the host key in the next report of a machine.
     wrong_host_key: Mutex<Option<String>>,
-    /// The host for whose next batch there is no hardware.
+    /// The next batch for this host fails, because no hardware is available.
     sold_out: Mutex<Option<String>>,
     faults: PlannedFaults,
     /// If set, optional fields in responses are null or have a wrong type.
     nulls: AtomicBool,
     /// The installation of the next machine fails.
     fail_next: AtomicBool,
-    /// New machines run without being installed first.
+    /// If set, new machines skip the installation and run immediately.
     installs_at_once: AtomicBool,
     /// The SSH host key that each new machine reports.
     host_key: Mutex<Option<String>>,
@@ -213,7 +213,7 @@ impl Metal {
         devices.iter().find(|one| one.hostname == hostname).unwrap().order.clone()
     }
 
-    /// Adds a machine of a cluster. It runs, except after [`Self::fail_next`].
+    /// Adds a machine of a cluster. The machine is running, unless [`Self::fail_next`] was called.
     pub fn add(&self, cluster: &str, cluster_id: &str, host: &str) {
         let labels = [("cluster", cluster), ("cluster-id", cluster_id), ("host", host)];
         let tags = labels.map(|(name, value)| format!("mesoform:{name}={value}"));

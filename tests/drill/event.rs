@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(240);
-/// How long a voter has no disk space.
+/// How long the disk of a voter (a server of the key-value store) stays full.
 const DISK_FULL_DURATION: Duration = Duration::from_secs(15);
 const SMALL_DISK_MIB: u32 = 200;
 /// How long the host of a leader has no power: longer than its lease and than `AGENT_TIMEOUT`.

@@ -70,7 +70,7 @@ impl Host {
         files::write(self);
     }
 
-    /// Boots the host, and waits until its sshd answers. Returns how long it has waited for this.
+    /// Boots the host, and waits until its sshd answers. Returns the time spent waiting for sshd.
     #[track_caller]
     pub fn boot(&self) -> Duration {
         self.power_on();

@@ -31,8 +31,8 @@ impl Host {
         self
     }
 
-    /// If the mirror does not answer, Docker uses docker.io, which resolves to the operator's
-    /// address here.
+    /// Makes docker.io resolve to the operator's address, since Docker falls back to docker.io if
+    /// the mirror does not answer.
     fn use_only_registries_of_rig(&self) {
         let file = self.root().join("etc/hosts");
         let hosts = fs::read_to_string(&file).unwrap();

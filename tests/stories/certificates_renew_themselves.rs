@@ -57,7 +57,7 @@ fn certificates_renew_themselves() {
     cluster.expect_healthy().expect_output("expire on");
     rig.log("ten days are left");
 
-    // `status` reports masters that cannot sign.
+    // `status` reports masters that cannot sign certificates.
     for host in &hosts {
         host.run("mv /etc/mesoform/pki/issuer.key /root").expect_success();
         run_timer_often(host);

@@ -49,7 +49,8 @@ fn the_disk_is_full(rig: &Rig, cluster: &Cluster<'_>, host: &Host, registry: &st
     restart_docker(host, &format!("umount {STORAGE}"));
 }
 
-/// Stops Docker, runs the shell command `meanwhile`, and starts Docker. systemd allows three starts per minute.
+/// Stops Docker, runs the shell command `meanwhile`, and starts Docker. `reset-failed` resets
+/// systemd's limit of three starts per minute.
 fn restart_docker(host: &Host, meanwhile: &str) {
     let units = "docker.socket docker.service";
     host.run(&format!(

@@ -86,8 +86,8 @@ fn hosts_are_created() {
     assert!(metal.hostnames().is_empty() && !hosts.iter().any(|host| host.has_power()));
 }
 
-/// The host has a host key that is not in its user-data, and mesoform accepts no other one. Only the operator's key can
-/// log in.
+/// Checks that the host's SSH host key is not the one from its user-data, and that mesoform accepts
+/// no other host key. Only the operator's key can log in.
 fn expect_keys(rig: &Rig, cluster: &Cluster<'_>, host: &Host, user_data: &Value) {
     let name = host.name();
     let without_comment =

@@ -93,7 +93,8 @@ fn ready(host: &Host) -> bool {
     SERVICES.iter().all(|service| host.service(service).state() == "active")
 }
 
-/// The first voter becomes ready when there is consensus. No other service may be ready before.
+/// Checks that the master and the scheduler did not become ready before the first voter (a server
+/// of the key-value store). A voter becomes ready when there is consensus.
 fn assert_ready_after_consensus(host: &Host, hosts: &[Host]) {
     let consensus = hosts.iter().filter_map(|host| host.service("quorum").ready_at()).min();
     for service in ["master", "scheduler"] {

@@ -53,7 +53,7 @@ fn lost_connection() {
     }
 }
 
-/// The hosts are not notified of the lost connection, but are unlocked soon.
+/// The hosts get no notice that the connection is lost, but still release their locks soon.
 #[test]
 fn disconnected_operator_unlocks_hosts() {
     let Some(rig) = Rig::with_binary("disconnected_operator_unlocks_hosts") else { return };

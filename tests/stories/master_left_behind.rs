@@ -37,7 +37,8 @@ fn master_left_behind() {
     // The other suggestion: add the host to the inventory again, and remove it with `down`.
     let leader = leading_host(&others, &hosts, "leading_master").name();
     let standby = remaining.iter().find(|name| **name != leader).unwrap();
-    // An inventory needs an odd number of voters.
+    // List only the standby: an inventory needs an odd number of voters (servers of the key-value
+    // store).
     let commands =
         commands_for(&cluster_of(standby), &format!("the master on {leader} leads, but"));
     let others = cluster_of(&remaining.join("\n"));

@@ -29,7 +29,7 @@ fn backup_and_restore() {
     let mode =
         std::os::unix::fs::PermissionsExt::mode(&std::fs::metadata(&file).unwrap().permissions());
     assert_eq!(mode & 0o777, 0o600);
-    // `etcdctl` creates the same file, apart from the revision.
+    // `etcdctl snapshot save` creates the same backup, apart from the revision.
     let other = rig.dir().join("etcdctl.backup").display().to_string();
     cluster.etcdctl(&[&hosts[0]], &["snapshot", "save", &other]).expect_success();
     cluster.etcdctl(&[&hosts[0]], &["put", "saved", "too late"]).expect_success();

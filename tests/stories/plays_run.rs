@@ -1,4 +1,5 @@
-//! Playbooks run on hosts without Python, together and one by one, and stop where they should.
+//! Playbooks run on hosts without Python, on all hosts at once or on one host at a time, and stop
+//! where they should.
 
 use std::fs;
 use std::time::Duration;
@@ -168,7 +169,8 @@ fn connection_breaks_during_a_play() {
     rig.log("the operator was informed");
 }
 
-/// The host continues, and the new connection gets the results. A second play is refused in the meantime.
+/// The host continues the play, and a new connection gets the results. A second play is refused in
+/// the meantime.
 #[test]
 fn plays_continue_after_a_lost_connection() {
     let Some(rig) = Rig::with_binary("plays_continue_after_a_lost_connection") else { return };

@@ -73,8 +73,8 @@ fn kill_after(rig: &Rig, line_number: usize) -> Option<String> {
     (ended.code == 137).then(|| last.unwrap_or_default())
 }
 
-/// Work that has started is completed, the hosts are unlocked, and the remaining voters have
-/// consensus.
+/// Checks that the hosts complete the work they have started and release their locks, and that the
+/// remaining voters have consensus.
 fn expect_recovery(cluster: &Cluster<'_>, hosts: &[Host], round: usize) {
     eventually("the hosts are unlocked", TIMEOUT, || {
         hosts.iter().all(|host| host.run("test ! -e /var/lib/mesoform/lock").success())

@@ -95,7 +95,8 @@ impl Refusals {
         self.0.push(answer.clone());
     }
 
-    /// A change may only have been made if the leader lost its majority during the request.
+    /// Checks that a response reported an unknown outcome. Only then may a refused change have been
+    /// made: the leader lost its majority during the request.
     #[track_caller]
     fn expect_unknown_outcome(&self) {
         let unknown = self.0.iter().any(|answer| answer.body.contains("unknown whether"));

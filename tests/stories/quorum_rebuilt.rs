@@ -73,7 +73,7 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     eventually("the old instances end", TIMEOUT, || !old.iter().any(|task| web.answers(task)));
     let new = cluster.create_web("/web", 3).expect_responding(3);
     assert!(new.iter().all(|task| !ids(&old).contains(&&task.id)), "{old:?} {new:?}");
-    // The acceptance is permanent, and is not part of the plan.
+    // The agents still accept the new quorum after a restart, and `up` finds nothing to change.
     cluster.restart("agent").expect_success();
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     assert_eq!(web.expect_responding(3), new);

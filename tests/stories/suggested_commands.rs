@@ -37,8 +37,9 @@ WantedBy=multi-user.target
 END
 systemctl daemon-reload";
 
-/// Other stories follow the suggestions for their own problems: lost and competing quorums, certificates, full disks,
-/// an external etcd, unlisted services, drained hosts, and unknown host keys.
+/// Other stories run the commands that mesoform suggests for these problems: lost and competing
+/// quorums, certificates, full disks, an external etcd, unlisted services, drained hosts, and
+/// unknown host keys.
 #[test]
 fn suggested_commands() {
     let Some(rig) = Rig::with_binary("suggested_commands") else { return };

@@ -1,5 +1,6 @@
-//! The rows for ZooKeeper, with its closest equivalents: a put replaces a node's data, a linearizable read follows a
-//! `sync`, and a watcher is a session that watches a tree (its events have no values).
+//! Measures ZooKeeper with its closest equivalents of etcd's operations: a put replaces a node's
+//! data, a linearizable read follows a `sync`, and a watcher is a session that watches a tree (its
+//! events have no values).
 
 mod ensemble;
 

@@ -43,7 +43,8 @@ impl ReleaseDir {
         Ok(())
     }
 
-    /// Writes the checksums for `sha256sum -c`. Keeps the checksums of existing files, such as those for other targets.
+    /// Writes the checksum file for `sha256sum -c`. Keeps its entries for files that earlier runs
+    /// have written, such as the binaries for other targets.
     pub fn finish(mut self) -> Result<Vec<ReleaseFile>> {
         let previous = fs::read_to_string(self.folder.join(CHECKSUMS)).unwrap_or_default();
         let mut sums: BTreeMap<String, String> = previous

@@ -98,7 +98,7 @@ impl Checkout {
             .args(args)
             .current_dir(&self.root)
             .env("CARGO_TARGET_DIR", &self.target_dir)
-            // Cargo prints progress even without a terminal.
+            // Make cargo print progress even without a terminal.
             .envs([("CARGO_TERM_PROGRESS_WHEN", "always"), ("CARGO_TERM_PROGRESS_WIDTH", "80")])
             .env("CARGO_TERM_COLOR", "never")
             // RUSTFLAGS would override the flags in the checkout's configuration.
@@ -154,8 +154,9 @@ fn flags(linker: Linker, target: &str, rustc_flags: &[String]) -> Vec<String> {
     vec!["--config".to_owned(), format!("target.{target}.rustflags={list}")]
 }
 
-/// Zig has its own linker and compiler. So `CARGO_ENCODED_RUSTFLAGS` replaces the flags in the checkout's
-/// configuration, which are for the built-in linker.
+/// Environment variables for the build. Zig has its own linker and compiler, so for Zig,
+/// `CARGO_ENCODED_RUSTFLAGS` replaces the flags in the checkout's configuration, which are meant
+/// for the built-in linker.
 fn environment(linker: Linker, target: &str, rustc_flags: &[String]) -> Vec<(String, String)> {
     match linker {
         Linker::Zig => vec![("CARGO_ENCODED_RUSTFLAGS".to_owned(), rustc_flags.join(SEPARATOR))],

@@ -8,11 +8,11 @@ const MAX_LINE: usize = 16 * 1024;
 /// A message to report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum CargoMessage {
-    /// Cargo waits for the lock of another cargo process.
+    /// Cargo waits for the named resource, which another cargo process has locked.
     WaitsForLock(String),
     /// Cargo compiles or downloads a crate.
     Compiles(String),
-    /// `45 of 312: openraft`.
+    /// The text of the progress bar, such as `45 of 312: openraft`.
     Progress(String),
 }
 

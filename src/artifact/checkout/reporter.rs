@@ -22,7 +22,7 @@ pub(super) struct BuildReporter<'a> {
     command: &'a str,
     reason: &'a str,
     on_event: &'a (dyn Fn(BuildEvent) + Sync),
-    /// The resources for which a wait for another cargo process was already reported.
+    /// The resources that were already reported as locked by another cargo process.
     reported_locks: BTreeSet<String>,
     /// When the build was announced.
     announced_at: Option<Instant>,

@@ -16,7 +16,7 @@ pub(super) struct AccountOrders {
 }
 
 impl AccountOrders {
-    /// The machines of the cluster with this id. An empty id includes all clusters of the same name.
+    /// The machines of the cluster with this id. An empty id matches all clusters of this name.
     pub async fn devices(&self, cluster: &str, id: &str) -> Result<Vec<Device>, ProviderError> {
         let mut devices = self.provider.find(cluster).await?;
         devices.retain(|Device { labels, state, .. }| {
@@ -41,8 +41,8 @@ impl AccountOrders {
     ) -> Result<bool, ProviderError> {
         let orders = match self.provider.queued_orders().await {
             Ok(orders) => orders,
-            // Other services with the same API may lack this list, and the token may have no access
-            // to it. The range ends before 429, which is only a rate limit.
+            // Compatible services may not list queued orders, and the token may have no access to
+            // the list. The status range excludes 429, which is only a rate limit.
             Err(
                 ProviderError::Refused { status: 400..=428, .. }
                 | ProviderError::Token { .. }
@@ -56,7 +56,8 @@ impl AccountOrders {
         Ok(orders.iter().any(|order| may_create(order, &missing, state)))
     }
 
-    /// The price to append to a description, or nothing if the provider does not publish it.
+    /// The price, formatted as a suffix for the machine's description. Empty if the provider does
+    /// not publish the price.
     pub async fn price(&self, device: &NewDevice) -> Result<String, ProviderError> {
         match self.provider.price(device).await {
             Ok(price) => Ok(price.map(|price| format!(", {price}")).unwrap_or_default()),

@@ -78,9 +78,10 @@ struct PendingOrder {
 }
 
 impl Creation {
-    /// `interrupted`: how long ago a run was interrupted while it ordered machines.
+    /// If an earlier run was interrupted while it ordered machines, `interrupted` is the time since
+    /// that order.
     pub fn new(timing: Timing, interrupted: Option<Duration>) -> Self {
-        // The provider may work on the interrupted request until its time limit.
+        // The provider may keep working on the interrupted request until the request times out.
         let limit = timing.retries.timeout + timing.lost_limit;
         let order = |age| PendingOrder { deadline: limit.saturating_sub(age), accepted: false };
         Self { timing, lost_responses: 0, pending: interrupted.map(order) }
@@ -110,13 +111,13 @@ impl Creation {
         Step::Wait(self.timing.list_interval)
     }
 
-    /// The provider has accepted the last order.
+    /// Records that the provider has accepted the last order.
     pub fn accepted(&mut self, elapsed: Duration) {
         let deadline = elapsed + self.timing.accepted_limit;
         self.pending = Some(PendingOrder { deadline, accepted: true });
     }
 
-    /// The response to the last order was lost.
+    /// Records that the response to the last order was lost.
     pub fn lost(&mut self, elapsed: Duration) {
         self.lost_responses += 1;
         let deadline = elapsed + self.timing.lost_limit;

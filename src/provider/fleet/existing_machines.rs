@@ -45,8 +45,8 @@ impl Fleet {
         Ok(deleted?)
     }
 
-    /// Deletes these machines, which [`Self::find`] found. A machine that cannot be deleted does not stop the others, since
-    /// each costs money.
+    /// Deletes these machines, which [`Self::find`] found. If one cannot be deleted, still
+    /// deletes the others, since each machine costs money.
     ///
     /// # Errors
     /// A provider refuses, or the machines were created from another folder.
@@ -89,7 +89,8 @@ impl Fleet {
             self.record_result(&result);
             return Ok(result?);
         }
-        // The labels change first. Otherwise they would name the old host key if the run were interrupted.
+        // Change the labels first. Otherwise an interrupted run would leave the old host key in
+        // them.
         let labels = labels_after_reinstallation(account, device).await?;
         account.provider.label(device, &labels).await?;
         let result = account.provider.act(device, action, account.keys(device)).await;
@@ -128,8 +129,8 @@ impl AccountOrders {
     }
 }
 
-/// The labels for a machine that is about to be reinstalled. It will have the host key of its
-/// user-data again, or report a new one.
+/// The labels for a machine that is about to be reinstalled. Afterwards, the machine has the host
+/// key from its user-data again, or reports a new host key.
 async fn labels_after_reinstallation(
     account: &AccountOrders,
     device: &Device,

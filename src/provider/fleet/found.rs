@@ -8,7 +8,7 @@ use std::fmt::Write as _;
 /// The machines that providers list for a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Found {
-    /// By host, with the index of the account.
+    /// The machine of each host, with the index of the machine's account.
     hosts: BTreeMap<String, (usize, Device)>,
     /// Hosts of the inventory without a machine.
     missing: Vec<String>,
@@ -19,10 +19,11 @@ pub struct Found {
 impl Found {
     /// Adds the machines of an account. `hosts` are the hosts that the account should have.
     pub(super) fn add(&mut self, account: usize, hosts: &[&str], mut devices: Vec<Device>) {
-        // A machine is on two pages of the provider's list if another one was created between the two requests.
+        // The provider may list a machine on two pages if another machine was created between the
+        // requests for these pages.
         let mut ids = BTreeSet::new();
         devices.retain(|device| ids.insert(device.id.clone()));
-        // A host gets its working machine, or else the oldest one.
+        // If a host has several machines, prefer the one in the best state, and then the oldest.
         devices.sort_by_key(|device| {
             let rank = match device.state {
                 State::Active => 3,

@@ -76,7 +76,7 @@ impl Fleet {
     }
 
     /// Whether earlier calls may have created, changed or deleted a machine. The error of a later
-    /// call does not show this.
+    /// call does not tell whether earlier calls have changed anything.
     pub fn has_changed_machines(&self) -> bool {
         self.has_changed_machines.load(Ordering::Relaxed)
     }
@@ -113,9 +113,9 @@ impl Fleet {
         Ok(account.provider.events(device).await?)
     }
 
-    /// Stores the machines' cluster id in the operator's folder, for a cluster that was created from another folder.
-    /// `master` is a host that is known to belong to that cluster: other clusters may have the same
-    /// name.
+    /// Stores the machines' cluster id in the operator's folder, for a cluster that was created
+    /// from another folder. Several clusters may have the same name, so the id is taken from the
+    /// machine of `master`, a host that is known to belong to the cluster.
     ///
     /// # Errors
     /// The folder cannot be written to.

@@ -21,8 +21,9 @@ const MAX_LOGINS: usize = 32;
 const SHOWN_EVENTS: usize = 5;
 
 impl Fleet {
-    /// Creates the missing machines, and waits until all are running and have addresses. `binaries` are those that the
-    /// operator named, for hosts that set themselves up.
+    /// Creates the missing machines, and waits until all are running and have addresses. `binaries`
+    /// are the binaries that the operator named; they are needed for hosts that set themselves up
+    /// from their user-data.
     ///
     /// # Errors
     /// A provider refuses, a machine failed, or the machines were created from another folder.
@@ -70,7 +71,8 @@ impl Fleet {
     ) -> Result<(), FleetError> {
         let begin = Instant::now();
         let mut lost_response = None;
-        // Whether the provider's queue had no order of these machines before the latest list was requested.
+        // Whether the provider had no queued order for the missing machines before the machines
+        // were last listed.
         let mut queue_was_empty = false;
         loop {
             let devices = account.devices(&self.spec.name, &state.id).await?;
@@ -79,7 +81,8 @@ impl Fleet {
             let needs_empty_queue = matches!(step, Step::Create | Step::NotListed);
             if needs_empty_queue && !std::mem::take(&mut queue_was_empty) {
                 if !account.is_queued(&missing, state).await? {
-                    // The provider may have created the machines after it had returned the list, so list them again.
+                    // The order may have left the queue after the machines were listed, so list
+                    // them again.
                     queue_was_empty = true;
                     continue;
                 }
@@ -102,7 +105,8 @@ impl Fleet {
                     let setup =
                         SetupDocuments::for_orders(&self.spec, &missing, binaries, observer);
                     let orders = account.complete(&missing, &state.id, setup.await?.as_ref())?;
-                    // After an interruption here, the next run first waits for these machines.
+                    // Record the order first, so that after an interruption the next run waits for
+                    // these machines.
                     let earlier_ids = state.begin_order();
                     self.file.write(state)?;
                     let text = format!("ordered from {}", account.kind.service());

@@ -18,7 +18,8 @@ pub(super) fn may_create(order: &QueuedOrder, missing: &[&NewDevice], state: &Fl
     if let Some(hostname) = &order.hostname {
         return missing.iter().any(|device| device.hostname == *hostname);
     }
-    // The published API of Equinix Metal describes no machine before it exists.
+    // The published API of Equinix Metal reports neither labels nor a host name for a queued order.
+    // Compare the order's id, or else its time.
     if let (Some(id), Some(ids)) = (&order.id, &state.order_ids) {
         return ids.contains(id);
     }

@@ -54,7 +54,7 @@ impl FleetState {
     }
 }
 
-/// A random number of 48 bits.
+/// A new cluster id: 48 random bits, hex-encoded.
 pub(super) fn new_id() -> String {
     format!("{:012x}", rand::random::<u64>() >> 16)
 }

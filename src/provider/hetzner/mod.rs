@@ -170,7 +170,7 @@ impl Provider for Hetzner {
         })
     }
 
-    /// Each server is created by an action. The id of an order is that of its server.
+    /// Lists the running actions that create servers. The id of an order is the id of its server.
     fn queued_orders(&self) -> ProviderFuture<'_, Vec<QueuedOrder>> {
         Box::pin(async move {
             let running =

@@ -60,7 +60,8 @@ fn labels(value: &Value) -> (Labels, Vec<String>) {
     (labels, others)
 }
 
-/// For IPv6, the API returns a network, and the server has its first address.
+/// The public address, preferably IPv4. For IPv6, the API returns a network, and the server has the
+/// first address of that network.
 fn public(net: &Value) -> Option<IpAddr> {
     if let Some(address) = net["ipv4"]["ip"].as_str().and_then(|ip| ip.parse().ok()) {
         return Some(address);

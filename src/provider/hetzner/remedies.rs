@@ -1,5 +1,5 @@
-//! What the operator can do about refused requests. Words in parentheses are error codes of the API, the others name
-//! the field of mesoform's request that the API rejects.
+//! What the operator can do about refused requests. Patterns in parentheses are error codes of the
+//! API. The other patterns name the field of mesoform's request that the API rejects.
 
 use crate::http::Remedies;
 

@@ -89,7 +89,7 @@ impl Client {
             .user_agent(concat!("mesoform/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(retries.timeout)
-            // Another server must not receive the token.
+            // Following a redirect could send the token to another server.
             .redirect(redirect::Policy::none())
             .build()
             .map_err(|error| cause_of(&error))?;
@@ -182,7 +182,8 @@ impl Client {
             return Ok(Ok(Value::Null));
         }
         Ok(match serde_json::from_slice(&body) {
-            // The provider has carried out the request, which must not be repeated.
+            // Ignore an unreadable response: the provider has carried out the request, which must
+            // not be repeated.
             Err(_) if !call.idempotent => Ok(Value::Null),
             read => read.map_err(|error| self.malformed(&call.name(), &error.to_string())),
         })

@@ -19,9 +19,9 @@ pub(crate) struct PageInfo {
 }
 
 impl Client {
-    /// Returns the items of all pages. `list` is the field of a response that contains them. If their number changes
-    /// meanwhile, reads the list again: after an item was deleted, the following ones move towards pages that were already
-    /// read.
+    /// Returns the items of all pages. `list` is the field of a response that contains them. If the
+    /// total changes between pages, reads the list again, since a deletion can move an item to a
+    /// page that was already read.
     pub(crate) async fn pages(
         &self,
         path: &str,

@@ -3,13 +3,14 @@
 /// Words in the error messages of a provider, in lower case, and what the operator can do. The first match counts.
 pub type Remedies = &'static [(&'static str, &'static str)];
 
-/// The remedy for a message that the provider's list contains.
+/// The first of `remedies` whose words occur in the error message `cause`.
 pub(super) fn for_cause(remedies: Remedies, cause: &str) -> Option<&'static str> {
     let cause = cause.to_lowercase();
     remedies.iter().find(|(words, _)| cause.contains(*words)).map(|(_, remedy)| *remedy)
 }
 
-/// The remedy for all other messages, if the HTTP status alone determines one. `path` is that of the request.
+/// The remedy that follows from the HTTP status alone, for messages that match no known words.
+/// `path` is the URL path of the request.
 pub(super) fn for_status(status: u16, path: &str) -> Option<&'static str> {
     let is_for_machine = ["/devices/", "/servers/"].iter().any(|start| path.starts_with(start));
     Some(match status {

@@ -63,7 +63,8 @@ impl AttemptFailure {
 }
 
 impl Retries {
-    /// The pause before attempt number `next` (from 2), or `None` if the request must not be repeated.
+    /// The pause before attempt number `next` (2 for the first retry), or `None` if the request
+    /// must not be repeated.
     pub(super) fn pause(
         &self,
         failure: AttemptFailure,
@@ -89,23 +90,24 @@ impl Retries {
 }
 
 /// A header value up to this number is a delay in seconds. A larger value is a Unix timestamp.
-const MAX_PERIOD: i64 = 1_000_000_000;
+const MAX_RELATIVE_SECONDS: i64 = 1_000_000_000;
 
-/// The headers that ask for a pause, each with the longest pause that is honoured. The window of a
-/// rate limit may end only in an hour, but providers usually accept requests much earlier.
+/// The headers that ask for a pause, each with the longest pause that is honoured. A rate limit may
+/// reset up to an hour later, but providers usually accept requests again much earlier.
 const HEADERS: [(&str, Duration); 3] = [
     ("retry-after", Duration::from_secs(120)),
     ("x-ratelimit-reset", Duration::from_secs(30)),
     ("ratelimit-reset", Duration::from_secs(30)),
 ];
 
-/// The pause in the headers: `Retry-After` in seconds (a date is ignored), or the end of the rate limit.
+/// The pause that the headers ask for: `Retry-After` in seconds (a date is ignored), or the time
+/// until the rate limit resets.
 fn wait(headers: &HeaderMap, now: Timestamp) -> Option<Duration> {
     let number = |name: &str| headers.get(name)?.to_str().ok()?.trim().parse::<i64>().ok();
     let (found, limit) =
         HEADERS.into_iter().find_map(|(name, limit)| Some((number(name)?, limit)))?;
     let seconds = match found {
-        time if time > MAX_PERIOD => time.saturating_sub(now.as_second()),
+        time if time > MAX_RELATIVE_SECONDS => time.saturating_sub(now.as_second()),
         seconds => seconds,
     };
     u64::try_from(seconds).ok().map(|seconds| Duration::from_secs(seconds).min(limit))

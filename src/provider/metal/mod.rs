@@ -1,4 +1,5 @@
-//! The Packet / Equinix Metal API, version 1. The original service has ended; compatible ones exist.
+//! The Packet / Equinix Metal API, version 1. Equinix Metal itself has shut down, but other
+//! services offer a compatible API.
 
 mod read;
 mod remedies;
@@ -106,8 +107,8 @@ impl Metal {
         Err(if all_ended { error } else { self.client.unconfirmed(&error) })
     }
 
-    /// Whether the provider has taken back the machine, as it does after a failed installation. Some services then answer
-    /// that access to it is forbidden.
+    /// Whether the provider has removed the machine from the project, as it does after a failed
+    /// installation. Some services then answer requests for the machine with HTTP 403.
     async fn is_withdrawn(&self, device: &Device) -> bool {
         let found = self.get(&device.id).await;
         found.is_err_and(|error| error.is_missing() || error.is_forbidden())

@@ -54,7 +54,8 @@ pub(super) fn queued_order(batch: &Value) -> Option<QueuedOrder> {
     if matches!(batch["state"].as_str()?, "completed" | "failed") || !is_single || has_machine {
         return None;
     }
-    // These fields are not in the published API, but compatible services may repeat the order.
+    // These fields are not in the published API, but compatible services may echo them from the
+    // request.
     let has_tags = batch["tags"].as_array().is_some_and(|tags| !tags.is_empty());
     Some(QueuedOrder {
         id: text(batch, "id"),
@@ -102,8 +103,9 @@ fn time(value: &Value, name: &str) -> Option<jiff::Timestamp> {
 pub(super) fn event(value: &Value) -> Option<Event> {
     // `interpolated` is `body` with the values of its variables.
     let words = ["interpolated", "body", "type"].iter().find_map(|name| text(value, name));
-    // The types of user states are `user.1000` to `user.1099`; compatible services may have others. A failed step of
-    // the installation has the state `failed`, too, and the provider may repeat the step.
+    // A machine's own status reports ("user states") have the types `user.1000` to `user.1099`, but
+    // compatible services may use other types. So only installation steps are excluded: they can
+    // also have the state `failed`, and the provider may repeat them.
     let is_provisioning =
         value["type"].as_str().is_some_and(|kind| kind.starts_with("provisioning"));
     let user_data_failed = value["state"] == "failed" && !is_provisioning;
@@ -157,13 +159,13 @@ mod tests {
         ] {
             assert_eq!(batch(state.clone(), json!(quantity), devices), None, "{state} {quantity}");
         }
-        let repeated = queued_order(&json!({
+        let echoed = queued_order(&json!({
             "state": "queued", "created_at": "2026-01-01T00:00:00Z", "hostnames": ["m1"], "tags": ["mesoform:host=m1"],
         }));
-        let repeated = repeated.unwrap();
-        assert_eq!(repeated.created, "2026-01-01T00:00:00Z".parse().ok());
-        assert_eq!(repeated.hostname.as_deref(), Some("m1"));
-        assert_eq!(repeated.labels.unwrap().host, "m1");
+        let echoed = echoed.unwrap();
+        assert_eq!(echoed.created, "2026-01-01T00:00:00Z".parse().ok());
+        assert_eq!(echoed.hostname.as_deref(), Some("m1"));
+        assert_eq!(echoed.labels.unwrap().host, "m1");
     }
 
     #[test]

@@ -1,5 +1,5 @@
 //! What the operator can do about refused requests. The API has neither error codes nor documented
-//! messages. So the patterns come from messages that users of the original service have published,
+//! messages. So the patterns come from error messages that users of Equinix Metal have published,
 //! except for "quota", the usual word for an account's limit. Other messages get no advice.
 
 use crate::http::Remedies;

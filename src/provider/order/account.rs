@@ -40,7 +40,7 @@ impl ProviderKind {
         }
     }
 
-    /// The URL of the original service.
+    /// The URL of the provider's own API. The inventory may name a compatible service instead.
     pub(super) fn default_url(self) -> &'static str {
         match self {
             Self::Metal => "https://api.equinix.com/metal/v1",
@@ -86,7 +86,7 @@ impl Account {
         })
     }
 
-    /// Reads the token from the file in the inventory, or else from the environment.
+    /// Reads the token from the file that the inventory names, or else from the environment.
     fn token(&self) -> Result<Secret, FleetError> {
         if let Some(file) = &self.token_file {
             return Ok(Secret::new(read_secret(file)?.expose().trim().to_owned()));

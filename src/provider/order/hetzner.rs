@@ -43,7 +43,8 @@ pub(super) fn read(
     (account, device, None)
 }
 
-/// Names must be unique in a project, which may contain several clusters, and cannot contain underscores.
+/// The name of the host's server. It includes the cluster's name, since server names must be unique
+/// in a project, which may contain several clusters. Server names cannot contain underscores.
 fn hostname(cluster: &str, host: &str) -> String {
     format!("{cluster}-{host}").replace('_', "-")
 }

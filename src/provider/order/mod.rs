@@ -29,7 +29,8 @@ pub struct Order {
     pub user: String,
     /// URL of the metadata service to which the machine reports its host key.
     pub metadata: Option<String>,
-    /// The user-data also installs what the host needs, except for secrets and settings.
+    /// Whether the user-data also installs mesoform on the host, except for secrets and settings
+    /// (`mesoform_bootstrap=user-data`).
     pub sets_itself_up: bool,
     /// `mesoform_extra_cloud_config`, which is merged into the user-data.
     pub extra_cloud_config: Option<Value>,
@@ -54,7 +55,8 @@ pub fn orders(inventory: &Inventory, spec: &ClusterSpec) -> Result<Vec<Order>, S
         let (Some(host_spec), false) = (spec.host(host.name()), has_address) else { continue };
         let mut variables = Variables { host, folder: &folder, errors: &mut errors };
         let Some(kind) = variables.provider() else { continue };
-        // Only checked here: the command line chooses the addresses when the machines exist.
+        // Only validate this variable. The command line uses it to choose the addresses once the
+        // machines exist.
         variables.choice("mesoform_network", &["public", "private"]);
         let bootstrap = variables.choice(BOOTSTRAP, &["ssh", "user-data"]);
         let sets_itself_up = bootstrap.is_some_and(|word| word == "user-data");

@@ -31,13 +31,14 @@ impl<'a> Variables<'a> {
         self.host.non_null_var(name)
     }
 
-    /// Adds an error. It does not contain the host, so that an error of a group is reported only once.
+    /// Adds an error for an invalid value. The error does not name the host, so that an invalid
+    /// group variable is reported only once.
     pub fn add_error(&mut self, name: &str, var: &Var, wanted: &str) {
         let (cause, remedy) = (format!("{name} is {}", var.value), format!("set it to {wanted}"));
         self.errors.push(SpecError { origin: var.origin.clone(), cause, remedy });
     }
 
-    /// Adds an error at the variable `name`.
+    /// Adds an error that points to the definition of the variable `name`.
     pub fn add_error_at(&mut self, name: &str, cause: String, remedy: &str) {
         let origin = self.host.var(name).map_or(self.host.origin(), |var| &var.origin).clone();
         self.errors.push(SpecError { origin, cause, remedy: remedy.to_owned() });
@@ -129,7 +130,8 @@ impl<'a> Variables<'a> {
         price
     }
 
-    /// A time, or a duration from now, such as `8h`. The time may have passed: the machines must still be found then.
+    /// A time, or a duration from now, such as `8h`. A time in the past is accepted, so that
+    /// commands can still find the machines.
     pub fn termination_time(&mut self, name: &str) -> Option<Timestamp> {
         let text = self.text(name, "a time")?;
         let time = text.parse::<Timestamp>().ok().or_else(|| {

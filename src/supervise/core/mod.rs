@@ -1,7 +1,7 @@
 //! The state machine that decides when units start, restart and stop. Does no IO, and gets the time as an argument.
 //!
 //! A unit starts after all its dependencies were ready once. A later restart of a dependency does
-//! not affect it.
+//! not affect the unit.
 
 mod input;
 #[cfg(test)]

@@ -41,8 +41,8 @@ pub(super) async fn connect(target: &Target, auth: &Auth) -> Option<Agent> {
     }
 }
 
-/// Signs with a specific key of the agent. This also works if the host was offered a certificate
-/// for that key that comes from a file and is not in the agent.
+/// Signs with a specific key of the agent. This also works for a certificate of that key that was
+/// read from a file and is unknown to the agent.
 pub(super) struct AgentSigner<'a> {
     pub client: &'a mut Client,
     pub key: AgentIdentity,

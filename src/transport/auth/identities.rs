@@ -21,8 +21,9 @@ pub(super) enum Signer<'a> {
     File(&'a KeyFile),
 }
 
-/// The order of OpenSSH (`pubkey_prepare` in sshconnect2.c), after the keys of the inventory: certificates of the
-/// configuration, keys of the agent that the configuration names, other keys of the agent, other key files.
+/// Returns the keys of the inventory first. The rest has OpenSSH's order (`pubkey_prepare` in
+/// sshconnect2.c): certificates of the configuration, keys of the agent that the configuration
+/// names, other keys of the agent, other key files.
 pub(super) fn identities_to_offer<'a>(
     keys: &'a Keys,
     agent: &[AgentIdentity],

@@ -12,7 +12,7 @@ use super::agent::{Agent, AgentSigner, Probe};
 use super::identities::{Identity, Signer, files_without_private_key, identities_to_offer};
 use super::keys::{FileSigner, KeyFile, Keys, Private, unlock};
 use crate::host_messages::HostMessages;
-use crate::obstacle::Obstacle;
+use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 use crate::shell::shell_word;
 use crate::target::Target;
@@ -76,7 +76,7 @@ pub(super) struct Login<'a, H: Handler> {
     allows_password: bool,
     /// The failure is final: no other password can succeed.
     pub stop_trying: bool,
-    /// The host's message about why it refuses the user, if the reason is an [`Obstacle`].
+    /// The host's message about why it refuses the user, if the reason is an [`AuthRestriction`].
     pub refusal: Option<String>,
 }
 
@@ -272,8 +272,8 @@ impl<H: Handler> Login<'_, H> {
                 remedy: "wait until it has booted",
             };
         }
-        if let Some(obstacle) = Obstacle::find(&refusal) {
-            let remedy = obstacle.remedy("ssh", &user);
+        if let Some(restriction) = AuthRestriction::find(&refusal) {
+            let remedy = restriction.remedy("ssh", &user);
             return TransportError::UserRefused { host, user, message: one_line(&refusal), remedy };
         }
         let non_empty =

@@ -8,7 +8,7 @@ use russh::client::{AuthResult, Handler, KeyboardInteractiveAuthResponse, Prompt
 
 use super::Prompt;
 use super::login::{Login, LoginResult, RESPONSE_TIMEOUT, with_timeout};
-use crate::obstacle::Obstacle;
+use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 
 /// How often the operator may type a password, as in OpenSSH (`NumberOfPasswordPrompts`).
@@ -115,7 +115,7 @@ impl<H: Handler> Login<'_, H> {
             };
             let texts = prompts.iter().map(|question| question.prompt.as_str());
             let message = texts.fold(instructions.clone(), |message, text| message + " " + text);
-            if Obstacle::find(&message) == Some(Obstacle::PasswordExpired) {
+            if AuthRestriction::find(&message) == Some(AuthRestriction::PasswordExpired) {
                 (self.stop_trying, self.refusal) = (true, Some(message));
                 return Ok(false);
             }
@@ -138,7 +138,8 @@ impl<H: Handler> Login<'_, H> {
                 self.handle.authenticate_keyboard_interactive_respond(answers);
             response = with_timeout(RESPONSE_TIMEOUT, request_with_answers).await?;
         }
-        // russh ignores other requests until the last message has an answer.
+        // russh ignores other requests until the host's last prompt is answered, so no other method
+        // can be tried.
         self.stop_trying = true;
         Ok(false)
     }

@@ -1,5 +1,5 @@
-//! Private keys that OpenSSL encrypted: `ssh-keygen -m PEM`, and the default of OpenSSH before 7.8. russh reads only RSA
-//! keys with AES-128.
+//! Decrypts private keys in OpenSSL's PEM format (`ssh-keygen -m PEM`, and the default of OpenSSH
+//! before 7.8). In this format, russh decrypts only RSA keys with AES-128.
 
 use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::{BlockModeDecrypt, KeyIvInit};

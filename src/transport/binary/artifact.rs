@@ -36,7 +36,7 @@ struct Inner {
 }
 
 impl Artifact {
-    /// Reads and hashes a binary. It is compressed at the first use.
+    /// Reads and hashes a binary. The binary is compressed only when the gzip form is first needed.
     ///
     /// # Errors
     /// The file cannot be read, or has more than 1 GiB.

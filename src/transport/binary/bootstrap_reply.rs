@@ -5,8 +5,8 @@ use tokio::time::timeout;
 
 use crate::channel::Channel;
 
-/// Prefix of the messages of `bootstrap.sh` and `mesoform pass-on`. Other output comes from the login shell and is
-/// ignored.
+/// Prefix of the messages of `bootstrap.sh` and of `mesoform pass-on`, which serves the binary to
+/// other hosts. Other output comes from the login shell and is ignored.
 pub(super) const PREFIX: &str = "mesoform-carry ";
 /// The message with which a host reports that it serves its binary. The port follows.
 pub(super) const OFFERS: &str = "offers";

@@ -12,7 +12,7 @@ impl Cksum {
         Self { hasher: crc32fast::Hasher::new_with_initial(u32::MAX), length: 0 }
     }
 
-    /// Adds the next chunk of the content, and reverses its bits in place, which needs no second buffer.
+    /// Adds the next chunk of the content. Reverses the bits of `chunk` in place to avoid a copy.
     pub fn update_and_reverse(&mut self, chunk: &mut [u8]) {
         self.length += chunk.len() as u64;
         reverse_bits(chunk);

@@ -83,8 +83,8 @@ impl<'a> UploadContext<'a> {
     }
 
     fn bootstrap_error(&self, error: &BootstrapError) -> TransportError {
-        // Errors other than `full` and `root` can be caused by a damaged cache file, which makes
-        // gunzip or the hash check fail on the host.
+        // Errors other than `full` (no disk space) and `root` (missing privileges) can be caused by
+        // a damaged cache file, which makes gunzip or the hash check fail on the host.
         if !matches!(error.kind.as_str(), "full" | "root") {
             self.artifact.delete_cache();
         }

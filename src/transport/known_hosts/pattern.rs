@@ -74,8 +74,8 @@ impl Pattern {
     }
 }
 
-/// `*` matches any bytes, `?` matches one. The time is at most the product of both lengths, so that
-/// hostile patterns are cheap.
+/// `*` matches any bytes, `?` matches one. The running time is at most proportional to the product
+/// of the two lengths, even for malicious patterns.
 pub(crate) fn matches_wildcards(pattern: &[u8], name: &[u8]) -> bool {
     let (mut pattern_at, mut name_at) = (0, 0);
     // The position of the last `*` in the pattern, and the position in the name up to which it matches.

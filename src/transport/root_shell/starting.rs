@@ -7,7 +7,7 @@ use tokio::time::timeout;
 
 use crate::channel::{ChannelEnd, ChannelReader};
 use crate::exit::Exit;
-use crate::obstacle::Obstacle;
+use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 use crate::sudo::{self, BecomeMethod, SudoUser};
 use crate::{Result, TransportError};
@@ -58,10 +58,10 @@ impl StartingShell<'_> {
                     (size, last_output) = (new_size, Instant::now());
                 }
                 if last_output.elapsed() >= PROMPT_IDLE_TIMEOUT
-                    && let Some(question) = self.open_question(&text, &stderr, end)
-                    && Obstacle::find(&question).is_some()
+                    && let Some(question) = self.unanswered_prompt(&text, &stderr, end)
+                    && AuthRestriction::find(&question).is_some()
                 {
-                    return Err(self.obstacle_error(&question, end));
+                    return Err(self.restriction_error(&question, end));
                 }
                 continue;
             }
@@ -97,7 +97,7 @@ impl StartingShell<'_> {
 
     /// Returns the last prompt that a program printed, with the preceding line, unless that prompt
     /// has been answered.
-    fn open_question(&self, stdout: &str, stderr: &str, end: &ChannelEnd) -> Option<String> {
+    fn unanswered_prompt(&self, stdout: &str, stderr: &str, end: &ChannelEnd) -> Option<String> {
         if is_question(stdout) {
             return Some(stdout.to_owned());
         }
@@ -105,7 +105,7 @@ impl StartingShell<'_> {
         let is_answered = |sudo_user: &SudoUser| {
             sudo_user.password.is_some() || sudo_user.method == BecomeMethod::Su
         };
-        // The password prompt is answered, so only the text after it can be an open question.
+        // The password prompt is answered, so only the text after it can be another prompt.
         let rest = match stderr.rsplit_once(self.prompt) {
             Some((_, rest)) => rest,
             None if end.sudo_user.as_ref().is_some_and(is_answered) => {
@@ -118,8 +118,8 @@ impl StartingShell<'_> {
 
     /// The error after the shell, or the program that should start it, has ended.
     fn exit_error(&self, exit: &Exit, message: &str, end: &ChannelEnd) -> TransportError {
-        if Obstacle::find(message).is_some() {
-            return self.obstacle_error(message, end);
+        if AuthRestriction::find(message).is_some() {
+            return self.restriction_error(message, end);
         }
         let (program, message) = match &end.sudo_user {
             Some(sudo_user) if sudo_user.method != BecomeMethod::Sudo => {
@@ -132,18 +132,18 @@ impl StartingShell<'_> {
         TransportError::CommandRefused { host: self.host.to_owned(), cause }
     }
 
-    /// The error for a message with an [`Obstacle`].
-    fn obstacle_error(&self, message: &str, end: &ChannelEnd) -> TransportError {
-        match (&end.sudo_user, Obstacle::find(message)) {
+    /// The error for a message with an [`AuthRestriction`].
+    fn restriction_error(&self, message: &str, end: &ChannelEnd) -> TransportError {
+        match (&end.sudo_user, AuthRestriction::find(message)) {
             (Some(sudo_user), _) if !message.contains(REFUSED_BY_SSHD) => {
                 sudo::refusal(self.host, sudo_user, message)
             }
-            (_, obstacle) => TransportError::UserRefused {
+            (_, restriction) => TransportError::UserRefused {
                 host: self.host.to_owned(),
                 user: self.user.to_owned(),
                 message: one_line(message),
-                remedy: obstacle
-                    .map(|obstacle| obstacle.remedy("ssh", self.user))
+                remedy: restriction
+                    .map(|restriction| restriction.remedy("ssh", self.user))
                     .unwrap_or_default(),
             },
         }
@@ -174,7 +174,7 @@ fn is_question(text: &str) -> bool {
     !text.ends_with('\n') && text.trim_end().ends_with([':', '?'])
 }
 
-/// The last line and the one before it.
+/// The last two lines of `text`.
 fn last_lines(text: &str) -> String {
     let mut last: Vec<&str> = text.lines().rev().take(2).collect();
     last.reverse();

@@ -57,7 +57,8 @@ async fn commands_share_one_shell() {
     assert_eq!(run("wc -c", &long).await.1.trim(), "300000");
     assert_eq!(count_calls(dir.path()), 1);
 
-    // A command with binary or open input replaces the shell, and the next command starts another one.
+    // A command with binary or streamed input replaces the shell, so the next command starts a new
+    // shell.
     let raw = connection.exec_as_root("cat", b"a\0b\x1f").await.unwrap();
     assert_eq!(raw.stdout, b"a\0b\x1f");
     assert_eq!(count_calls(dir.path()), 1, "the command has replaced the shell");

@@ -21,9 +21,9 @@ pub(crate) struct Client {
     pub target: Arc<Target>,
     /// The lines of known_hosts for the host.
     pub known: Arc<KnownHosts>,
-    /// Lines for the address without its port. They can confirm a key that is missing for the
-    /// address with the port, but a difference is not an error (OpenSSH's "checking without port
-    /// identifier").
+    /// The lines of known_hosts for the address without its port. If there is no key for the
+    /// address with the port, a matching key in these lines is accepted. A different key does not
+    /// count as changed (OpenSSH's "checking without port identifier").
     pub portless: Arc<KnownHosts>,
     pub messages: HostMessages,
     pub new_host_keys: NewHostKeys,

@@ -36,8 +36,8 @@ pub(crate) struct Ssh {
     _jump_host: Option<Arc<JumpHost>>,
 }
 
-/// Connects through the jump hosts, if any, and authenticates. If the host refuses the login, uses the connection that
-/// the installed `ssh` holds open.
+/// Connects through the jump hosts, if any, and authenticates. If the host refuses the login, falls
+/// back to an open `ControlMaster` connection of the installed `ssh`, if there is one.
 pub(crate) async fn connect(target: &Target, auth: &Auth) -> Result<Box<dyn Transport>> {
     let Some(master) = ControlMaster::find(target).await else {
         return Ok(Box::new(log_in(target, auth).await?));

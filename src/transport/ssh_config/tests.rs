@@ -111,7 +111,7 @@ fn errors_in_files_are_reported() {
 }
 
 proptest! {
-    /// No text causes a panic. `exec` is left out, since it runs commands.
+    /// The generated lines leave out `Match exec`, since it runs commands.
     #[test]
     fn arbitrary_config_does_not_panic(
         lines in prop::collection::vec("(Host|Match|Port|User|HostName|ProxyJump|IdentityFile|=| )[ =\"'\\\\#!*?,%a-dü\r\t]{0,20}", 0..12),

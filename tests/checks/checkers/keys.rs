@@ -1,5 +1,5 @@
-//! Checks the linearizability of each key, by the clients' requests and responses. Their revisions restrict the
-//! possible orders.
+//! Checks the linearizability of each key, based on the clients' requests and responses. The
+//! revisions in the responses restrict the possible orders of the requests.
 
 use super::linearizability::{Model, Operation, Verdict, linearize};
 use super::violation::{Rule, Violation};
@@ -134,7 +134,7 @@ fn project(
     Some(Operation { called: call.sent_at, returned, action: action? })
 }
 
-/// Whether the deletion of `key` found it.
+/// Whether `key` existed when it was deleted. `deleted` has a count for each deletion in `changes`.
 fn was_deleted(changes: &[Change], deleted: &[i64], key: &str) -> Option<bool> {
     let deletions = changes.iter().filter(|change| matches!(change, Change::Delete { .. }));
     let mut counted = deletions.zip(deleted);

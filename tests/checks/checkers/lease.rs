@@ -9,7 +9,7 @@ pub struct LeaseHistory {
     pub ttl: Duration,
     /// The grant and all attempted renewals, in order.
     pub renewals: Vec<Renewal>,
-    /// When its revocation was requested.
+    /// When a client asked to revoke the lease.
     pub revoked: Option<Duration>,
     /// When a watcher received the deletion of its key.
     pub ended_at: Option<Duration>,

@@ -20,7 +20,8 @@ pub trait Model {
 #[derive(Debug, Clone)]
 pub struct Operation<A> {
     pub called: u64,
-    /// None if it did not return. Then it can take effect at any time after its call, or never.
+    /// `None` if the operation did not return. Then it can take effect at any time after its call,
+    /// or never.
     pub returned: Option<u64>,
     pub action: A,
 }

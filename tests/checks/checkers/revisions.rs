@@ -1,12 +1,12 @@
-//! Checks all keys together. The history must consist of the clients' requests and match their
-//! responses, and its revisions must increase with time.
+//! Checks all keys together. Each change in the history must come from a client's request and
+//! match the response. Revisions must increase with time.
 
 use super::timeline::{KeyEvent, Timeline};
 use super::violation::{Rule, Violation};
 use crate::history::{Call, Change, ClientRequest, ClientResponse, FoundKey, Outcome};
 use std::collections::HashMap;
 
-/// Compares the calls with the history.
+/// Compares the clients' calls with the history of changes in `timeline`.
 ///
 /// # Errors
 /// The first difference.
@@ -220,7 +220,7 @@ impl<'c> Requests<'c> {
     }
 }
 
-/// How many keys each acknowledged deletion of a call found.
+/// The number of keys that each deletion in the call removed. Empty without an acknowledgement.
 fn deleted_counts(call: &Call) -> &[i64] {
     match call.response() {
         Some((_, ClientResponse::Written { deleted, .. })) => deleted,

@@ -50,7 +50,8 @@ pub async fn client(
         let is_unknown = outcome == Outcome::Unknown;
         test_run.calls.lock().unwrap().push(Call { client: id, sent_at, request, outcome });
         if is_unknown {
-            // The request may still be executed, concurrently with later ones: they need another client id.
+            // The request may still be executed, concurrently with later requests. So the later
+            // requests need another client id.
             id = test_run.unique_number();
         }
         sleep(pause).await;

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-/// A part of an order. All its machines are equal.
+/// A part of an order. All machines of a batch have the same settings.
 pub(super) struct Batch {
     id: String,
     created: Timestamp,

@@ -113,7 +113,7 @@ impl Operator {
         self.fleet().log_in(found, &connections, &self.events).await
     }
 
-    /// Deletes the state of the cluster, as for another operator.
+    /// Deletes the local state of the cluster, to simulate another operator.
     pub fn delete_state(&self) {
         std::fs::remove_dir_all(self.folder.path().join(".mesoform")).unwrap();
     }

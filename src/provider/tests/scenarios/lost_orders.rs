@@ -41,7 +41,7 @@ async fn machines_in_the_queue_of_the_provider_are_not_ordered_again() {
 async fn orders_of_other_clusters_are_not_waited_for() {
     let metal = Metal::on_loopback();
     let mut operator = operator(&metal);
-    // A run that waits fails at once.
+    // With this limit, a run fails at once if it would wait for a queued order.
     operator.timing.queue_limit = Duration::ZERO;
     metal.hold_orders();
     tokio::select! {
@@ -67,7 +67,7 @@ async fn queued_order_whose_response_was_lost_is_not_repeated() {
     metal.hold_orders();
     metal.inject("POST", ApiFault::LostResponse);
     let create_machines = async {
-        // The first request comes before the order.
+        // The run lists the queue once before it sends the order.
         until(|| metal.queue_requests() > 2).await;
         metal.release_orders();
     };
@@ -76,21 +76,22 @@ async fn queued_order_whose_response_was_lost_is_not_repeated() {
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
 }
 
-/// Compatible services may neither create nor list batches. The list is only a precaution.
+/// Compatible services may neither create nor list batches. mesoform lists batches only as a
+/// precaution against ordering machines twice.
 #[tokio::test]
 async fn machines_are_created_if_the_service_has_no_batches() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     let missing = ApiFault::Error(404, r#"{"errors":["Not found"]}"#);
     metal.inject("POST", missing);
-    // The next requests get these responses: those of `find` and `create` for machines, then the one for batches.
+    // `find` and `create` each list the machines first. The third GET request lists the batches.
     for _ in 0..2 {
         metal.inject("GET", ApiFault::Error(200, r#"{"devices":[]}"#));
     }
     metal.inject("GET", missing);
     assert_eq!(address_count(&operator.create().await.unwrap()), 3);
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
-    assert_eq!(metal.queue_requests(), 0, "the only request got the error");
+    assert_eq!(metal.queue_requests(), 0, "the only request for the queue got the injected error");
 }
 
 #[tokio::test]
@@ -188,7 +189,7 @@ async fn refusal_in_one_account_does_not_repeat_the_queued_order_of_another() {
     let agent = format!("a1 mesoform_metal_url={}\n[all:vars]\n", agents.url());
     let inventory = inventory(&masters.url()).replace("[all:vars]\n", &agent);
     let mut operator = Operator::with(&inventory, Metal::TOKEN);
-    // A run that waits fails at once.
+    // With this limit, a run fails at once if it would wait for a queued order.
     operator.timing.queue_limit = Duration::ZERO;
     let refusal = ApiFault::Error(422, r#"{"errors":["Something else is wrong"]}"#);
     // The first run only creates the state file.

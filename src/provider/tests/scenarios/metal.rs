@@ -130,7 +130,8 @@ async fn machines_are_created_despite_temporary_errors() {
     assert!(operator.events.contain("was lost"));
 }
 
-/// For other requests, the error says that the provider may have carried them out.
+/// For requests that change something, the error says instead that the provider may have carried
+/// them out.
 #[tokio::test]
 async fn unanswered_list_request_is_reported_as_unreachable() {
     let metal = Metal::on_loopback();
@@ -154,7 +155,7 @@ async fn requests_without_a_response_time_out() {
     assert!(operator.events.contain("was lost"));
 }
 
-/// Except for the quota, the messages are those that users of the original service have published.
+/// Except for the quota, the messages are those that users of Equinix Metal have published.
 #[tokio::test]
 async fn refused_orders_name_a_remedy() {
     let metal = Metal::on_loopback();
@@ -250,7 +251,7 @@ async fn deleting_a_machine_between_two_pages_hides_no_other_machine() {
     assert_eq!(found.missing(), ["m1"]);
 }
 
-/// As from `prism mock`, which answers each request with the same example.
+/// `prism mock` behaves like this: it answers each request with the same example.
 #[tokio::test]
 async fn pagination_ends_if_the_service_repeats_a_page() {
     let metal = Metal::on_loopback();
