@@ -15,8 +15,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// closes the connection.
 const KEEPALIVE_TIME: Duration = Duration::from_secs(30);
 const KEEPALIVE_PROBES: u32 = 3;
-/// Time limit for the client's TCP acknowledgement of sent data. A host that was cut off sends no
-/// FIN.
+/// Time limit for the client's TCP acknowledgement of sent data. A host that has lost its network
+/// connection sends no FIN.
 const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Accepts and serves connections until the shutdown, then stops listening and waits until the open

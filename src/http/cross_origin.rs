@@ -27,8 +27,8 @@ pub fn refuse_cross_origin(method: &Method, uri: &Uri, headers: &HeaderMap) -> O
     Some(error_response(StatusCode::FORBIDDEN, message))
 }
 
-/// The message about the header that names another origin; `None` if the request is from this server's own pages, or
-/// not from a web page.
+/// The error message for a request from another origin; `None` if the request is from this server's
+/// own pages, or not from a web page.
 fn foreign_origin_message(uri: &Uri, headers: &HeaderMap) -> Option<String> {
     let sites: Vec<&HeaderValue> = headers.get_all(FETCH_SITE).iter().collect();
     if !sites.is_empty() {

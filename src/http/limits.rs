@@ -10,9 +10,9 @@ pub struct Limits {
     pub max_connections: usize,
     /// Size of a request body, in bytes.
     pub max_body_bytes: usize,
-    /// Size of the bodies of all concurrent requests together, in bytes. A client (a certificate, an
-    /// IPv4 address, or a /64 network of IPv6) may use at most as many bytes as then remain free,
-    /// so a single client gets at most half. That half should be larger than
+    /// Size of the bodies of all concurrent requests together, in bytes. The bytes that one client
+    /// (a certificate, an IPv4 address, or a /64 network of IPv6) uses must not exceed the bytes
+    /// that remain free, so a single client gets at most half. That half should be larger than
     /// [`Self::max_body_bytes`].
     pub max_total_body_bytes: usize,
     /// Size of all large response bodies that are being sent, in bytes. Above this limit, the

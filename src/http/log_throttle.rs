@@ -5,7 +5,7 @@ use tokio::time::Instant;
 /// Minimum time between two log messages.
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// Limits how often a message is logged that clients can cause at any rate.
+/// Rate-limits a log message that clients can trigger arbitrarily often.
 #[derive(Debug)]
 pub(crate) struct LogThrottle {
     limiter: RateLimiter<()>,

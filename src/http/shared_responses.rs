@@ -14,16 +14,18 @@ use tokio::time::{Instant, sleep};
 const MAX_AGE: Duration = Duration::from_secs(1);
 
 /// Builds large responses on blocking threads, so that the threads that serve connections stay
-/// free. Requests share one build while the data does not change, so clients always see their own
-/// changes.
+/// free. Requests share a response only while the data does not change, so clients always see their
+/// own changes.
 /// Builds use at most half of the processors, but at least one. Cheap to clone.
 #[derive(Debug, Clone)]
 pub struct SharedResponses {
     /// The latest response of each key, until its data changes.
     responses: Arc<Mutex<HashMap<String, SharedResponse>>>,
-    /// Held from the request for a snapshot to the end of its build, so that few snapshots are in memory.
+    /// A permit is held from the request for a snapshot to the end of its build, so that few
+    /// snapshots are in memory.
     snapshots: Arc<Semaphore>,
-    /// Held only during a build: a service that is slow to give a snapshot must not delay builds that need none.
+    /// A permit is held only during a build, so that a slow snapshot does not delay builds that
+    /// need no snapshot.
     builds: Arc<Semaphore>,
 }
 
@@ -90,7 +92,7 @@ impl SharedResponses {
         built.await.unwrap_or_else(|_| build_failed())
     }
 
-    /// Joins a current response with this `key`, or schedules a new build.
+    /// Subscribes to the current response with this `key`, or schedules a new build.
     fn join<S, F>(
         &self,
         key: String,

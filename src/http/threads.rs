@@ -9,13 +9,13 @@ const MAX_THREADS: usize = 8;
 /// so Tokio's default of 61 would delay a short request by many milliseconds.
 const EVENT_INTERVAL: u32 = 8;
 
-/// A runtime with threads that serve only one API. The kernel divides the processors among all
-/// threads, so the service can renew leases, hold elections and run health checks under any number
-/// of requests. The runtime is `None` only during `drop`.
+/// A runtime with threads that serve only one HTTP server. The kernel divides the processors among
+/// all threads, so the service can renew leases, hold elections and run health checks under any
+/// number of requests. The runtime is `None` only during `drop`.
 #[derive(Debug)]
 pub(crate) struct ApiThreads(Option<Runtime>);
 
-/// The number of threads of an API.
+/// The number of threads of one HTTP server.
 pub(crate) fn thread_count() -> usize {
     let processors = std::thread::available_parallelism().map_or(1, usize::from);
     processors.clamp(MIN_THREADS, MAX_THREADS)

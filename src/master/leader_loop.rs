@@ -60,7 +60,8 @@ impl<C: Consensus> LeaderLoop<C> {
         }
     }
 
-    /// `former` is the master that led before.
+    /// Leads until the leadership ends. `former` is the previous leader, and `started` is the start
+    /// time of this process, in seconds since the Unix epoch.
     async fn lead(
         &self,
         leadership: C::Leadership,

@@ -29,7 +29,8 @@ pub async fn run(settings: MasterSettings, shutdown: CancellationToken) -> Resul
     let consensus = Quorum::new(coordination.clone());
     let tokens = QuorumTokenStore(coordination.clone());
     let served = serve(&settings, consensus, tokens, http_servers, shutdown).await;
-    // Otherwise a candidacy of this process could remain and be elected, and no master would lead until its lease ends.
+    // Wait until this process has left the election. Otherwise its candidacy could still win, and
+    // no master would lead until its lease ends.
     coordination.wait_until_withdrawn().await;
     served
 }
@@ -103,7 +104,7 @@ async fn serve<C: Consensus>(
     Ok(())
 }
 
-/// Everything between the HTTP servers and the quorum.
+/// The parts of a master other than its HTTP servers. Tests create them with an in-memory store.
 pub(crate) struct MasterParts<C> {
     pub consensus: C,
     pub lookup: LeaderLookup,

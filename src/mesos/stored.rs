@@ -4,8 +4,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
-/// Why stored JSON cannot be read. The messages have no subject: the caller puts the name of the
-/// file or record before them.
+/// Why stored JSON cannot be read. The caller must prefix the error messages with the name of the
+/// file or record.
 #[derive(Debug, Error)]
 pub enum StoredError {
     #[error(

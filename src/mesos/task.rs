@@ -17,7 +17,7 @@ pub struct TaskInfo {
     /// The maximum `cpus` and `mem` that the task may use. By default the amounts in `resources`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub limits: BTreeMap<String, Limit>,
-    /// Tasks have either this or `command`.
+    /// A task has either `executor` or `command`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub executor: Option<ExecutorInfo>,
     #[serde(default, skip_serializing_if = "Option::is_none")]

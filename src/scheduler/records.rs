@@ -31,10 +31,11 @@ pub const DEPLOYMENTS: &str = "/mesoform/scheduler/deployments/";
 
 /// Groups that a request created explicitly. Earlier versions of mesoform ignore these records.
 pub const GROUPS: &str = "/mesoform/scheduler/groups/";
-/// The root group before and after changes of groups.
+/// Snapshots of the root group before and after each change of a group.
 pub const GROUP_VERSIONS: &str = "/mesoform/scheduler/group-versions/";
 
-/// Drained hosts. Earlier versions of mesoform ignore these records, and launch instances there.
+/// Drained hosts. Earlier versions of mesoform ignore these records, and launch instances on
+/// drained hosts.
 pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 
 /// Changes that are too large for a transaction, while they are written (`engine::journal`).
@@ -99,7 +100,7 @@ impl Record for AppDefinition {
 
 impl Record for Deployment {
     fn format(&self) -> u32 {
-        // Earlier versions of mesoform ignore `Original::version`. They would conclude that the app
+        // Earlier versions of mesoform ignore `OriginalApp::version`. They would conclude that the app
         // did not exist before the deployment, and a rollback would delete the app.
         let by_version = self.originals.iter().any(|original| original.version.is_some());
         let definitions = self.originals.iter().filter_map(|original| original.definition.as_ref());
@@ -123,8 +124,8 @@ pub fn encode<T: Record>(record: &T) -> String {
 
 /// Parses a record.
 /// # Errors
-/// The record is invalid, or has a newer format. The message has no subject, such as
-/// `is invalid: …`, so that the caller can put the record's key before it.
+/// The record is invalid, or has a newer format. The message is a fragment such as `is invalid: …`,
+/// which the caller prefixes with the record's key.
 pub fn decode<T: DeserializeOwned>(text: &[u8]) -> Result<T, String> {
     let envelope: Envelope<T> = parse_stored(text, FORMAT).map_err(|error| error.to_string())?;
     Ok(envelope.record)

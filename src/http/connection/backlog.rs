@@ -2,16 +2,16 @@ use axum::body::Bytes;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The backlog always has room for this many bodies of the size of the newest one. Otherwise two
-/// clients that read different versions of a response larger than the limit would abort each
-/// other again and again.
+/// The limit is at least this many times the size of the newest body. Otherwise two clients that
+/// read different versions of a response larger than the limit would abort each other again and
+/// again.
 const MIN_BODIES: usize = 4;
 
 /// The large response bodies that all connections of a server are sending. Above the limit,
 /// the oldest bodies are dropped, which aborts their responses. A body that many
 /// connections send counts once.
 #[derive(Debug)]
-pub(crate) struct Backlog {
+pub(crate) struct PendingResponses {
     limit: usize,
     bodies: Mutex<Bodies>,
 }
@@ -38,20 +38,20 @@ struct PendingBody {
     readers: usize,
 }
 
-/// `None` after the backlog has dropped the body.
+/// `None` after the body was dropped because the limit was exceeded.
 type SharedBody = Arc<Mutex<Option<Bytes>>>;
 
 /// A body that one connection sends, and the number of bytes that it has sent.
 #[derive(Debug)]
 pub(crate) struct BufferedBody {
-    backlog: Arc<Backlog>,
+    pending_responses: Arc<PendingResponses>,
     id: u64,
     body: SharedBody,
     sent: usize,
     length: usize,
 }
 
-impl Backlog {
+impl PendingResponses {
     pub(crate) fn new(limit: usize) -> Arc<Self> {
         Arc::new(Self { limit, bodies: Mutex::default() })
     }
@@ -59,7 +59,7 @@ impl Backlog {
     pub(crate) fn add(self: &Arc<Self>, body: Bytes) -> BufferedBody {
         let length = body.len();
         let (id, body) = lock(&self.bodies).add(body, self.limit);
-        BufferedBody { backlog: self.clone(), id, body, sent: 0, length }
+        BufferedBody { pending_responses: self.clone(), id, body, sent: 0, length }
     }
 }
 
@@ -109,8 +109,8 @@ impl Bodies {
 }
 
 impl BufferedBody {
-    /// The next bytes, at most `max`; `None` if the backlog has dropped the body. The bytes are
-    /// copied, since a slice would keep the whole body in memory.
+    /// The next bytes, at most `max`; `None` if the body was dropped because of the limit. The
+    /// bytes are copied, since a slice would keep the whole body in memory.
     pub(crate) fn take(&mut self, max: usize) -> Option<Bytes> {
         let body = lock(&self.body).clone()?;
         let end = self.length.min(self.sent + max);
@@ -126,7 +126,7 @@ impl BufferedBody {
 
 impl Drop for BufferedBody {
     fn drop(&mut self) {
-        lock(&self.backlog.bodies).release(self.id);
+        lock(&self.pending_responses.bodies).release(self.id);
     }
 }
 
@@ -143,42 +143,42 @@ mod tests {
         Bytes::from(vec![b'x'; bytes])
     }
 
-    fn bytes(backlog: &Backlog) -> usize {
-        lock(&backlog.bodies).bytes
+    fn bytes(pending_responses: &PendingResponses) -> usize {
+        lock(&pending_responses.bodies).bytes
     }
 
     #[test]
     fn a_body_with_many_readers_counts_once() {
-        let backlog = Backlog::new(100);
+        let pending_responses = PendingResponses::new(100);
         let shared = body(90);
         let mut readers: Vec<BufferedBody> =
-            (0..1000).map(|_| backlog.add(shared.clone())).collect();
-        assert_eq!(bytes(&backlog), 90);
+            (0..1000).map(|_| pending_responses.add(shared.clone())).collect();
+        assert_eq!(bytes(&pending_responses), 90);
         assert!(readers.iter_mut().all(|reader| reader.take(50).is_some()));
         assert_eq!(readers[0].take(50).unwrap().len(), 40);
         assert_eq!(readers[0].remaining(), 0);
         readers.clear();
-        assert_eq!(bytes(&backlog), 0);
+        assert_eq!(bytes(&pending_responses), 0);
         assert!(shared.is_unique());
     }
 
     #[test]
     fn above_the_limit_the_oldest_response_is_dropped() {
-        let backlog = Backlog::new(100);
-        let mut responses = [30, 20, 10, 20].map(|bytes| backlog.add(body(bytes)));
+        let pending_responses = PendingResponses::new(100);
+        let mut responses = [30, 20, 10, 20].map(|bytes| pending_responses.add(body(bytes)));
         assert!(responses.iter_mut().all(|response| response.take(1).is_some()));
-        let mut newest = backlog.add(body(25));
+        let mut newest = pending_responses.add(body(25));
         let alive = responses.each_mut().map(|response| response.take(1).is_some());
-        assert_eq!((alive, bytes(&backlog)), ([false, true, true, true], 75));
+        assert_eq!((alive, bytes(&pending_responses)), ([false, true, true, true], 75));
         assert!(newest.take(1).is_some());
         drop((responses, newest));
-        assert_eq!(bytes(&backlog), 0);
+        assert_eq!(bytes(&pending_responses), 0);
     }
 
     #[test]
     fn a_few_versions_of_a_large_response_fit() {
-        let backlog = Backlog::new(10);
-        let mut responses = [100; 5].map(|bytes| backlog.add(body(bytes)));
+        let pending_responses = PendingResponses::new(10);
+        let mut responses = [100; 5].map(|bytes| pending_responses.add(body(bytes)));
         let alive = responses.each_mut().map(|response| response.take(1).is_some());
         assert_eq!(alive, [false, true, true, true, true]);
     }

@@ -1,4 +1,4 @@
-use super::Backlog;
+use super::PendingResponses;
 use super::pacing::Pacer;
 use crate::Limits;
 use crate::guard::{AccessPolicy, MiddlewareState, access_middleware};
@@ -19,7 +19,7 @@ pub(crate) struct ServerContext {
     /// The routes, wrapped in the access middleware.
     pub(crate) router: Router,
     pub(crate) limits: Arc<Limits>,
-    pub(crate) backlog: Arc<Backlog>,
+    pub(crate) pending_responses: Arc<PendingResponses>,
     pub(crate) pacer: Pacer,
     pub(crate) shutdown: CancellationToken,
 }
@@ -34,7 +34,7 @@ impl ServerContext {
     ) -> Self {
         let (policy, limits) = (Arc::new(policy), Arc::new(limits));
         let body_budget = BodyBudget::new(limits.max_total_body_bytes);
-        let backlog = Backlog::new(limits.max_total_response_bytes);
+        let pending_responses = PendingResponses::new(limits.max_total_response_bytes);
         let pacer = Pacer::new(thread_count());
         let state = MiddlewareState { policy: policy.clone(), limits: limits.clone(), body_budget };
         let router = router
@@ -42,6 +42,6 @@ impl ServerContext {
             // no extractor reads.
             .layer(DefaultBodyLimit::disable())
             .layer(from_fn_with_state(state, access_middleware));
-        Self { protocol, policy, router, limits, backlog, pacer, shutdown }
+        Self { protocol, policy, router, limits, pending_responses, pacer, shutdown }
     }
 }

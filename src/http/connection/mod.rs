@@ -8,7 +8,7 @@ mod response_body;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use backlog::Backlog;
+pub(crate) use backlog::PendingResponses;
 pub(crate) use context::ServerContext;
 
 use crate::Encrypted;
@@ -38,8 +38,8 @@ use tokio::time::timeout;
 use tokio_rustls::server::TlsStream;
 use tower::Service;
 
-/// The server pings HTTP/2 clients and closes the connection if they do not answer. A host that was
-/// cut off sends no FIN.
+/// The server pings HTTP/2 clients and closes the connection if they do not answer. A host that has
+/// lost its network connection sends no FIN.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// Concurrent requests on one HTTP/2 connection. The client queues any further requests.
@@ -132,12 +132,12 @@ impl Connection {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let Self { context, remote, slot, encrypted } = self;
-        let ServerContext { limits, shutdown, router, backlog, pacer, .. } = context;
+        let ServerContext { limits, shutdown, router, pending_responses, pacer, .. } = context;
         let monitor = ConnectionMonitor::new(&limits, slot, authenticated);
         let io = TokioIo::new(MonitoredStream::new(stream, monitor.clone()));
         let builder = http_builder();
         let client = ClientInfo { remote, certificate, encrypted };
-        let service = http_service(router, client, monitor.clone(), backlog, pacer);
+        let service = http_service(router, client, monitor.clone(), pending_responses, pacer);
         let mut connection = pin!(builder.serve_connection(io, service));
         tokio::select! {
             result = connection.as_mut() => return log_end(remote, result),
@@ -182,7 +182,7 @@ fn http_service(
     router: Router,
     client: ClientInfo,
     monitor: Arc<ConnectionMonitor>,
-    backlog: Arc<Backlog>,
+    pending_responses: Arc<PendingResponses>,
     pacer: Pacer,
 ) -> impl hyper::service::Service<
     Request<Incoming>,
@@ -204,9 +204,9 @@ fn http_service(
         }
         request.extensions_mut().insert(connection);
         let response = router.clone().call(request);
-        let (backlog, pacer) = (backlog.clone(), pacer.clone());
+        let (pending_responses, pacer) = (pending_responses.clone(), pacer.clone());
         async move {
-            Ok(response.await?.map(|body| ResponseBody::new(body, open_request, backlog, &pacer)))
+            Ok(response.await?.map(|body| ResponseBody::new(body, open_request, pending_responses, &pacer)))
         }
     })
 }

@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// Bytes of the request that are read and discarded.
 const MAX_DISCARDED: u64 = 64 << 10;
 
-/// Sends status 503 to a client for which the server has no slot; without `http1`, it only closes
+/// Sends status 503 to a client for which the server has no slot; if `http1` is false, only closes
 /// the connection. The request is read, too: closing a socket with unread data resets the
 /// connection, and the client would not see the response.
 pub(super) async fn send_overloaded<S>(mut stream: S, http1: bool)

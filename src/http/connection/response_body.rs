@@ -1,4 +1,4 @@
-use super::backlog::{Backlog, BufferedBody};
+use super::backlog::{PendingResponses, BufferedBody};
 use super::pacing::{Pace, Pacer};
 use crate::monitor::OpenRequest;
 use axum::body::{Body, Bytes};
@@ -18,7 +18,7 @@ pub(super) struct ResponseBody {
     buffered: Option<BufferedBody>,
     pace: Pace,
     request: OpenRequest,
-    backlog: Arc<Backlog>,
+    pending_responses: Arc<PendingResponses>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -32,25 +32,25 @@ impl ResponseBody {
     pub(super) fn new(
         body: Body,
         request: OpenRequest,
-        backlog: Arc<Backlog>,
+        pending_responses: Arc<PendingResponses>,
         pacer: &Pacer,
     ) -> Self {
         let pace = pacer.pace(body.size_hint().lower());
-        let mut response = Self { body, buffered: None, pace, request, backlog };
-        // A body of known length is already in memory: count it in the backlog now, not only when
-        // the client first reads.
+        let mut response = Self { body, buffered: None, pace, request, pending_responses };
+        // A body of known length is already in memory: add it to the pending responses now, not
+        // only when the client first reads.
         if response.body.size_hint().exact().is_some_and(|bytes| bytes > CHUNK_SIZE as u64)
             && let Poll::Ready(Some(Ok(frame))) =
                 Pin::new(&mut response.body).poll_frame(&mut Context::from_waker(Waker::noop()))
             && let Ok(data) = frame.into_data()
         {
-            response.buffered = Some(response.backlog.add(data));
+            response.buffered = Some(response.pending_responses.add(data));
         }
         response
     }
 
-    /// The next chunk of the buffered data, or an error if the backlog has dropped it. `None` if
-    /// there is no buffered data.
+    /// The next chunk of the buffered data, or an error if [`PendingResponses`] has dropped it.
+    /// `None` if there is no buffered data.
     fn take_chunk(&mut self) -> NextFrame {
         let buffered = self.buffered.as_mut()?;
         let chunk = buffered.take(CHUNK_SIZE);
@@ -70,7 +70,7 @@ impl ResponseBody {
         };
         Poll::Ready(match frame.into_data() {
             Ok(data) if data.len() > CHUNK_SIZE => {
-                self.buffered = Some(self.backlog.add(data));
+                self.buffered = Some(self.pending_responses.add(data));
                 self.take_chunk()
             }
             Ok(data) => Some(Ok(Frame::data(data))),

@@ -67,8 +67,8 @@ impl AccessPolicy {
         }
         match (peer, self) {
             (Some(peer), Self::MutualTls { .. }) => self.authorize_peer(peer),
-            // Voters (the servers of the key-value store) do not use these APIs: they are treated
-            // as clients without a certificate, and need a password.
+            // The servers of the quorum (the key-value store) do not use these APIs: they are
+            // treated as clients without a certificate, and need a password.
             (Some(peer), Self::Api { .. }) if peer.role != Role::Quorum => {
                 self.authorize_peer(peer)
             }

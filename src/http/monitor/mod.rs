@@ -55,8 +55,8 @@ impl ConnectionMonitor {
         self.record(ConnectionTimeouts::write_blocked);
     }
 
-    /// A request was received. It counts as open until the returned handle is dropped. HTTP/2
-    /// connections are `multiplexed`.
+    /// A request was received. It counts as open until the returned handle is dropped.
+    /// `multiplexed` is true for HTTP/2 connections.
     pub(crate) fn request_started(self: &Arc<Self>, multiplexed: bool) -> OpenRequest {
         let id = self.timeouts().request_started(multiplexed, Instant::now());
         OpenRequest { monitor: self.clone(), id }

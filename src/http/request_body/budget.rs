@@ -7,9 +7,9 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A memory budget for the bodies of all requests of a server. Each body is limited, but a client
-/// may have many connections with many requests. A client may use at most as many bytes as then
-/// remain free. So a single client gets at most half, and some memory always remains for the next
-/// client.
+/// may have many connections with many requests. The bytes that one client uses must not exceed the
+/// bytes that remain free. So a single client gets at most half, and some memory always remains for
+/// the next client.
 #[derive(Debug)]
 pub(crate) struct BodyBudget {
     state: Mutex<BudgetState>,

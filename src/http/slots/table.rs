@@ -28,11 +28,11 @@ pub(crate) enum ClientKind {
 /// The limit that a new connection would exceed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum SlotsFull {
-    /// The connections without a certificate.
+    /// The limit on connections without a certificate.
     Uncertified,
-    /// The connections from this network, or of this agent.
+    /// The limit on connections from one network, or of one agent.
     PerClient,
-    /// All connections of the server.
+    /// The limit on all connections of the server.
     Total,
 }
 

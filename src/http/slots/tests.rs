@@ -49,14 +49,14 @@ fn assign(
 }
 
 #[test]
-fn one_address_has_a_limit_that_authentication_lifts() {
+fn authenticated_connections_do_not_count_towards_the_address_limit() {
     let (mut table, now) = (SlotTable::new(LIMITS), Instant::now());
     let anonymous = |table: &mut SlotTable| assign(table, 1, ClientKind::Anonymous, now);
     let first: Vec<SlotId> = (0..3).map(|_| anonymous(&mut table).unwrap()).collect();
     assert_eq!(anonymous(&mut table), Err(SlotsFull::PerClient));
     assign(&mut table, 2, ClientKind::Anonymous, now).unwrap();
     table.set_authenticated(first[0]);
-    // A second request with the password must not lift the limit for another connection.
+    // A second request with the password must not free a second slot.
     table.set_authenticated(first[0]);
     anonymous(&mut table).unwrap();
     assert_eq!(anonymous(&mut table), Err(SlotsFull::PerClient));

@@ -92,8 +92,8 @@ pub trait Leadership: Send + Sync + 'static {
     /// Cancelled when the leadership has ended.
     fn lost(&self) -> CancellationToken;
 
-    /// Writes all changes in one transaction, if this leadership still holds. At most
-    /// [`MAX_WRITES`] changes, and one per agent.
+    /// Writes all changes in one transaction, if this master still leads. `writes` may contain at
+    /// most [`MAX_WRITES`] changes, and at most one per agent.
     fn write(
         &self,
         writes: &[RegistryWrite],

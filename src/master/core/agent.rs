@@ -3,7 +3,8 @@ use mesoform_mesos::{AgentInfo, OfferId, Resources};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// A registered agent. While it is disconnected, it may still reconnect.
+/// A registered agent. If it disconnects, it is kept until the ping time-out, so that it can
+/// reconnect.
 #[derive(Debug, Clone)]
 pub struct Agent {
     pub info: AgentInfo,

@@ -10,7 +10,7 @@ use std::time::Duration;
 /// Number of finished tasks per framework that the API shows.
 const MAX_COMPLETED_TASKS: usize = 200;
 
-/// A framework. While it is disconnected, it may fail over.
+/// A framework. If it disconnects, it is kept until its failover time-out expires.
 #[derive(Debug, Clone)]
 pub struct Framework {
     /// Includes the id.

@@ -64,7 +64,7 @@ pub struct Core {
     limits: Limits,
     now: Now,
     agents: BTreeMap<AgentId, Agent>,
-    /// Agents whose record is being written. They are registered after that.
+    /// Agents whose registry record is being written. They are registered when the write completes.
     admitting: BTreeMap<AgentId, Admission>,
     /// Agents in the registry that have not registered again since the election.
     recovering: BTreeMap<AgentId, AgentRecord>,
@@ -72,7 +72,8 @@ pub struct Core {
     recovered: usize,
     /// The time limit for the agents in `recovering`.
     reregister_deadline: Duration,
-    /// The host of the former leading master, if it does not answer and its agent does not count as unreachable yet.
+    /// The host of the former leading master, if that host does not answer and its agent is not
+    /// marked as unreachable yet.
     silent_host: Option<String>,
     unreachable: BTreeMap<AgentId, Unreachable>,
     /// Agents that would refuse this master's messages, by host.

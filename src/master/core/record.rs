@@ -14,7 +14,7 @@ pub struct AgentRecord {
 }
 
 impl AgentRecord {
-    /// The format that is written.
+    /// The format version of new records.
     pub const FORMAT: u32 = 1;
 
     /// Parses a record. The error is a message for operators.

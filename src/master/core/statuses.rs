@@ -21,8 +21,8 @@ impl Core {
         status
     }
 
-    /// Sends a status to the framework, and adds it to the task's statuses if the state is new. Otherwise keeps the
-    /// agent's status, which has more details.
+    /// Sends a status to the framework, and adds it to the task's statuses if the state is new. If
+    /// the state is unchanged, the task keeps the status from its agent, which has more details.
     pub(super) fn send_status(&mut self, framework_id: &FrameworkId, status: TaskStatus) {
         let framework = self.frameworks.get_mut(framework_id);
         if let Some(task) = framework.and_then(|f| f.task_mut(&status.task_id))

@@ -13,7 +13,8 @@ pub struct Task {
     pub resources: Resources,
     /// The update that the framework has not acknowledged yet.
     pub pending: Option<StatusUpdate>,
-    /// Set when the framework has called KILL. The agent may not know yet.
+    /// Set when the framework has called KILL. The agent may not have received the kill message
+    /// yet.
     pub kill: Option<RequestedKill>,
     /// The last status of each state, oldest first.
     pub statuses: Vec<TaskStatus>,
@@ -51,9 +52,9 @@ impl Task {
         !self.state.is_terminal() && !self.unreachable
     }
 
-    /// The state in the unacknowledged update, if there is one, and otherwise the agent's state.
-    /// That update may be older than the agent's state, but the framework must get the updates in
-    /// order.
+    /// The state in the unacknowledged update, if there is one, and otherwise `self.state`.
+    /// That update may be older than the state that the agent has reported, but the framework must
+    /// get the updates in order.
     pub fn known_state(&self) -> TaskState {
         self.pending.as_ref().map_or(self.state, |update| update.status.state)
     }

@@ -2,7 +2,7 @@ use mesoform_mesos::{AgentId, FrameworkId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// A scheduled action. Each value is scheduled at most once at a time.
+/// A scheduled action. Scheduling the same action again replaces its earlier time.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     Allocate,

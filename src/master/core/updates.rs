@@ -48,7 +48,8 @@ impl Core {
     /// Records the new state of a task.
     fn advance(&mut self, key: &TaskKey, update: &StatusUpdate) {
         if update.status.state.is_terminal() {
-            // Before `task.advance`: a task that has ended holds no resources to release.
+            // Release before `task.advance`, since `release` does nothing for a task that has
+            // ended.
             self.release(key);
         }
         let (framework_id, task_id) = key;

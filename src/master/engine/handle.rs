@@ -23,6 +23,7 @@ pub struct EngineHandle {
     fence: FencingToken,
     commands: mpsc::Sender<Command>,
     closed_streams: mpsc::UnboundedSender<StreamId>,
+    /// Cancelled when this master's term as leader ends.
     ended: CancellationToken,
     responses: SharedResponses,
     changes: watch::Receiver<()>,

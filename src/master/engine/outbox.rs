@@ -1,5 +1,5 @@
-//! The stream of records to an agent or a framework. Its buffer is limited in size and time: a
-//! receiver that reads too slowly is disconnected.
+//! The stream of RecordIO records to an agent or a framework. Its buffer is limited in size and
+//! time: a receiver that reads too slowly is disconnected.
 
 use crate::core::StreamId;
 use bytes::Bytes;

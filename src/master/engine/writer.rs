@@ -12,7 +12,8 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Writes changes to the registry in order and in batches, and sends each completed change to
 /// `completed_writes`. A failed batch is retried, which is safe since puts and deletes are
-/// idempotent. Until it succeeds, `write_error` contains the cause.
+/// idempotent. Until it succeeds, `write_error` contains the cause. `ended` is cancelled when this
+/// master's term as leader ends.
 pub(super) async fn run<L: Leadership>(
     leadership: Arc<L>,
     mut requests: mpsc::UnboundedReceiver<RegistryWrite>,

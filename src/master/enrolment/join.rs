@@ -208,7 +208,7 @@ async fn join<T: TokenStore>(
     }
 }
 
-/// Runs work that reads files and signs certificates.
+/// Runs `work` on a blocking thread, since it reads files or signs certificates.
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, JoinError> + Send + 'static,
 ) -> Result<T, JoinError> {

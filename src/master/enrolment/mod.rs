@@ -32,7 +32,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 pub use token_store::{QuorumTokenStore, TokenStore};
 
-/// Maximum number of concurrent connections. Each sends one request.
+/// Maximum number of concurrent connections. Each connection carries one request.
 pub const CONNECTIONS: usize = 512;
 /// Maximum size of a request, in bytes. A renewal has less than 1 KiB, and a request with a token
 /// less than 4 KiB.

@@ -102,7 +102,7 @@ async fn operators_early_renewals_and_foreign_certificates_are_refused() {
     let foreign = issue(&other, &dir, &grant(Role::Agent, "h1", 10 * DAY));
     // The client trusts this cluster's masters, so only the master can refuse the connection.
     write_public(&foreign.ca, harness.root.certificate_pem().as_bytes()).unwrap();
-    let client = client_without_own_check(&foreign);
+    let client = client_with_unvalidated_certificate(&foreign);
     assert!(harness.send_renewal(&client, request()).await.is_err(), "a foreign CA");
 }
 
@@ -111,7 +111,7 @@ async fn an_expired_certificate_is_refused() {
     let harness = Harness::new().await;
     let expired = grant(Role::Agent, "h1", Duration::ZERO);
     let paths = issue(&harness.root, &harness.dir.path().join("client"), &expired);
-    let client = client_without_own_check(&paths);
+    let client = client_with_unvalidated_certificate(&paths);
     let end = inspect_file(&paths.cert, &paths.ca).unwrap().not_after;
     // Certificates have a precision of one second.
     while Timestamp::now().duration_since(end).as_secs() < 2 {
@@ -120,11 +120,11 @@ async fn an_expired_certificate_is_refused() {
     assert!(harness.send_renewal(&client, request()).await.is_err());
     let valid =
         issue(&harness.root, &harness.dir.path().join("client"), &grant(Role::Agent, "h1", DAY));
-    assert!(harness.send_renewal(&client_without_own_check(&valid), request()).await.is_ok());
+    assert!(harness.send_renewal(&client_with_unvalidated_certificate(&valid), request()).await.is_ok());
 }
 
 /// A client that does not check its own certificate before it sends it.
-fn client_without_own_check(paths: &PkiPaths) -> reqwest::Client {
+fn client_with_unvalidated_certificate(paths: &PkiPaths) -> reqwest::Client {
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
     let read = |path| CertificateDer::from_pem_file(path).unwrap();
     let mut roots = rustls::RootCertStore::empty();
@@ -277,22 +277,22 @@ async fn a_master_with_an_expired_ca_signs_nothing() {
 #[tokio::test]
 async fn the_response_to_a_rejected_join_request_names_the_cause() {
     let harness = Harness::new().await;
-    let good = harness.claims();
+    let valid_claims = harness.claims();
     let agent = [Role::Agent];
-    let expired = JoinClaims { expires_at: Timestamp::now().as_second() - 1, ..good.clone() };
+    let expired = JoinClaims { expires_at: Timestamp::now().as_second() - 1, ..valid_claims.clone() };
     let for_operator =
-        JoinClaims { server: mesoform_identity::JoinServer::Operator, ..good.clone() };
-    let mut with_forbidden_secret = harness.join_request(&good, &agent);
+        JoinClaims { server: mesoform_identity::JoinServer::Operator, ..valid_claims.clone() };
+    let mut with_forbidden_secret = harness.join_request(&valid_claims, &agent);
     with_forbidden_secret.secrets.push("etcd-key".into());
-    let mut forged = harness.join_request(&good, &agent);
+    let mut forged = harness.join_request(&valid_claims, &agent);
     forged.token =
-        Authority::create("test").unwrap().sign_join_token(&good).unwrap().expose().to_owned();
+        Authority::create("test").unwrap().sign_join_token(&valid_claims).unwrap().expose().to_owned();
     for (request, status, expected) in [
         (harness.join_request(&expired, &agent), 403, "expired on"),
         (harness.join_request(&for_operator, &agent), 403, "accepted by `mesoform serve`"),
-        (harness.join_request(&good, &[Role::Master]), 403, "can add a master"),
-        (harness.join_request(&good, &[Role::Quorum]), 403, "the role quorum"),
-        (harness.join_request(&good, &[]), 400, "no certificate request"),
+        (harness.join_request(&valid_claims, &[Role::Master]), 403, "can add a master"),
+        (harness.join_request(&valid_claims, &[Role::Quorum]), 403, "the role quorum"),
+        (harness.join_request(&valid_claims, &[]), 400, "no certificate request"),
         (with_forbidden_secret, 403, "may not get the secret file"),
         (forged, 403, "not signed by this cluster's CA"),
     ] {
@@ -300,7 +300,7 @@ async fn the_response_to_a_rejected_join_request_names_the_cause() {
         assert_eq!((found, message.contains(expected)), (status, true), "{message}");
     }
     // The failed requests have not used the token.
-    let (status, message) = harness.join(&harness.join_request(&good, &agent)).await;
+    let (status, message) = harness.join(&harness.join_request(&valid_claims, &agent)).await;
     assert_eq!(status, 200, "{message}");
 }
 

@@ -92,7 +92,7 @@ impl FakeAgent {
         agent
     }
 
-    /// The HTTP client with its connections, for a new subscription.
+    /// Ends the subscription, and returns the HTTP client so that it can be reused.
     pub fn into_http(self) -> Client {
         self.http
     }

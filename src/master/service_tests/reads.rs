@@ -1,4 +1,5 @@
-//! Reads and changes of a leading master, without sockets.
+//! Tests that read and change a leading master's state through its router and engine, without
+//! sockets.
 
 use super::MemoryQuorum;
 use crate::api;

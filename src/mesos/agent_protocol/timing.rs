@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Time limit for an agent's connection to a master. It is short because a host without power never answers, and the
-/// agent tries the next master only after that.
+/// agent tries the next master only after this time.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// After an election, the new leading master marks the agent on the former leader's host as unreachable if that host does

@@ -1,8 +1,8 @@
 //! A client of the scheduler API: the subscription of a framework, and its calls.
 //!
 //! [`SchedulerClient::subscribe`] finds the leading master (the others redirect to it) and returns
-//! a [`Subscription`]. When that ends, it returns [`ClientEvent::Disconnected`] once. The caller
-//! decides when to subscribe again.
+//! a [`Subscription`]. When the subscription ends, it yields [`ClientEvent::Disconnected`] once.
+//! The caller decides when to subscribe again.
 
 mod call_sender;
 mod connector;
@@ -28,7 +28,7 @@ pub const SCHEDULER_PATH: &str = "/api/v1/scheduler";
 pub const STREAM_ID: &str = "Mesos-Stream-Id";
 
 /// Time limit for a TCP connection. It is short because a host that is down never answers, and the
-/// next master is tried only after that.
+/// next master is tried only after this time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time limit for a response, or for the start of the event stream.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);

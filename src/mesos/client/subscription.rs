@@ -12,7 +12,7 @@ use url::Url;
 
 /// The master counts as unreachable after this many missed heartbeats.
 const MAX_MISSED_HEARTBEATS: u32 = 5;
-/// Used until SUBSCRIBED contains the master's interval.
+/// Used until the master reports its own interval in the event SUBSCRIBED.
 const DEFAULT_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// An item of the event stream.
@@ -55,7 +55,7 @@ impl Subscription {
         })
     }
 
-    /// Sends calls under this subscription.
+    /// The sender for the calls of this subscription.
     pub fn caller(&self) -> &CallSender {
         &self.caller
     }

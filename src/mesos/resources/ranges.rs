@@ -79,8 +79,8 @@ impl RangeSet {
         for &(begin, end) in &self.0 {
             let mut next = Some(begin);
             while removed.next_if(|range| range.1 < begin).is_some() {}
-            // A removed range may extend into the next range of `self`, where it is needed again.
-            // So the iterator is cloned.
+            // A removed range may extend into the next range of `self`, so iterate over a clone and
+            // leave `removed` where it is.
             for &(removed_begin, removed_end) in removed.clone().take_while(|range| range.0 <= end)
             {
                 let Some(from) = next else { break };

@@ -23,7 +23,7 @@ impl Resources {
 
 fn read_one(resource: &Resource) -> Result<Resources, ResourceError> {
     let name = || resource.name.clone();
-    // mesoform's agents have no such resources.
+    // mesoform's agents have no reserved, revocable or shared resources, and no volumes.
     if let Some(what) = resource.restriction() {
         return Err(ResourceError::Unsupported { name: name(), what });
     }

@@ -4,7 +4,8 @@ use crate::core::{CheckResult, View};
 use crate::model::{AppDefinition, Instance, Timestamp};
 use serde_json::{Value, json};
 
-/// The prefixes of `embed` that Marathon ignores, so that clients may use any of them.
+/// The prefixes of `embed` that Marathon ignores, so that `apps.tasks` and `app.tasks` mean the
+/// same.
 const EMBED_PREFIXES: [&str; 3] = ["group.apps.", "apps.", "app."];
 
 /// Which optional parts an app's JSON contains.
@@ -19,7 +20,7 @@ impl Embed {
     /// The parts that Marathon always includes for a single app.
     pub const SINGLE: Self = Self { tasks: true, failure: true, stats: false };
 
-    /// The parts that a request asks for. Numbers of tasks and deployments are always included.
+    /// The parts that a request asks for. Task counts and deployments are always included.
     pub fn of(request: &ApiRequest) -> Self {
         let has = |name: &str| request.params("embed").any(|embed| without_prefix(embed) == name);
         // As in Marathon, `failures` includes the tasks.

@@ -60,8 +60,8 @@ impl ApiServer {
                     return self.answer_as_leader(&handle, api_request).await;
                 }
                 Ok(Role::Standby { leader: Some(leader) }) => {
-                    // The connection stays open when the leader's host dies, so
-                    // watch the election as well.
+                    // If the leader's host crashes, the TCP connection is not closed, so also watch
+                    // the election.
                     let forwarded = tokio::select! {
                         forwarded = self.proxy.forward(&self.own_candidate, &leader, &api_request) => forwarded,
                         () = self.wait_for_end_of_grace_period(&leader) => match api_request.is_read() {
@@ -79,7 +79,7 @@ impl ApiServer {
                         return self.explain_missing_leader(error).await.into_response();
                     }
                 }
-                // `wait_for_leader` returns no other roles.
+                // `wait_for_leader` never returns these roles.
                 Ok(Role::Standby { .. } | Role::Starting) => {}
                 Err(error) => return error.into_response(),
             }

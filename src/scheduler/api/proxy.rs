@@ -26,7 +26,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for the leader's response headers. The leader's own timeout for the key-value store is
 /// shorter.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(45);
-/// The leader answers pings within milliseconds, even under load.
+/// Timeout for a ping. The leader answers pings within milliseconds, even under load.
 const PING_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval of keep-alive probes, which detect that the leader's host has failed while it sends
 /// a response.
@@ -161,7 +161,7 @@ impl Proxy {
     }
 }
 
-/// The `problem` strings for [`gateway_error`].
+/// Values for the parameter `problem` of [`gateway_error`].
 const UNREACHABLE: &str =
     "cannot be reached, so that nothing was changed; try again in a few seconds";
 const NO_ANSWER: &str = "did not answer; try again in a few seconds";

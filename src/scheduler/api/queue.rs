@@ -15,7 +15,8 @@ pub fn list(handle: &LeaderHandle, request: &ApiRequest) -> Response {
     reply::list("queue", view.queue().map(|item| item_json(&view, &item, with_offers, now)))
 }
 
-/// The Python client rejects unknown fields in an item, so the reason is part of the summary.
+/// The Python client rejects unknown fields in an item, so the reason why the app waits is placed
+/// in `processedOffersSummary`.
 fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -> Value {
     let remaining = item.delayed_until.map_or(0.0, |until| now.seconds_until(until));
     let mut rendered = json!({

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 pub const READ_METHODS: &str = "GET, HEAD, OPTIONS";
 pub const DEPLOYMENT_ID: HeaderName = HeaderName::from_static("marathon-deployment-id");
 
-/// Some clients limit the size of response headers.
+/// Maximum number of `Warning` headers. Some clients limit the size of response headers.
 const MAX_WARNINGS: usize = 20;
 
 /// An error response: a status code, and a body in Marathon's format.

@@ -11,7 +11,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Longer than the timeouts for requests to the key-value store.
+/// Time limit for queueing a command, and again for its result. It is longer than the timeouts for
+/// requests to the key-value store.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The addresses of a scheduler, as stored in the election.
@@ -38,7 +39,8 @@ pub enum Role {
 }
 
 /// Reads the state, and executes commands if this scheduler leads. While no scheduler leads, a
-/// handle for a copy of the records answers reads, and rejects all commands ([`super::Standby`]).
+/// read-only handle answers reads from a copy of the stored state, and rejects all commands
+/// ([`super::Standby`]).
 #[derive(Debug, Clone)]
 pub struct LeaderHandle {
     pub view: watch::Receiver<Arc<View>>,

@@ -143,7 +143,8 @@ async fn change(
     })
 }
 
-/// `restart`, `tasks` and `versions` may be part of an app's path, but not its last part.
+/// Handles a change below `/v2/apps`. An app's path may contain the segments `restart`, `tasks` and
+/// `versions`, but cannot end with them.
 async fn change_apps(
     handle: &LeaderHandle,
     request: ApiRequest,

@@ -14,8 +14,9 @@ const PING_INTERVAL: Duration = Duration::from_millis(300);
 /// scheduler has probably lost its connection to the key-value store, and its copy may be outdated.
 const MAX_LEADERLESS_TIME: Duration = Duration::from_secs(15);
 
-/// Answers reads from a copy of the committed records while no leader answers. As after an
-/// election, the responses contain no results of health checks, since the results are not stored.
+/// Answers reads from a local copy of the records in the key-value store while no leader answers.
+/// As after an election, the responses contain no results of health checks, since the results are
+/// not stored.
 /// Clones of this type share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Standby {

@@ -15,8 +15,9 @@ type Groups = BTreeMap<GroupId, Arc<Group>>;
 /// The maximum number of apps in one change, which is about the number of service ports that can be
 /// assigned.
 const MAX_APPS: usize = 10_000;
-/// The maximum size of all definitions in one change, in bytes: the definitions are held in memory
-/// and written twice.
+/// The maximum size of all definitions in one change, in bytes: the scheduler keeps the definitions
+/// in memory, and writes each to the key-value store twice: as the current app, and as a version in
+/// the app's history.
 const MAX_BYTES: usize = 16 << 20;
 
 /// The planned change of one app.
@@ -100,7 +101,8 @@ impl Core {
                 }));
                 continue;
             };
-            // Release the app's ports only just before assigning its new ones, so that no earlier app takes them.
+            // Release the app's ports only just before assigning its new ones, so that no app
+            // earlier in `definitions` takes them.
             let current_ports = self.state.apps.get(&app).map(|app| app.service_ports());
             current_ports.into_iter().flatten().for_each(|port| ports.remove(port));
             self.assign_service_ports(&mut definition, &mut ports).map_err(Refusal::Invalid)?;
@@ -141,7 +143,7 @@ impl Core {
         version: Timestamp,
         update: &AppUpdate,
     ) -> Result<AppDefinition, Refusal> {
-        if !update.only_version() {
+        if !update.has_only_version() {
             return Err(invalid(
                 "/version",
                 "The 'version' field may only be combined with the 'id' field.",
@@ -174,9 +176,9 @@ impl Core {
         Some(PlannedChange { app, definition, action })
     }
 
-    /// An app and a group cannot have the same path. Only what the draft changes is checked: an
-    /// earlier version of mesoform ignores the records of groups, and may have created an app with
-    /// the path of a group.
+    /// An app and a group cannot have the same path. Only the apps and groups that the draft
+    /// changes are checked: an earlier version of mesoform ignores the records of groups, and may
+    /// have created an app with the path of a group.
     fn check_paths(&self, draft: &Draft) -> Result<(), Refusal> {
         let (new, deleted): (Vec<_>, Vec<_>) =
             draft.apps.iter().partition(|p| p.definition.is_some());
@@ -192,13 +194,13 @@ impl Core {
         };
         // Whether a group that is not deleted has the path of this app.
         let is_group = |id: &AppId| {
-            let id = GroupId::of_path(id);
+            let id = GroupId::with_path_of(id);
             self.state.apps_in(&id).any(|app| is_kept(app.id.as_str()))
                 || self.state.groups_in(&id).any(|group| !draft.groups.contains_key(&group.id))
         };
         let mut apps = draft.apps.iter().filter(|planned| planned.definition.is_some());
         let mut groups = draft.groups.iter().filter(|(_, group)| group.is_some());
-        if apps.any(|planned| is_below_app(GroupId::of_app(&planned.app)) || is_group(&planned.app))
+        if apps.any(|planned| is_below_app(GroupId::parent_of_app(&planned.app)) || is_group(&planned.app))
             || groups.any(|(id, _)| is_below_app(id.clone()))
         {
             return Err(invalid("/", "Groups and Applications may not have the same identifier."));
@@ -288,7 +290,7 @@ impl<'a> StateAfter<'a> {
                 continue;
             }
             let mut dependencies = app.dependencies.clone();
-            let group = GroupId::of_app(&app.id);
+            let group = GroupId::parent_of_app(&app.id);
             for id in std::iter::successors(Some(group), GroupId::parent) {
                 if let Some(group) = self.group(&id).filter(|g| !g.dependencies.is_empty()) {
                     dependencies.extend(group.dependencies.iter().cloned());
@@ -301,7 +303,7 @@ impl<'a> StateAfter<'a> {
                 }
                 match self.app(&dependency) {
                     Some(app) => pending.push(app),
-                    None => pending.extend(self.apps_in(&GroupId::of_path(&dependency))),
+                    None => pending.extend(self.apps_in(&GroupId::with_path_of(&dependency))),
                 }
             }
         }

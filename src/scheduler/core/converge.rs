@@ -28,7 +28,7 @@ impl Core {
         }
         let ready = instances.iter().filter(|i| self.is_ready(i)).map(|i| &i.id).collect();
         let reachable = instances.iter().filter(|i| !self.is_unreachable_too_long(i)).cloned();
-        let diff = match self.state.wanted(app) {
+        let diff = match self.state.effective_definition(app) {
             Some(definition) => {
                 let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
                 diff_instances(
@@ -102,7 +102,7 @@ fn diff_instances(
     let (running, not_running): (Vec<_>, Vec<_>) = old.into_iter().partition(|i| i.is_running());
     // Unhealthy old instances also count towards the minimum health capacity: a new leader has no
     // health check results yet, and an app that was never healthy could not be repaired otherwise.
-    // They are killed before the healthy ones.
+    // Unhealthy instances are killed before healthy ones.
     let removable = (ready_count + running.len()).saturating_sub(strategy.min_healthy(wanted));
     to_kill.extend(not_running.iter().map(|i| i.id.clone()));
     let removed = kill_order(app, running, ready).into_iter().take(removable);

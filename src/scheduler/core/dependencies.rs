@@ -49,7 +49,7 @@ impl<'a> Graph<'a> {
             let app = graph.add(Some(id));
             graph.apps.insert(id, app);
             // Each parent group depends on its direct members.
-            let (mut inner, mut group) = (app, Some(GroupId::of_app(id)));
+            let (mut inner, mut group) = (app, Some(GroupId::parent_of_app(id)));
             while let Some(id) = group {
                 let existing = graph.groups.get(&id).copied();
                 let outer = existing.unwrap_or_else(|| graph.add(None));
@@ -90,7 +90,7 @@ impl<'a> Graph<'a> {
         }
     }
 
-    /// Removes nodes without remaining dependencies, until there are none (Kahn's algorithm).
+    /// Removes nodes without remaining dependencies, until no such node is left (Kahn's algorithm).
     fn levels(&self) -> Result<Levels, Cycle> {
         let mut dependents = vec![Vec::new(); self.nodes.len()];
         for (from, edges) in self.edges.iter().enumerate() {

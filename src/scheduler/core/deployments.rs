@@ -1,7 +1,7 @@
 use super::changes::{Draft, PlannedChange, invalid};
 use super::{CommandResult, Core, Event, Now, Output, Refusal};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, Group, GroupId, Instance, Original, OriginalGroup,
+    Action, AppDefinition, AppId, Deployment, Group, GroupId, Instance, OriginalApp, OriginalGroup,
     Target, Timestamp, VersionInfo,
 };
 use crate::records;
@@ -75,7 +75,8 @@ impl Core {
         if stores_group_version {
             self.store_group_version(Some(version), output);
         }
-        // Cancel the old deployments last, since that removes versions that only they refer to.
+        // Cancel the conflicting deployments last: ending a deployment deletes the app versions
+        // that nothing else refers to.
         for id in conflicting {
             self.end_deployment(&id, Outcome::Canceled, now, output);
         }
@@ -94,9 +95,9 @@ impl Core {
             let (app, before) = (planned.app.clone(), current(planned));
             match before {
                 Some(before) if bytes > MAX_INLINE_BYTES => {
-                    Original { app, definition: None, version: Some(before.version) }
+                    OriginalApp { app, definition: None, version: Some(before.version) }
                 }
-                definition => Original { app, definition, version: None },
+                definition => OriginalApp { app, definition, version: None },
             }
         };
         let group = |id: &GroupId| OriginalGroup {
@@ -107,14 +108,14 @@ impl Core {
         let target = |(planned, order): (&PlannedChange, &u32)| Target {
             app: planned.app.clone(),
             action: planned.action,
-            order: *order,
+            step_number: *order,
         };
         let deployment = Deployment {
             targets: targets.map(target).collect(),
             originals: draft.apps.iter().map(original).collect(),
             groups: draft.groups.keys().map(group).collect(),
             // Step 1 starts immediately, as do deletions, which are in step 0.
-            reached: u32::from(step_numbers.iter().any(|order| *order > 0)),
+            last_started_step: u32::from(step_numbers.iter().any(|order| *order > 0)),
             id: self.random.uuid().to_string(),
             version,
         };
@@ -168,7 +169,7 @@ impl Core {
             }
         }
         // Apps that waited in this deployment can change to their new definitions.
-        let waiting = deployment.targets.iter().filter(|target| target.order > deployment.reached);
+        let waiting = deployment.targets.iter().filter(|target| target.step_number > deployment.last_started_step);
         self.dirty.extend(waiting.map(|target| target.app.clone()));
         for original in deployment.originals.iter().filter(|o| o.version.is_some()) {
             self.prune_versions(&original.app, output);
@@ -205,9 +206,9 @@ impl Core {
     }
 
     /// Plans to restore the app's definition from before the deployment, as a new version. The
-    /// version of its configuration stays the same, so that instances that were launched from it
-    /// may continue to run.
-    fn plan_rollback(&self, original: &Original, version: Timestamp) -> Option<PlannedChange> {
+    /// restored definition keeps its old configuration version, so that instances with that
+    /// configuration may continue to run.
+    fn plan_rollback(&self, original: &OriginalApp, version: Timestamp) -> Option<PlannedChange> {
         let app = original.app.clone();
         let current = self.state.apps.get(&app);
         let Some(before) = self.state.definition_of(original) else {
@@ -223,8 +224,8 @@ impl Core {
         Some(PlannedChange { app, definition: Some(Arc::new(definition)), action })
     }
 
-    /// Ends the deployments whose apps have all reached their goal, and starts the next step of the
-    /// others.
+    /// Checks the deployments of the `touched` apps. Ends a deployment if all its apps have reached
+    /// their goal, and starts its next step if the current step is complete.
     pub(super) fn advance_deployments(
         &mut self,
         touched: &BTreeSet<AppId>,
@@ -241,17 +242,17 @@ impl Core {
                 self.end_deployment(&id, Outcome::Succeeded, now, output);
                 continue;
             };
-            // The steps that have begun, except for deletions (order 0), which do not block later steps.
-            let started_steps = (1, None::<AppId>)..(deployment.reached + 1, None);
+            // The steps that have begun, except for deletions (step 0), which do not block later steps.
+            let started_steps = (1, None::<AppId>)..(deployment.last_started_step + 1, None);
             if unfinished.range(started_steps).next().is_some() {
                 continue;
             }
-            let orders = deployment.targets.iter().map(|target| target.order);
-            let next = orders.filter(|order| *order > deployment.reached).min();
-            let Some(reached) = next else { continue };
-            let next_targets = deployment.targets.iter().filter(|target| target.order == reached);
+            let orders = deployment.targets.iter().map(|target| target.step_number);
+            let next = orders.filter(|order| *order > deployment.last_started_step).min();
+            let Some(next_step) = next else { continue };
+            let next_targets = deployment.targets.iter().filter(|target| target.step_number == next_step);
             self.dirty.extend(next_targets.map(|target| target.app.clone()));
-            let deployment = Arc::new(Deployment { reached, ..(*deployment).clone() });
+            let deployment = Arc::new(Deployment { last_started_step: next_step, ..(*deployment).clone() });
             output.put_deployment(&deployment);
             self.state.put_deployment(deployment.clone());
             self.events.add(now, Event::DeploymentStep(deployment));
@@ -263,7 +264,7 @@ impl Core {
     pub(super) fn record_progress(&mut self, app: &AppId) -> Vec<Arc<str>> {
         let locks = self.state.locks(app);
         let locks: Vec<(Arc<str>, u32)> =
-            locks.map(|lock| (lock.deployment.id.as_str().into(), lock.target.order)).collect();
+            locks.map(|lock| (lock.deployment.id.as_str().into(), lock.target.step_number)).collect();
         if locks.is_empty() {
             return Vec::new();
         }

@@ -19,7 +19,8 @@ impl State {
     }
 
     /// The content of a group in one of the versions that [`Self::group_versions_of`] lists. The
-    /// result may also contain other groups, since a stored version is one of the root group.
+    /// result may also contain other groups, since each stored version is a snapshot of the whole
+    /// root group.
     pub fn group_version(&self, id: &GroupId, version: Timestamp) -> Option<Arc<GroupVersion>> {
         let stored = self.group_versions.get(&version).filter(|group| group.has(id));
         // The current version is not stored if the last change was to a single app, or if many changes

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 /// The maximum number of instances of an app.
 const MAX_INSTANCES: f64 = 1_000_000.0;
 
-/// Planned apps and groups; `None`: deleted.
+/// The new definitions of apps and groups; `None` deletes the app or group.
 #[derive(Default)]
 struct Edits {
     apps: BTreeMap<AppId, Option<AppDefinition>>,
@@ -102,7 +102,7 @@ impl Core {
     fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
         let GroupUpdate { id, apps, groups, dependencies, .. } = update;
         if let Some(apps) = apps {
-            let direct_apps = self.state.apps_in(&id).filter(|app| GroupId::of_app(&app.id) == id);
+            let direct_apps = self.state.apps_in(&id).filter(|app| GroupId::parent_of_app(&app.id) == id);
             edits.apps.extend(direct_apps.map(|app| (app.id.clone(), None)));
             edits.apps.extend(apps.into_iter().map(|app| (app.id.clone(), Some(app))));
         }

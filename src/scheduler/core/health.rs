@@ -84,8 +84,8 @@ pub struct Health {
 }
 
 impl Health {
-    /// Schedules the checks of a running instance. The grace period starts now: a new leader has no
-    /// results for the instance yet, and must not kill it for that reason.
+    /// Schedules the checks of a running instance. The grace period starts now, even for an old
+    /// instance, so that a new leader does not kill instances for which it has no results yet.
     pub fn start(
         &mut self,
         instance: &Instance,

@@ -4,7 +4,7 @@ use mesoform_mesos::TaskState;
 /// An event for the core.
 #[derive(Debug)]
 pub enum Input {
-    /// A command. The response must contain `id`.
+    /// A command. The core answers with an `Effect::Reply` that has the same `id`.
     Command {
         id: u64,
         command: Command,
@@ -21,8 +21,9 @@ pub enum Input {
     Update(StatusUpdate),
     /// The result of a health check that the scheduler has run.
     Probed(ProbeResult),
-    /// The master has removed this agent. A master that was elected after that does not know the
-    /// agent's tasks, and only reports them as lost when it is asked.
+    /// The master has removed this agent. If the agent was lost before the current master was
+    /// elected, the master does not know the agent's tasks, and reports them as lost only in
+    /// response to a reconciliation.
     AgentLost(String),
     /// The masters have removed the framework and reject its id.
     FrameworkRemoved,

@@ -75,7 +75,7 @@ impl LaunchQueue {
 impl Core {
     /// Sets the number of missing instances of `app`.
     pub(super) fn queue_launches(&mut self, app: &AppId, missing: usize, now: Now) {
-        let Some(definition) = self.state.wanted(app).filter(|_| missing > 0) else {
+        let Some(definition) = self.state.effective_definition(app).filter(|_| missing > 0) else {
             self.launch_queue.remove(app);
             return;
         };

@@ -93,7 +93,8 @@ pub struct Core {
     ports: ServicePorts,
     /// Apps in deployments that have not reached their goal yet.
     unfinished: SharedSet<AppId>,
-    /// The same apps by deployment, with the step in which they change. `None` is only used as a range bound.
+    /// The apps in `unfinished` by deployment id, each with the number of its deployment step. The
+    /// app is `None` only in the bounds of range queries.
     unfinished_by_deployment: BTreeMap<Arc<str>, BTreeSet<(u32, Option<AppId>)>>,
     backoffs: Backoffs,
     kills: Kills,

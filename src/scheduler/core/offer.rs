@@ -6,9 +6,10 @@ pub struct Offer {
     pub id: String,
     pub agent_id: String,
     pub host: String,
-    /// The address of the host; `None`: its name is the address.
+    /// The address of the host; `None`: use the host name.
     pub address: Option<String>,
-    /// As text (see [`decimal`]), including `@region` and `@zone` if the agent has a fault domain.
+    /// The agent's attributes as text (numbers are formatted by [`decimal`]), including `@region`
+    /// and `@zone` if the agent has a fault domain.
     pub attributes: BTreeMap<String, String>,
     /// Thousandths of a core.
     pub cpus: i64,

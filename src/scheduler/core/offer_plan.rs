@@ -104,8 +104,8 @@ pub(super) fn max_task_size(app: &AppDefinition) -> usize {
     let volumes = app.container.iter().flat_map(|container| &container.volumes);
     // The credentials for the image may be a secret, too.
     let secrets = secret_variables + volumes.filter(is_secret).count() + 1;
-    // A short variable needs three times as many bytes in a task as in the definition, and secrets
-    // grow when they are encoded.
+    // A short environment variable needs three times as many bytes in a task as in the definition,
+    // and secrets grow when they are encoded.
     let secrets_size =
         if app.secrets.is_empty() { 0 } else { 2 * secrets * SecretSource::MAX_BYTES };
     app.size().saturating_mul(3).saturating_add(secrets_size + 4096)

@@ -32,7 +32,7 @@ pub struct OfferStats {
     pub declined: BTreeMap<OfferMismatch, usize>,
     /// The last mismatch of each agent, by the agent's id.
     pub agents: SharedMap<Arc<str>, OfferMismatch>,
-    /// The last offers of the agents that match best, by the agent's id.
+    /// The last unused offer of each of the agents that came closest to matching, by agent id.
     pub offers: BTreeMap<Arc<str>, Arc<UnusedOffer>>,
 }
 
@@ -70,7 +70,8 @@ impl OfferStats {
         let Some(closest) = self.offers.values().max_by_key(|unused| unused.mismatch) else {
             return "no agent has made an offer yet".to_owned();
         };
-        // Check all agents: the closest match may lack a container engine while others have one, but fail otherwise.
+        // Check all agents: the closest match may lack a container engine while other agents have
+        // one and do not match for another reason.
         if self.agents.values().all(|mismatch| *mismatch == OfferMismatch::NoContainerEngine) {
             return "no agent can run container images: set mesoform_docker=true, or install Docker \
                     or Podman on an agent"

@@ -18,8 +18,8 @@ const MISMATCH_REFUSAL: Duration = Duration::from_secs(5);
 const IDLE_REFUSAL: Duration = Duration::from_secs(120);
 
 impl Core {
-    /// Launches missing instances on `offers`, longest-waiting first, and declines the other
-    /// offers.
+    /// Launches missing instances on `offers`, starting with the app that has waited longest, and
+    /// declines the other offers.
     pub(super) fn place(&mut self, offers: Vec<Offer>, now: Now, output: &mut Output) {
         self.end_delays(now);
         let is_drained = |offer: &Offer| self.state.drained.contains_key(offer.host.as_str());
@@ -60,7 +60,7 @@ impl Core {
         now: Now,
         output: &mut Output,
     ) {
-        let Some(app) = self.state.wanted(id) else { return };
+        let Some(app) = self.state.effective_definition(id) else { return };
         let Some(mut pending) = self.launch_queue.remove(id) else { return };
         let rules = PlacementRules::of(&app);
         let is_current = |i: &&Arc<Instance>| {

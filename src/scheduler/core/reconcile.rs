@@ -6,7 +6,8 @@ use std::time::Duration;
 /// Interval of the explicit reconciliation of all known tasks, and the longest interval of the
 /// implicit one.
 const INTERVAL: Duration = Duration::from_secs(300);
-/// Delay before a request for unanswered tasks is retried. It doubles with each retry.
+/// Delay before the scheduler asks again about tasks that the master has not reported. It doubles
+/// with each retry.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 /// How long the master may take to answer a retried request. After that, the agents of the tasks count as

@@ -1,6 +1,6 @@
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Goal, Group, GroupId, GroupVersion, Instance,
-    InstanceId, Original, Target, TaskFailure, Timestamp,
+    InstanceId, OriginalApp, Target, TaskFailure, Timestamp,
 };
 use crate::shared_map::SharedMap;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,7 +20,8 @@ pub struct State {
     pub framework_id: Option<String>,
     pub apps: SharedMap<AppId, Arc<AppDefinition>>,
     pub versions: SharedMap<AppId, Arc<Versions>>,
-    /// No entry is empty. Instances of deleted apps remain until they are killed.
+    /// Apps without instances have no entry. Instances of deleted apps remain until they are
+    /// killed.
     pub instances: SharedMap<AppId, Instances>,
     deployments: SharedMap<Arc<str>, Arc<Deployment>>,
     /// The ids of the deployments that change each app, with the app's index in their targets. Such
@@ -41,13 +42,13 @@ pub struct Lock<'a> {
     pub deployment: &'a Arc<Deployment>,
     pub target: &'a Target,
     /// The app before the deployment.
-    pub original: Option<&'a Original>,
+    pub original: Option<&'a OriginalApp>,
 }
 
 impl Lock<'_> {
     /// Whether the deployment has not reached the app yet, since the app waits for its dependencies.
     pub fn waits_for_dependencies(&self) -> bool {
-        self.target.order > self.deployment.reached
+        self.target.step_number > self.deployment.last_started_step
     }
 }
 
@@ -152,9 +153,9 @@ impl State {
         })
     }
 
-    /// The definition that `app` should have at the moment: the old one while a deployment still
-    /// changes the app's dependencies.
-    pub fn wanted(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
+    /// The definition that `app` should have at the moment: the old definition while the app's
+    /// deployment step waits for its dependencies, and otherwise the current one.
+    pub fn effective_definition(&self, app: &AppId) -> Option<Arc<AppDefinition>> {
         let original = self
             .locks(app)
             .filter(|lock| lock.waits_for_dependencies())
@@ -166,7 +167,7 @@ impl State {
     }
 
     /// The definition of an app before a deployment.
-    pub fn definition_of(&self, original: &Original) -> Option<Arc<AppDefinition>> {
+    pub fn definition_of(&self, original: &OriginalApp) -> Option<Arc<AppDefinition>> {
         match original.version {
             Some(version) => self.versions.get(&original.app)?.get(&version).cloned(),
             None => original.definition.clone(),
@@ -198,7 +199,7 @@ impl State {
 
     /// The direct subgroups of `group`.
     pub fn subgroups(&self, group: &GroupId) -> BTreeSet<GroupId> {
-        let app_groups = self.apps_in(group).map(|app| GroupId::of_app(&app.id));
+        let app_groups = self.apps_in(group).map(|app| GroupId::parent_of_app(&app.id));
         let groups = self.groups_in(group).map(|group| group.id.clone()).chain(app_groups);
         groups.filter_map(|inner| group.child_containing(inner.as_str())).collect()
     }

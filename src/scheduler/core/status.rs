@@ -77,10 +77,10 @@ impl Core {
             changed.task_addresses.clone_from(&update.addresses);
         }
         if running && changed.goal != Goal::Running {
-            // The kill may have arrived before the launch.
+            // Kill the task again: the first kill may have reached the agent before the launch.
             self.kills.add(&changed.id);
         }
-        if running && let Some(app) = self.state.wanted(&changed.app) {
+        if running && let Some(app) = self.state.effective_definition(&changed.app) {
             self.backoffs.task_started(&app, now);
         }
         output.put_instance(&changed);
@@ -112,7 +112,7 @@ impl Core {
             // The executor kills a task after too many failed checks.
             self.record_unhealthy(instance, &update.message, now);
         }
-        let app = self.state.wanted(&instance.app);
+        let app = self.state.effective_definition(&instance.app);
         if let Some(app) = app.filter(|app| app.config_version() == instance.config_version)
             && is_unexpected
             && delays_next_launch(update.state)

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Seconds after the agent became unreachable; `None`: never.
+/// The timeouts of an app's `unreachableStrategy`, in seconds after the agent became unreachable.
+/// `None` means never.
 struct UnreachableTimeouts {
     /// When the instance is replaced.
     inactive_after: Option<u64>,

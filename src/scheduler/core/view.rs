@@ -28,7 +28,7 @@ pub struct View {
     pub health: SharedMap<AppId, Results>,
     /// Instances whose agent does not answer the master.
     pub(super) on_disconnected_agents: SharedSet<InstanceId>,
-    /// The master of the subscription.
+    /// `host:port` of the master at which the scheduler is subscribed.
     pub master: Option<String>,
     /// The latest events.
     pub events: EventLog,
@@ -51,7 +51,7 @@ impl View {
         }
     }
 
-    /// The view of a scheduler that only knows the records.
+    /// A view with only the stored state, for a scheduler that does not lead.
     pub fn of_records(state: State) -> Self {
         Self { state, ..Self::default() }
     }
@@ -66,7 +66,7 @@ impl View {
         let pending = self.launch_queue.get(id)?;
         let wait = pending.delayed_until.map(|until| until.saturating_sub(self.now.monotonic));
         Some(QueueItem {
-            app: self.state.wanted(id)?,
+            app: self.state.effective_definition(id)?,
             count: pending.missing,
             since: pending.since,
             delayed_until: wait.map(|wait| self.now.wall.plus_millis(wait.as_millis() as i64)),

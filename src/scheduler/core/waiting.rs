@@ -55,12 +55,12 @@ impl View {
     fn waiting_for_dependencies(&self, deployment: &Deployment) -> Vec<Waiting> {
         // Deletions are in step 0, and no app waits for them.
         let unfinished = deployment.targets.iter().filter(|target| {
-            (1..=deployment.reached).contains(&target.order)
+            (1..=deployment.last_started_step).contains(&target.step_number)
                 && self.unfinished.contains_key(&target.app)
         });
         let names: Vec<&str> = unfinished.map(|target| target.app.as_str()).take(5).collect();
         let reason = format!("waits for {} to run and be healthy", names.join(", "));
-        let waiting_targets = deployment.targets.iter().filter(|t| t.order > deployment.reached);
+        let waiting_targets = deployment.targets.iter().filter(|t| t.step_number > deployment.last_started_step);
         let waiting = waiting_targets.map(|target| Waiting {
             app: target.app.clone(),
             instances: self.state.apps.get(&target.app).map_or(0, |app| app.instances as usize),

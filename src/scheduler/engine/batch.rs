@@ -18,7 +18,7 @@ pub struct Batch {
     bytes: usize,
     pub effects: Vec<Effect>,
     /// Operations that do not fit in one transaction, but must take effect together. They are written
-    /// as described in `journal.rs`. Such a batch has no transaction.
+    /// as described in `journal.rs`. A batch with such operations has no `ops`.
     pub journaled: Vec<Op>,
     /// The commands that these operations belong to, by id. A command may span several batches.
     pub commands: BTreeSet<u64>,
@@ -65,7 +65,8 @@ impl Batch {
 }
 
 /// Whether `prefix` is a [`Op::DeletePrefix`] that also deletes the key of `op`. The quorum refuses to do both in one
-/// transaction. The same deletion twice is allowed, since [`Batch::add`] keeps only one.
+/// transaction. Deleting the same prefix twice is no conflict, since [`Batch::add`] keeps only one
+/// deletion.
 fn deletes_key_of(prefix: &Op, op: &Op) -> bool {
     matches!(prefix, Op::DeletePrefix { .. })
         && prefix.key() != op.key()
@@ -134,12 +135,12 @@ fn fits(ops: &[Op]) -> bool {
 /// Whether `ops` delete a prefix, and then change a key below it. The opposite order is fine, since
 /// [`Batch::add`] then drops the earlier change of the key.
 fn writes_below_deleted_prefix(ops: &[Op]) -> bool {
-    let mut later = ops;
-    while let [op, rest @ ..] = later {
+    let mut remaining = ops;
+    while let [op, rest @ ..] = remaining {
         if rest.iter().any(|other| deletes_key_of(op, other)) {
             return true;
         }
-        later = rest;
+        remaining = rest;
     }
     false
 }

@@ -73,7 +73,7 @@ impl<S: Store> Engine<S> {
     }
 
     /// Runs until `stop`, until a write fails, or until the leadership has expired. All waiting
-    /// callers get a result. Returns the store.
+    /// callers get a result. Returns the store and the reason for stopping.
     pub async fn run(mut self, stop: CancellationToken) -> (S, StopCause) {
         loop {
             let Some(first) = self.next(&stop).await else {
@@ -138,8 +138,8 @@ impl<S: Store> Engine<S> {
         for mut batch in batches {
             let (journaled, ops) = (std::mem::take(&mut batch.journaled), batch.take_ops());
             if let Err(cause) = self.commit(journaled, ops).await {
-                // Publish the view after the last answered command. The core's current view also
-                // contains changes that were not committed.
+                // Publish the view as it was right after the last committed command. The core's
+                // current view also contains changes that were not committed.
                 let last_answered = answers.last().and_then(|(id, _)| self.waiting.get(id));
                 if let Some(caller) = last_answered {
                     self.view.send_replace(caller.view.clone());

@@ -30,8 +30,9 @@ pub struct FrameworkConnection {
     pub inputs: mpsc::Sender<Input>,
     pub view: watch::Receiver<Arc<View>>,
     pub secrets: SecretFiles,
-    /// The leading master according to the election in the key-value store. The subscription's
-    /// connection stays open when the master's host fails, so the election is watched, too.
+    /// The leading master according to the election in the key-value store. If the master's host
+    /// crashes, the subscription's TCP connection is not closed, so the scheduler also watches the
+    /// election.
     pub masters: watch::Receiver<Option<Leader>>,
     pub stop: CancellationToken,
 }
@@ -49,8 +50,8 @@ struct CallQueue {
     inputs: mpsc::Sender<Input>,
     /// Sends calls for the current subscription. Without one, calls are dropped.
     caller: watch::Sender<Option<CallSender>>,
-    /// Notified when a call has failed. Only a new subscription ensures that the master and the
-    /// core have the same state.
+    /// Notified when a call has failed. The scheduler then subscribes again, since the master and
+    /// the core may no longer have the same state.
     call_failed: Notify,
 }
 
@@ -194,7 +195,8 @@ impl FrameworkConnection {
             Event::Failure(failure) if failure.executor_id.is_none() => {
                 Some(Input::AgentLost(failure.agent_id?.value))
             }
-            // Rescinds need no handling, since the core accepts or declines each offer immediately.
+            // RESCIND events need no handling, since the core accepts or declines each offer
+            // immediately.
             _ => None,
         }
     }

@@ -124,7 +124,7 @@ fn mappings(port: &AssignedPort<'_>) -> Vec<PortMapping> {
     let (Some(host), Some(_)) = (port.host, port.port.mapping) else { return Vec::new() };
     let mapping = |protocol: &&str| PortMapping {
         host_port: u32::from(host),
-        // With 0, mesoform's agents use a port that the image exposes.
+        // If the container port is 0, mesoform's agents use a port that the image exposes.
         container_port: port.container.map_or(0, u32::from),
         protocol: Some((*protocol).to_owned()),
     };

@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 #[serde(rename_all = "camelCase")]
 pub struct VersionInfo {
     pub last_scaling_at: Timestamp,
-    /// Instances that were launched with another value are outdated.
+    /// The version of the configuration. Instances that were launched from another one are
+    /// outdated.
     pub last_config_change_at: Timestamp,
 }
 

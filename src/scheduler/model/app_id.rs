@@ -3,7 +3,8 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::sync::Arc;
 
-/// An app's path must not end with these, since `/v2/apps/<path>/tasks` is a route of the API.
+/// An app's path must not end with one of these segments, since `/v2/apps/<path>/tasks` is a route
+/// of the API.
 /// `.` and `..` are resolved before the check, but Marathon's message names them, too.
 const RESERVED: [&str; 5] = ["restart", "tasks", "versions", ".", ".."];
 /// Maximum length of a path. It is limited because task ids contain the app's path, and are file

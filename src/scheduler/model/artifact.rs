@@ -26,7 +26,7 @@ pub struct Artifact {
 }
 
 impl Artifact {
-    /// Reads `fetch`, or the older `uris`, which unpacks only archives.
+    /// Reads `fetch`, or the older `uris`, where `extract` is set only for names of archives.
     pub(super) fn read_all(object: &Object<'_>, problems: &mut Problems) -> Option<Vec<Self>> {
         let uris = object.text_list("uris", problems).filter(|uris| !uris.is_empty());
         let fetch = object.objects("fetch", problems);

@@ -19,12 +19,12 @@ pub enum ContainerKind {
 pub struct Container {
     #[serde(rename = "type")]
     pub kind: ContainerKind,
-    /// `None`: a plain command, only with type MESOS.
+    /// `None`: a plain command without an image, which only type MESOS allows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub docker: Option<DockerImage>,
     #[serde(default)]
     pub volumes: Vec<Volume>,
-    /// `None` with the host's network, and before defaults are applied.
+    /// `None` if the app uses the host's network, or if defaults have not been applied yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port_mappings: Option<Vec<PortMapping>>,
 }

@@ -23,15 +23,15 @@ pub enum Action {
 pub struct Target {
     pub app: AppId,
     pub action: Action,
-    /// The step in which the app changes, which comes after the steps of its dependencies. 0:
-    /// immediately, as for deletions.
-    #[serde(default)]
-    pub order: u32,
+    /// The step in which the app changes, which comes after the steps of its dependencies. Step 0
+    /// starts immediately, and is used for deletions. `order` is its stored name.
+    #[serde(default, rename = "order")]
+    pub step_number: u32,
 }
 
 /// The state of an app before the deployment, for a rollback.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct Original {
+pub struct OriginalApp {
     pub app: AppId,
     /// `None` if `version` is set, or if the app did not exist.
     pub definition: Option<Arc<AppDefinition>>,
@@ -56,13 +56,13 @@ pub struct Deployment {
     pub version: Timestamp,
     pub targets: Vec<Target>,
     /// One for each target, in the same order.
-    pub originals: Vec<Original>,
+    pub originals: Vec<OriginalApp>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<OriginalGroup>,
-    /// The latest step ([`Target::order`]) that has started. It never decreases: if an app fails later, the apps that
-    /// depend on it are not changed back.
-    #[serde(default)]
-    pub reached: u32,
+    /// The latest step ([`Target::step_number`]) that has started. It never decreases: if an app fails later, the apps that
+    /// depend on it are not changed back. `reached` is its stored name.
+    #[serde(default, rename = "reached")]
+    pub last_started_step: u32,
 }
 
 /// Targets that change together, each with the action that the API shows.
@@ -70,7 +70,7 @@ type Step<'a> = Vec<(Action, &'a Target)>;
 
 impl Deployment {
     /// The state that the app `targets[target]` had before the deployment.
-    pub fn original(&self, target: usize) -> Option<&Original> {
+    pub fn original(&self, target: usize) -> Option<&OriginalApp> {
         self.originals.get(target)
     }
 
@@ -122,9 +122,9 @@ impl Deployment {
         };
         let mut steps = vec![with_action(Action::Stop), with_action(Action::Start)];
         let changed = || self.targets.iter().filter(|t| t.action != Action::Stop);
-        let orders: BTreeSet<u32> = changed().map(|t| t.order).collect();
+        let orders: BTreeSet<u32> = changed().map(|t| t.step_number).collect();
         steps.extend(orders.into_iter().map(|order| {
-            let targets = changed().filter(|t| t.order == order);
+            let targets = changed().filter(|t| t.step_number == order);
             let action = |t: &Target| match t.action {
                 Action::Start => Action::Scale,
                 action => action,
@@ -139,7 +139,7 @@ impl Deployment {
     /// others, so that step is only shown when all others have ended.
     fn current_step(&self, steps: &[Step<'_>], unfinished: &SharedSet<AppId>) -> usize {
         let is_in_progress =
-            |target: &Target| target.order <= self.reached && unfinished.contains_key(&target.app);
+            |target: &Target| target.step_number <= self.last_started_step && unfinished.contains_key(&target.app);
         let last_with = |actions: &[Action]| {
             steps.iter().rposition(|step| {
                 step.iter()

@@ -2,7 +2,7 @@
 
 use super::read::{MISSING_FIELD, Object};
 use super::unknown_fields::warn_unknown;
-use super::unsupported::ONE_ROLE;
+use super::unsupported::ROLE_WARNING;
 use super::update::read_dependencies;
 use super::{AppDefinition, AppId, AppUpdate, Problems, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -33,12 +33,12 @@ impl GroupId {
     }
 
     /// The group with the same path as `app`.
-    pub fn of_path(app: &AppId) -> Self {
+    pub fn with_path_of(app: &AppId) -> Self {
         Self(app.to_string())
     }
 
     /// The group that contains `app`.
-    pub fn of_app(app: &AppId) -> Self {
+    pub fn parent_of_app(app: &AppId) -> Self {
         Self(parent(app.as_str()).to_owned())
     }
 
@@ -118,8 +118,8 @@ pub struct Group {
     pub version: Timestamp,
 }
 
-/// An older version of the root group, for `PUT /v2/groups`. The definitions are in the histories
-/// of the apps.
+/// An older version of the root group, for `PUT /v2/groups`. `apps` holds only the version of each
+/// app; its definition is in the app's history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupVersion {
     pub version: Timestamp,
@@ -284,7 +284,7 @@ fn not_child(parent: &GroupId) -> String {
 /// Reports unsupported fields. Fields with empty values are ignored.
 fn check_unsupported(object: &Object<'_>, problems: &mut Problems) {
     if object.boolean("enforceRole", problems) == Some(true) {
-        problems.warn(&object.path("enforceRole"), ONE_ROLE);
+        problems.warn(&object.path("enforceRole"), ROLE_WARNING);
     }
     if object.get("pods").is_some_and(|value| value.as_array().is_none_or(|pods| !pods.is_empty()))
     {
@@ -305,7 +305,7 @@ fn read_app(
     let result = AppUpdate::read_in(value, group.as_str()).and_then(|update| {
         let warnings = update.warnings_for(None);
         let id = match update.id.clone() {
-            Some(id) if GroupId::of_app(&id) == *group => Ok(id),
+            Some(id) if GroupId::parent_of_app(&id) == *group => Ok(id),
             Some(_) => Err(not_child(group)),
             None => Err(MISSING_FIELD.to_owned()),
         };

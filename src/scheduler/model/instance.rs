@@ -3,7 +3,7 @@ use mesoform_mesos::TaskState;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The goal of an instance.
+/// The desired state of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Goal {
@@ -58,7 +58,7 @@ pub struct Instance {
     /// The agent's attributes, including `@region` and `@zone`, as text for constraints.
     #[serde(default)]
     pub attributes: BTreeMap<String, String>,
-    /// The host ports, in the order of the app's ports that need one.
+    /// One host port for each port of the app that needs one, in the same order.
     pub ports: Vec<u16>,
     pub goal: Goal,
     pub state: TaskState,

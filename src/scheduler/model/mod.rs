@@ -37,7 +37,7 @@ pub use artifact::Artifact;
 pub(crate) use constraint::compile_full_match;
 pub use constraint::{Constraint, Operator};
 pub use container::{Container, ContainerKind, DockerImage, Parameter};
-pub use deployment::{Action, Deployment, Original, OriginalGroup, Target};
+pub use deployment::{Action, Deployment, OriginalApp, OriginalGroup, Target};
 pub use drained_host::DrainedHost;
 pub use env_value::{EnvValue, SecretSource};
 pub use failure::TaskFailure;

@@ -5,8 +5,9 @@ use super::unknown_fields::warn_unknown;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Marks a mapping whose container port is one that the image exposes, since definitions for Marathon
-/// 0.6 contain no container ports. It is a label, so that clients can read an app and send it back.
+/// Marks a mapping that takes its container port from the ports that the image exposes. Definitions
+/// for Marathon 0.6 need this, since they contain no container ports. The mark is a label, so that
+/// clients can read an app and send it back.
 const EXPOSED_LABEL: &str = "MESOFORM_EXPOSED_PORT";
 
 /// Maps a port of the container.

@@ -61,7 +61,7 @@ impl AppDefinition {
         self.container.as_ref().and_then(|c| c.port_mappings.as_deref()).unwrap_or_default()
     }
 
-    /// The ports of load balancers for this app.
+    /// The service ports, on which load balancers listen for this app.
     pub fn service_ports(&self) -> Vec<u16> {
         self.ports().map(|port| port.service_port).collect()
     }

@@ -8,8 +8,8 @@ use serde_json::Value;
 /// Whether the value means the same as leaving the field out.
 type IsDefault = fn(&Value) -> bool;
 
-/// The warning for fields that set another role.
-pub const ONE_ROLE: &str = "has no effect: the role of each app is '*'";
+/// The warning for fields that set a role other than `*`.
+pub const ROLE_WARNING: &str = "has no effect: the role of each app is '*'";
 
 /// Fields that are rejected unless they have their default value. Each entry is the name, a test
 /// for the default, and the message.
@@ -41,7 +41,7 @@ const WITHOUT_EFFECT: [(&str, IsDefault, &str); 5] = [
     ("executorResources", |_| false, "has no effect: tasks have no separate executors"),
     ("residency", |_| false, "has no effect: persistent volumes are not supported"),
     ("storeUrls", is_empty, "has no effect; use 'fetch'"),
-    ("role", |v| v.as_str() == Some("*"), ONE_ROLE),
+    ("role", |v| v.as_str() == Some("*"), ROLE_WARNING),
 ];
 
 /// Reports unsupported fields of the app `object`.

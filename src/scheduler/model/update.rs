@@ -75,7 +75,7 @@ impl AppUpdate {
     fn read_fields(object: &Object<'_>, group: &str, problems: &mut Problems) -> Self {
         let port_definitions = PortDefinition::read_all(object, problems);
         let (container, networks) = read_container(object, port_definitions.as_deref(), problems);
-        let is_2014 = container.as_ref().is_some_and(is_from_2014);
+        let has_marathon_0_6_container = container.as_ref().is_some_and(is_from_marathon_0_6);
         Self {
             id: read_id(object, group, problems),
             // A client that sends a response back does not ask for an older version.
@@ -96,7 +96,7 @@ impl AppUpdate {
             container,
             networks,
             // In the format of Marathon 0.6, the ports were already converted to port mappings.
-            port_definitions: port_definitions.filter(|_| !is_2014),
+            port_definitions: port_definitions.filter(|_| !has_marathon_0_6_container),
             require_ports: object.boolean("requirePorts", problems),
             constraints: Constraint::read_all(object, problems),
             accepted_resource_roles: object.text_list("acceptedResourceRoles", problems),
@@ -122,7 +122,7 @@ impl AppUpdate {
     }
 
     /// Whether the update only contains an id and a version to revert to.
-    pub fn only_version(&self) -> bool {
+    pub fn has_only_version(&self) -> bool {
         let id_and_version = Self {
             id: self.id.clone(),
             version: self.version,
@@ -132,7 +132,8 @@ impl AppUpdate {
         *self == id_and_version
     }
 
-    /// Warnings about fields without effect in an update of the app `base`; `None`: a new app.
+    /// Warnings about fields that have no effect when this update is applied to `base`, which is
+    /// `None` for a new app.
     pub fn warnings_for(&self, base: Option<&AppDefinition>) -> Vec<String> {
         let networks = self.networks.as_ref().or(base.map(|base| &base.networks));
         let has_host_network =
@@ -231,7 +232,7 @@ fn is_response(object: &Object<'_>) -> bool {
 }
 
 /// Whether the container was in the format of Marathon 0.6 ([`container_2014`]).
-fn is_from_2014(container: &Container) -> bool {
+fn is_from_marathon_0_6(container: &Container) -> bool {
     container.port_mappings.iter().flatten().any(super::PortMapping::is_exposed)
 }
 

@@ -238,7 +238,7 @@ impl LeaderLoop {
         leadership: Leadership,
         stop: &CancellationToken,
     ) -> Result<(Leadership, watch::Receiver<Arc<View>>, StopCause), SchedulerError> {
-        let end = stop.child_token();
+        let end_of_term = stop.child_token();
         let lost = leadership.lost();
         let (commands, command_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (inputs, input_queue) = mpsc::channel(CHANNEL_CAPACITY);
@@ -249,7 +249,7 @@ impl LeaderLoop {
         let seed = Uuid::new_v4().as_u128();
         let core = |now| Core::new(state, seed, now);
         let engine = Engine::new(core, leadership, inbox, calls, probe_sender, view_sender);
-        let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end.clone()));
+        let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
         let connection = FrameworkConnection {
             client: framework::client(&self.settings, &self.identity)?,
             describe_framework: framework::description(&self.settings, &self.own_candidate),
@@ -257,7 +257,7 @@ impl LeaderLoop {
             view: view.clone(),
             secrets: SecretFiles::new(self.settings.secrets.clone()),
             masters: self.coordination.observe(MASTER_ELECTION),
-            stop: end.clone(),
+            stop: end_of_term.clone(),
         };
         let connection_task = tokio::spawn(connection.run(call_queue));
         let (responses, read_only_reason) = (SharedResponses::default(), None);
@@ -265,20 +265,20 @@ impl LeaderLoop {
         let handle = LeaderHandle {
             view: handle_view,
             commands,
-            abdicate: end.clone(),
+            abdicate: end_of_term.clone(),
             responses,
             read_only_reason,
         };
         self.role.send_replace(Role::Leading(handle));
-        let end_if_lost = end.clone();
+        let end_if_lost = end_of_term.clone();
         let watching = tokio::spawn(async move {
             tokio::select! {
                 () = lost.cancelled() => end_if_lost.cancel(),
                 () = end_if_lost.cancelled() => {}
             }
         });
-        let (leadership, stop_cause) = engine.run(end.clone()).await;
-        end.cancel();
+        let (leadership, stop_cause) = engine.run(end_of_term.clone()).await;
+        end_of_term.cancel();
         let _ = tokio::join!(connection_task, probing, watching);
         Ok((leadership, view, stop_cause))
     }

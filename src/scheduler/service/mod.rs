@@ -65,7 +65,8 @@ pub async fn run(
         Ok(())
     };
     stop.cancel();
-    // Otherwise the candidacy could still be elected after this process has ended.
+    // Wait until this process has left the election. Otherwise its candidacy could win after the
+    // process has ended.
     coordination.wait_until_withdrawn().await;
     let served = serving.await.map_err(|e| SchedulerError::Api { cause: e.to_string() });
     let _ = notifying.await;

@@ -25,7 +25,7 @@ async fn certificates_of_the_cluster_pass() {
         assert_eq!(reply.version(), Version::HTTP_2);
         assert_eq!(reply.text().await.unwrap(), format!("{role}@h1"));
     }
-    // Voters (the servers of the key-value store) do not use these APIs.
+    // The servers of the quorum (the key-value store) do not use these APIs.
     let voter = cluster.member(Role::Quorum).get(api.https("/who")).send().await.unwrap();
     assert_eq!(voter.status(), StatusCode::UNAUTHORIZED);
 }
@@ -78,7 +78,7 @@ async fn a_refused_client_may_send_its_whole_request() {
     let reply = post.send().await.unwrap();
     assert_eq!((reply.status(), reply.version()), (StatusCode::UNAUTHORIZED, Version::HTTP_2));
     assert_eq!(sent.load(Ordering::Relaxed), 5, "the upload was aborted");
-    // The server gives up on bodies without an end.
+    // The server does not wait indefinitely for the end of a body.
     let endless = futures::stream::pending::<Result<&str, std::io::Error>>();
     let post = anonymous.post(api.https("/size")).body(reqwest::Body::wrap_stream(endless));
     assert_eq!(post.send().await.unwrap().status(), StatusCode::UNAUTHORIZED);

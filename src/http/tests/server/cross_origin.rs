@@ -10,7 +10,7 @@ use serde_json::Value;
 
 /// The headers that Chromium adds to requests of pages of another origin. For plain HTTP to other hosts than
 /// loopback it only sends `Origin`.
-const FOREIGN: [&[(&str, &str)]; 5] = [
+const CROSS_ORIGIN_HEADERS: [&[(&str, &str)]; 5] = [
     &[("sec-fetch-site", "cross-site"), ("origin", "https://evil.example")],
     &[("sec-fetch-site", "cross-site"), ("origin", "null")],
     // Another port of the same host, such as a web page of a task.
@@ -19,7 +19,7 @@ const FOREIGN: [&[(&str, &str)]; 5] = [
     &[("origin", "null")],
 ];
 
-fn with(request: RequestBuilder, headers: &[(&str, &str)]) -> RequestBuilder {
+fn with_headers(request: RequestBuilder, headers: &[(&str, &str)]) -> RequestBuilder {
     headers.iter().fold(request, |request, (name, value)| request.header(*name, *value))
 }
 
@@ -31,9 +31,9 @@ async fn expect_protected(client: &Client, url: &str, password: Option<&str>) {
         if password.is_some() { request.basic_auth("admin", password) } else { request }
     };
     for method in ["POST", "PUT", "PATCH", "DELETE", "PURGE"] {
-        for headers in FOREIGN {
+        for headers in CROSS_ORIGIN_HEADERS {
             let method = Method::from_bytes(method.as_bytes()).unwrap();
-            let reply = with(request(method.clone()), headers).send().await.unwrap();
+            let reply = with_headers(request(method.clone()), headers).send().await.unwrap();
             assert_eq!(reply.status(), StatusCode::FORBIDDEN, "{method} {url} {headers:?}");
             let message = reply.json::<Value>().await.unwrap()["message"].to_string();
             assert!(message.contains("web page of another origin"), "{message}");
@@ -46,7 +46,7 @@ async fn expect_protected(client: &Client, url: &str, password: Option<&str>) {
         &[("sec-fetch-site", "none")],
         &[("origin", own_origin)],
     ] {
-        let reply = with(request(Method::POST), headers).send().await.unwrap();
+        let reply = with_headers(request(Method::POST), headers).send().await.unwrap();
         assert_eq!(reply.text().await.unwrap(), "3", "{url} {headers:?}");
     }
 }
@@ -82,12 +82,13 @@ async fn an_operators_certificate_does_not_allow_cross_origin_changes() {
     expect_protected(&operator, &mutual.https("/size"), None).await;
     let scheduler = cluster.member(Role::Scheduler);
     for url in [api.https("/size"), mutual.https("/size")] {
-        let relayed = with(scheduler.post(url).body("123"), FOREIGN[0]).send().await.unwrap();
+        let relayed = with_headers(scheduler.post(url).body("123"), CROSS_ORIGIN_HEADERS[0]).send().await.unwrap();
         assert_eq!(relayed.text().await.unwrap(), "3");
     }
 }
 
-/// The port for joining hosts has such public paths, since new hosts have no certificate yet.
+/// The port on which new hosts join the cluster has paths that need no certificate, since these
+/// hosts have none yet.
 #[tokio::test]
 async fn paths_without_certificates_are_protected() {
     let cluster = Cluster::new();
@@ -106,6 +107,6 @@ async fn cross_origin_requests_are_refused_before_authentication() {
     let api =
         TestServer::start(&https, Some(&cluster.identity(Role::Master)), Limits::default()).await;
     let reply =
-        with(cluster.anonymous().post(api.https("/size")), FOREIGN[0]).send().await.unwrap();
+        with_headers(cluster.anonymous().post(api.https("/size")), CROSS_ORIGIN_HEADERS[0]).send().await.unwrap();
     assert_eq!(reply.status(), StatusCode::FORBIDDEN);
 }

@@ -1,4 +1,4 @@
-use crate::support::{BUSY, Cluster, LARGE, RELEASED, TestServer, plain, settings};
+use crate::support::{BLOCKING_REQUEST_STARTED, Cluster, LARGE_BODY_BYTES, BLOCKING_REQUEST_RELEASED, TestServer, plain, settings};
 use mesoform_http::Limits;
 use mesoform_identity::Role;
 use mesoform_settings::Scheme;
@@ -99,12 +99,12 @@ async fn a_server_can_have_its_own_threads() {
     let response = tokio::spawn(plain().get(api.http("/busy")).send());
     // If the server used the test's only thread, the request would block this loop.
     let started = async {
-        while !BUSY.load(Ordering::SeqCst) {
+        while !BLOCKING_REQUEST_STARTED.load(Ordering::SeqCst) {
             tokio::task::yield_now().await;
         }
     };
     timeout(TEST_TIMEOUT, started).await.unwrap();
-    RELEASED.store(true, Ordering::SeqCst);
+    BLOCKING_REQUEST_RELEASED.store(true, Ordering::SeqCst);
     let thread_name = response.await.unwrap().unwrap().text().await.unwrap();
     assert_eq!(thread_name, "api");
 }
@@ -126,12 +126,12 @@ async fn above_the_limit_the_oldest_responses_are_aborted() {
     let mut complete = Vec::new();
     for mut reader in readers {
         let (mut received, mut buffer) = (0, vec![0; 1 << 20]);
-        while received < LARGE
+        while received < LARGE_BODY_BYTES
             && let Ok(Ok(bytes @ 1..)) = timeout(TEST_TIMEOUT, reader.read(&mut buffer)).await
         {
             received += bytes;
         }
-        complete.push(received >= LARGE);
+        complete.push(received >= LARGE_BODY_BYTES);
     }
     assert_eq!(complete, [false, false, true, true, true, true]);
 }

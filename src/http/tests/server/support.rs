@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 pub const PASSWORD: &str = "0123456789abcdef0123456789abcdef";
 
-/// In bytes. More than the socket buffers of a connection hold.
-pub const LARGE: usize = 16 << 20;
+/// The size of the response to `/large`. It exceeds the socket buffers of a connection.
+pub const LARGE_BODY_BYTES: usize = 16 << 20;
 
 pub struct Cluster {
     authority: Authority,
@@ -162,7 +162,7 @@ fn routes() -> Router {
         )
         .route("/size", post(|body: String| async move { body.len().to_string() }))
         .route("/endless", get(endless_body))
-        .route("/large", get(|| async { "x".repeat(LARGE) }))
+        .route("/large", get(|| async { "x".repeat(LARGE_BODY_BYTES) }))
         .route("/busy", get(block_thread))
         .merge(require_roles(
             &[Role::Scheduler],
@@ -179,13 +179,13 @@ async fn endless_body() -> Body {
 }
 
 /// Whether a request to `/busy` has begun, and whether it may end.
-pub static BUSY: AtomicBool = AtomicBool::new(false);
-pub static RELEASED: AtomicBool = AtomicBool::new(false);
+pub static BLOCKING_REQUEST_STARTED: AtomicBool = AtomicBool::new(false);
+pub static BLOCKING_REQUEST_RELEASED: AtomicBool = AtomicBool::new(false);
 
 /// Blocks its thread until the test releases it, and returns the thread's name.
 async fn block_thread() -> String {
-    BUSY.store(true, Ordering::SeqCst);
-    while !RELEASED.load(Ordering::SeqCst) {
+    BLOCKING_REQUEST_STARTED.store(true, Ordering::SeqCst);
+    while !BLOCKING_REQUEST_RELEASED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
     std::thread::current().name().unwrap_or_default().to_owned()

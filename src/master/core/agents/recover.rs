@@ -34,7 +34,7 @@ impl Core {
             self.timers.cancel(&Timer::Reregister);
             return;
         }
-        // After the time limit, the records of all missing agents are being written already.
+        // Once the timer has fired, all missing agents are already being marked as unreachable.
         let is_before_time_limit = self.timers.is_set(&Timer::Reregister);
         if is_before_time_limit && self.recovered >= self.recovering.len() {
             let deadline = self.now + self.limits.unreachable_after();
@@ -51,8 +51,9 @@ impl Core {
         self.take_effects()
     }
 
-    /// Marks the agent of the silent host as unreachable, once half of the agents have registered
-    /// again. Until then, the cause may be that this master is cut off from the network.
+    /// Marks the agent on the former leader's unresponsive host as unreachable, once half of the
+    /// agents have registered again. Until then, the cause may be that this master is cut off from
+    /// the network.
     fn mark_agent_of_silent_host_unreachable(&mut self) {
         if self.recovered < self.recovering.len() {
             return;

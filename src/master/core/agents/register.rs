@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 impl Core {
-    /// Completes the registration of an agent that is stored in the registry, and takes over its tasks.
+    /// Completes the registration of an agent that is stored in the registry, and imports the tasks
+    /// that it reports.
     pub(in crate::core) fn admit(&mut self, id: &AgentId) {
         let Some(Admission { stream_id, subscribe, total }) = self.admitting.remove(id) else {
             self.delete_unused_record(id);

@@ -24,13 +24,13 @@ impl Core {
         self.check_id_and_host(&subscribe)?;
         self.check_fence(&subscribe)?;
         let id = subscribe.agent_id.clone().unwrap_or_else(|| self.new_agent_id());
-        let check_registered_as_reachable = self.check_registered_as_reachable(&id)?;
+        let is_in_registry = self.check_registered_as_reachable(&id)?;
         let admission = Admission { stream_id, subscribe, total };
         let record = AgentRecord::new(id.clone(), &admission.subscribe.info.hostname);
         if let Some(earlier) = self.admitting.insert(id.clone(), admission) {
             self.effects.push(Effect::Close { stream_id: earlier.stream_id });
         }
-        if check_registered_as_reachable {
+        if is_in_registry {
             self.admit(&id);
         } else {
             self.effects.push(Effect::Write(RegistryWrite::Put(record)));
@@ -60,7 +60,7 @@ impl Core {
         })
     }
 
-    /// Whether the agent is in the registry as reachable.
+    /// Whether the agent is in the registry as reachable. Fails if the agent is being removed.
     fn check_registered_as_reachable(&self, id: &AgentId) -> Result<bool, Refusal> {
         if self.agents.get(id).is_some_and(|agent| agent.being_removed) {
             return Err(Refusal::AgentBeingRemoved(id.clone()));

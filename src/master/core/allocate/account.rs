@@ -1,4 +1,5 @@
-//! Accounting: all changes of `used`, `offered` and `allocated`, except for new offers.
+//! Accounting: all changes of an agent's `used` and `offered` resources and of a framework's
+//! `allocated` resources, except for new offers.
 
 use crate::core::offer::OpenOffer;
 use crate::core::{Core, TaskKey};

@@ -8,7 +8,7 @@ const DEFAULT_FILTER_TIME: Duration = Duration::from_secs(5);
 /// The allocation interval of Mesos. Without a minimum, a framework that refuses for 0 s would get
 /// the same offer again in a loop.
 const MIN_FILTER_TIME: Duration = Duration::from_secs(1);
-/// The maximum of Mesos.
+/// The longest duration of a filter, as in Mesos.
 const MAX_FILTER_TIME: Duration = Duration::from_secs(365 * 24 * 3600);
 /// Minimum time between two checks for expired filters, so that several are removed together.
 const MIN_CHECK_INTERVAL: Duration = Duration::from_millis(20);

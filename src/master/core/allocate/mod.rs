@@ -29,13 +29,14 @@ impl Core {
         self.timers.set_at_latest(Timer::Allocate, self.now + self.limits.offer_delay);
     }
 
-    /// Schedules offers for a framework that asks for them: at once, but at least `offer_delay` after the last round.
+    /// Schedules a round of offers as early as possible, for a framework that has called REVIVE.
+    /// The previous round must be at least `offer_delay` ago.
     pub(super) fn allocate_at_once(&mut self) {
         let earliest = self.last_offer_time.saturating_add(self.limits.offer_delay);
         self.timers.set_at_latest(Timer::Allocate, earliest.max(self.now.since_start));
     }
 
-    /// Offers all free resources to frameworks that accept them.
+    /// Offers all free resources to frameworks that do not refuse them.
     pub(super) fn allocate(&mut self) {
         self.last_offer_time = self.now.since_start;
         let mut queue = self.queue();

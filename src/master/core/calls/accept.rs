@@ -26,8 +26,8 @@ impl Core {
         }
     }
 
-    /// Removes the offers, even if one of them is invalid. Returns their resources if all are offers to this framework
-    /// from one agent.
+    /// Removes the offers, even if one of them is invalid. Returns their resources if all offers
+    /// were made to this framework and belong to the same agent.
     fn take_offers(&mut self, id: &FrameworkId, ids: &[OfferId]) -> Result<AcceptedOffers, String> {
         let checked = self.check_offers(id, ids);
         let mut remaining = Resources::new();

@@ -56,11 +56,11 @@ fn an_unresponsive_agent_is_removed_and_its_tasks_are_restored_when_it_reconnect
     simulation.advance_by(Duration::from_millis(200));
     assert!(simulation.closed.contains(&h1));
     let events = simulation.take_events(web);
-    let lost = events.iter().find_map(|e| match e {
+    let task_state = events.iter().find_map(|e| match e {
         Event::Update(update) => Some(update.status.state),
         _ => None,
     });
-    assert_eq!(lost, Some(TaskState::Unreachable));
+    assert_eq!(task_state, Some(TaskState::Unreachable));
     assert!(events.iter().any(|e| matches!(e, Event::Failure(_))), "{events:?}");
     simulation.check_invariants();
 
@@ -309,7 +309,7 @@ fn an_agent_with_messages_from_another_quorum_or_a_later_leader_is_refused_and_s
         (FencingToken::new(QuorumId(7), 6), "the quorum was restored"),
     ] {
         let mut simulation = Simulation::new();
-        simulation.accepted = Some(accepted);
+        simulation.accepted_fence = Some(accepted);
         let refused = simulation.subscribe_agent(Some(&"A".into()), "h1", cpus(1.0), Vec::new());
         assert_eq!(refused, Err(Refusal::Fenced { accepted, master: FENCE }));
         let refused = refused.unwrap_err().to_string();
@@ -324,7 +324,7 @@ fn an_agent_with_messages_from_another_quorum_or_a_later_leader_is_refused_and_s
         );
 
         simulation.subscribe_agent(Some(&"A".into()), "h1", cpus(1.0), Vec::new()).unwrap_err();
-        simulation.accepted = Some(FencingToken { revision: 0, ..FENCE });
+        simulation.accepted_fence = Some(FencingToken { revision: 0, ..FENCE });
         simulation.subscribe_agent(Some(&"A".into()), "h1", cpus(1.0), Vec::new()).unwrap();
         assert!(simulation.core.fenced_summaries().is_empty());
         simulation.check_invariants();

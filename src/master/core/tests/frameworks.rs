@@ -69,12 +69,12 @@ fn each_role_has_its_frameworks_and_their_resources() {
     let offer = simulation.take_offers(web).remove(0);
     simulation.accept(web, &offer, &[("t1", 1.0)]);
     let roles = simulation.core.roles_json();
-    let [all, b] = &roles["roles"].as_array().unwrap()[..] else { panic!("{roles}") };
-    assert_eq!((&all["name"], &b["name"]), (&json!("*"), &json!("b")));
-    assert_eq!((&all["weight"], &all["resources"]["cpus"]), (&json!(1.0), &json!(1.0)));
-    assert!(all["frameworks"].as_array().unwrap().contains(&json!(id.value)));
+    let [default_role, b] = &roles["roles"].as_array().unwrap()[..] else { panic!("{roles}") };
+    assert_eq!((&default_role["name"], &b["name"]), (&json!("*"), &json!("b")));
+    assert_eq!((&default_role["weight"], &default_role["resources"]["cpus"]), (&json!(1.0), &json!(1.0)));
+    assert!(default_role["frameworks"].as_array().unwrap().contains(&json!(id.value)));
     assert_eq!(
-        (all["frameworks"].as_array().unwrap().len(), &b["resources"]["cpus"]),
+        (default_role["frameworks"].as_array().unwrap().len(), &b["resources"]["cpus"]),
         (2, &json!(0.0))
     );
 }

@@ -11,8 +11,9 @@ use proptest::prelude::*;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Each step for an agent or a framework begins with its index. Further numbers select one of its offers or tasks, or
-/// the new state of a task.
+/// One random event. For an event of an agent or a framework, the first number is the index of that
+/// agent or framework. Further numbers select one of its offers or tasks, or the new state of a
+/// task.
 #[derive(Debug, Clone)]
 enum Step {
     /// In milliseconds.

@@ -26,7 +26,7 @@ pub struct Simulation {
     /// The streams that the core has closed.
     pub closed: BTreeSet<StreamId>,
     /// The fencing token of the leader whose messages subscribing agents have accepted before.
-    pub accepted: Option<FencingToken>,
+    pub accepted_fence: Option<FencingToken>,
     /// Whether agents answer pings.
     pub answers_pings: bool,
     /// The host and the id of each registered agent, to answer pings.
@@ -36,7 +36,7 @@ pub struct Simulation {
     last_stream_id: u128,
 }
 
-/// This number of cores, with 1 GiB of memory for each.
+/// Resources with `cpus` cores and 1 GiB of memory per core.
 pub fn cpus(cpus: f64) -> Vec<Resource> {
     vec![Resource::scalar("cpus", cpus), Resource::scalar("mem", cpus * 1024.0)]
 }
@@ -77,7 +77,7 @@ impl Simulation {
             holds_writes: false,
             held_writes: Vec::new(),
             closed: BTreeSet::new(),
-            accepted: None,
+            accepted_fence: None,
             answers_pings: true,
             agents: BTreeMap::new(),
             events: BTreeMap::new(),
@@ -163,7 +163,7 @@ impl Simulation {
     ) -> Result<StreamId, Refusal> {
         let stream_id = self.new_stream_id();
         let info = AgentInfo { hostname: host.into(), resources, ..AgentInfo::default() };
-        let (agent_id, accepted) = (id.cloned(), self.accepted);
+        let (agent_id, accepted) = (id.cloned(), self.accepted_fence);
         let subscribe = Subscribe {
             protocol: PROTOCOL,
             agent_id,
@@ -274,7 +274,8 @@ impl Simulation {
         tasks
     }
 
-    /// Reports the state of a task for its agent. Returns the uuid of the update.
+    /// Sends a status update to the core on behalf of the task's agent. Returns the uuid of the
+    /// update.
     pub fn report(
         &mut self,
         host: &str,

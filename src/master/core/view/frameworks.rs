@@ -31,7 +31,8 @@ impl Core {
             for role in &subscribed {
                 add(role, &Resources::new());
             }
-            // As in Mesos, a framework is also listed in a role that it has left, while it has resources there.
+            // As in Mesos, a framework is also listed in a role that it has left, as long as it
+            // holds resources of that role.
             let first_role = subscribed.first().map_or("*", String::as_str);
             for task in framework.tasks.values().filter(|task| task.holds_resources()) {
                 add(task.role().unwrap_or(first_role), &task.resources);

@@ -85,10 +85,10 @@ impl Core {
     /// The ids of all frameworks, each with the ids of the agents that run or have run its tasks.
     fn agents_of_frameworks(&self) -> Vec<(&str, BTreeSet<&str>)> {
         let agents = self.frameworks.iter().map(|(id, framework)| {
-            let present = framework.tasks.values().map(|task| task.agent_id.as_str());
+            let current = framework.tasks.values().map(|task| task.agent_id.as_str());
             let completed = framework.completed_tasks.iter();
             let completed = completed.filter_map(|task| task["slave_id"].as_str());
-            (id.as_str(), present.chain(completed).collect())
+            (id.as_str(), current.chain(completed).collect())
         });
         agents.collect()
     }

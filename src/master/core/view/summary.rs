@@ -13,7 +13,7 @@ pub struct AgentSummary {
     /// The agent is connected.
     pub registered: bool,
     pub tasks: usize,
-    /// The number of its tasks of each framework, by the framework's id. Empty if the agent must register again.
+    /// The number of the agent's tasks, by framework id. Empty if the agent must register again.
     pub frameworks: BTreeMap<String, usize>,
     pub resources: Value,
     pub used: Value,

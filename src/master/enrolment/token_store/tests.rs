@@ -4,7 +4,7 @@ use mesoform_identity::{
 };
 use std::sync::Mutex;
 
-/// Simulates that two masters read the record before either of them writes.
+/// A store whose `get` never finds a record, as if two masters had both read before either wrote.
 #[derive(Default)]
 struct InMemoryStore {
     entry: Mutex<Option<Entry>>,
@@ -78,5 +78,5 @@ async fn only_one_of_two_simultaneous_joins_under_the_same_name_succeeds() {
 
     let newer = verified_join(&root, "h1", now.as_second() + 1);
     mark_used(&store, &newer, now, &[]).await.unwrap();
-    assert!(mark_used(&store, &first, now, &[]).await.is_err(), "a newer token has replaced it");
+    assert!(mark_used(&store, &first, now, &[]).await.is_err(), "a newer token has replaced the first one");
 }

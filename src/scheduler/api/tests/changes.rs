@@ -43,8 +43,8 @@ async fn put_creates_and_updates() {
     assert_eq!(scheduler.get("/v2/apps/web").await.json()["app"]["cmd"], "y");
     let patched = scheduler.send("PATCH", "/v2/apps/nope", json!({ "cmd": "y" })).await;
     assert_eq!(patched.status, StatusCode::NOT_FOUND);
-    let whole = "/v2/apps/web?partialUpdate=false";
-    let replaced = scheduler.send("PUT", whole, json!({ "args": ["sleep", "5"] })).await;
+    let full_update_path = "/v2/apps/web?partialUpdate=false";
+    let replaced = scheduler.send("PUT", full_update_path, json!({ "args": ["sleep", "5"] })).await;
     assert_eq!(replaced.status, StatusCode::OK);
     scheduler.await_deployments().await;
     assert!(scheduler.get("/v2/apps/web").await.json()["app"]["cmd"].is_null());
@@ -58,7 +58,8 @@ async fn port_mappings_in_an_update_belong_to_the_apps_networks() {
         "networks": [{ "mode": "container/bridge" }] });
     assert_eq!(scheduler.send("POST", "/v2/apps", app).await.status, StatusCode::CREATED);
     container["portMappings"] = json!([{ "containerPort": 80 }]);
-    // Without the other fields, the app uses the host's network, which has no port mappings.
+    // With `partialUpdate=false`, `networks` is reset, so the app uses the host's network, which
+    // has no port mappings.
     for (query, has_warning) in [("", false), ("&partialUpdate=false", true)] {
         let path = format!("/v2/apps/web?force=true{query}");
         let updated = scheduler.send("PUT", &path, json!({ "container": container })).await;
@@ -202,8 +203,8 @@ async fn tasks_are_killed_with_and_without_scaling_down() {
     assert_eq!(killed.json()["task"]["id"], first.as_str());
     let unknown = scheduler.send("DELETE", "/v2/apps/web/tasks/nope", "").await;
     assert_eq!(unknown.message(), "Task 'nope' does not exist");
-    let both = scheduler.send("DELETE", "/v2/apps/web/tasks?scale=true&wipe=true", "").await;
-    assert_eq!(both.status, StatusCode::BAD_REQUEST);
+    let scale_and_wipe = scheduler.send("DELETE", "/v2/apps/web/tasks?scale=true&wipe=true", "").await;
+    assert_eq!(scale_and_wipe.status, StatusCode::BAD_REQUEST);
     let scaled = scheduler.send("DELETE", "/v2/apps/web/tasks?scale=true", "").await;
     assert!(scaled.json()["deploymentId"].is_string());
     scheduler.await_deployments().await;

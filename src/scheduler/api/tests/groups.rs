@@ -121,7 +121,7 @@ async fn each_listed_version_can_be_read_and_reverted_to() {
     assert_eq!(created.status, StatusCode::CREATED, "{}", created.body);
     scheduler.await_deployments().await;
     expect_listed_versions_to_exist(&scheduler).await;
-    // These changes replace all stored versions.
+    // Only 25 versions are stored, so these changes evict all earlier ones.
     for number in 0..30 {
         let dependencies = json!({ "dependencies": [format!("/dependency-{number}")] });
         let changed = scheduler.send("PUT", "/v2/groups/other", dependencies).await;

@@ -169,20 +169,20 @@ async fn requests_for_a_leader_that_is_gone_go_to_the_next_one() {
     assert_eq!(response.await.unwrap().status, StatusCode::OK);
 }
 
-async fn fail_without_answer(State(reached): State<Arc<Notify>>) -> StatusCode {
-    reached.notify_one();
+async fn fail_without_answer(State(request_received): State<Arc<Notify>>) -> StatusCode {
+    request_received.notify_one();
     panic!("this request ends without a response");
 }
 
 #[tokio::test]
 async fn a_read_that_a_failed_leader_has_not_answered_goes_to_the_next_one() {
-    let (scheduler, cluster, reached) = (scheduler(), Cluster::new(), Arc::new(Notify::new()));
+    let (scheduler, cluster, request_received) = (scheduler(), Cluster::new(), Arc::new(Notify::new()));
     let leading = scheduler.role.borrow().clone();
-    let failing = Router::new().fallback(fail_without_answer).with_state(reached.clone());
+    let failing = Router::new().fallback(fail_without_answer).with_state(request_received.clone());
     let address = cluster.serve(CertRole::Scheduler, failing).await;
     let (router, role) = standby_of(&cluster, Some(candidate(&address)));
     let response = tokio::spawn(async move { get(&router, "/v2/apps").await });
-    tokio::time::timeout(Duration::from_secs(90), reached.notified()).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(90), request_received.notified()).await.unwrap();
     role.send_replace(leading);
     assert_eq!(response.await.unwrap().status, StatusCode::OK);
 }

@@ -35,9 +35,9 @@ async fn flags_are_read_as_the_python_client_writes_them() {
     let scheduler = scheduler_without_offers();
     scheduler.send("POST", "/v2/apps", json!({ "id": "/web", "cmd": "x" })).await;
     let change = json!({ "cmd": "y" });
-    for locked in ["", "?force=False", "?force=false", "?force=1"] {
-        let response = scheduler.send("PUT", &format!("/v2/apps//web{locked}"), &change).await;
-        assert_eq!(response.status, StatusCode::CONFLICT, "{locked}");
+    for not_forced in ["", "?force=False", "?force=false", "?force=1"] {
+        let response = scheduler.send("PUT", &format!("/v2/apps//web{not_forced}"), &change).await;
+        assert_eq!(response.status, StatusCode::CONFLICT, "{not_forced}");
     }
     for forced in ["?force=True", "?force=true", "?force", "?x=%&force=TRUE"] {
         let response = scheduler.send("PUT", &format!("/v2/apps//web{forced}"), &change).await;

@@ -5,7 +5,7 @@ use serde_json::json;
 #[test]
 fn creating_an_existing_app_is_refused() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1);
+    simulation.create_app("/web", 1);
     let change = Box::new(Change { app: id("/web"), update: update(&json!({ "cmd": "x" })) });
     let refusal = simulation.command(Command::Create { change, force: true }).unwrap_err();
     assert_eq!(refusal.to_string(), "An app with id [/web] already exists.");
@@ -14,18 +14,18 @@ fn creating_an_existing_app_is_refused() {
 #[test]
 fn an_app_cannot_be_nested_in_an_app() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/shop/web", 1);
+    simulation.create_app("/shop/web", 1);
     for path in ["/shop", "/shop/web/a/b"] {
         let refusal = simulation.force_put(path, json!({ "cmd": "x" })).unwrap_err();
         assert!(matches!(refusal, Refusal::Invalid(_)), "{path}");
     }
-    simulation.app("/shop/web2", 1);
+    simulation.create_app("/shop/web2", 1);
 }
 
 #[test]
 fn deleting_kills_all_tasks_and_removes_the_versions() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 3).offers().run_all_tasks().delete("/web").expect_deployed();
+    simulation.create_app("/web", 3).send_offers().run_all_tasks().delete("/web").expect_deployed();
     assert_eq!(simulation.task_count("/web"), 0);
     let remaining: Vec<&String> = simulation.records.keys().collect();
     assert_eq!(remaining, ["/mesoform/scheduler/framework"]);
@@ -34,7 +34,7 @@ fn deleting_kills_all_tasks_and_removes_the_versions() {
 #[test]
 fn a_deleted_app_is_locked_until_its_instances_are_gone() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     simulation.agents[0].reachable = false;
     simulation.delete("/web");
     let refusal = simulation.put("/web", json!({ "cmd": "x" })).unwrap_err();
@@ -50,25 +50,25 @@ fn the_error_names_an_unknown_app() {
 #[test]
 fn killed_tasks_are_replaced() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 2).offers().run_all_tasks();
+    simulation.create_app("/web", 2).send_offers().run_all_tasks();
     let Ok(CommandResult::Killing(killed)) = simulation.kill("/web") else { panic!() };
     assert_eq!(killed.len(), 2);
-    simulation.offers().run_all_tasks().expect_running("/web", 2).expect_launches(4);
+    simulation.send_offers().run_all_tasks().expect_running("/web", 2).expect_launches(4);
 }
 
 #[test]
 fn killing_with_scale_reduces_the_instances() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 2).offers().run_all_tasks();
+    simulation.create_app("/web", 2).send_offers().run_all_tasks();
     simulation.kill_and_scale("/web").unwrap();
-    simulation.expect_deployed().offers().expect_launches(2);
+    simulation.expect_deployed().send_offers().expect_launches(2);
     assert_eq!(simulation.state().apps[&id("/web")].instances, 0);
 }
 
 #[test]
 fn a_task_that_is_named_twice_reduces_the_instances_once() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 3).offers().run_all_tasks();
+    simulation.create_app("/web", 3).send_offers().run_all_tasks();
     let task = simulation.tasks_where(|_| true).remove(0);
     let scope = KillScope::Tasks(vec![task.clone(), task]);
     simulation.command(Command::Kill { scope, scale: true, force: false }).unwrap();
@@ -79,7 +79,7 @@ fn a_task_that_is_named_twice_reduces_the_instances_once() {
 #[test]
 fn a_change_that_changes_nothing_makes_no_deployment() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     let before = simulation.records.clone();
     simulation.put("/web", json!({ "cmd": "run", "instances": 1 })).unwrap();
     assert_eq!(simulation.records, before);
@@ -88,10 +88,10 @@ fn a_change_that_changes_nothing_makes_no_deployment() {
 #[test]
 fn an_app_can_return_to_an_older_version() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     let first = simulation.state().apps[&id("/web")].version;
     simulation.put("/web", json!({ "cmd": "b" })).unwrap();
-    simulation.offers().run_all_tasks();
+    simulation.send_offers().run_all_tasks();
     simulation.put("/web", json!({ "version": first })).unwrap();
     let app = simulation.state().apps[&id("/web")].clone();
     assert_eq!(app.cmd.as_deref(), Some("run"));
@@ -102,7 +102,7 @@ fn an_app_can_return_to_an_older_version() {
 #[test]
 fn service_ports_are_unique_and_stable() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/a", 1).app("/b", 1);
+    simulation.create_app("/a", 1).create_app("/b", 1);
     let port = |simulation: &Simulation, app: &str| {
         simulation.state().apps[&id(app)].port_definitions[0].port
     };

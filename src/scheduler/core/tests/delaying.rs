@@ -10,10 +10,10 @@ fn fail_first_task(simulation: &mut Simulation) {
 #[test]
 fn a_task_that_dies_is_started_again_after_a_second() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     fail_first_task(&mut simulation);
-    simulation.wait(0.9).offers().expect_launches(1);
-    simulation.wait(0.2).offers().expect_launches(2);
+    simulation.wait(0.9).send_offers().expect_launches(1);
+    simulation.wait(0.2).send_offers().expect_launches(2);
 }
 
 #[test]
@@ -23,44 +23,44 @@ fn the_delay_grows_with_each_failure_to_its_maximum() {
         .create(
             json!({ "id": "/web", "cmd": "run", "backoffFactor": 2, "maxLaunchDelaySeconds": 5 }),
         )
-        .offers();
+        .send_offers();
     for (failures, seconds) in [(1, 1.0), (2, 2.0), (3, 4.0), (4, 5.0), (5, 5.0)] {
         fail_first_task(&mut simulation);
-        simulation.wait(seconds - 0.1).offers().expect_launches(failures);
-        simulation.wait(0.2).offers().expect_launches(failures + 1);
+        simulation.wait(seconds - 0.1).send_offers().expect_launches(failures);
+        simulation.wait(0.2).send_offers().expect_launches(failures + 1);
     }
 }
 
 #[test]
 fn a_task_that_ran_long_restarts_with_the_shortest_delay() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers();
+    simulation.create_app("/web", 1).send_offers();
     for launches in 2..6 {
         fail_first_task(&mut simulation);
-        simulation.wait(2.0).offers().expect_launches(launches);
+        simulation.wait(2.0).send_offers().expect_launches(launches);
     }
     // The maximum delay is 300 s.
     simulation.run_all_tasks().wait(310.0);
     fail_first_task(&mut simulation);
-    simulation.wait(1.1).offers().expect_launches(6);
+    simulation.wait(1.1).send_offers().expect_launches(6);
 }
 
 #[test]
 fn a_new_configuration_is_launched_without_backoff() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers();
+    simulation.create_app("/web", 1).send_offers();
     fail_first_task(&mut simulation);
     simulation.force_put("/web", json!({ "cmd": "better" })).unwrap();
-    simulation.offers().expect_launches(2);
+    simulation.send_offers().expect_launches(2);
 }
 
 #[test]
 fn a_missing_instance_is_launched_at_once_after_its_delay_was_reset() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers();
+    simulation.create_app("/web", 1).send_offers();
     fail_first_task(&mut simulation);
     assert_eq!(simulation.queued("/web"), 1);
     let app = super::simulation::id("/web");
     simulation.command(crate::core::Command::ResetDelay { app }).unwrap();
-    simulation.offers().expect_launches(2);
+    simulation.send_offers().expect_launches(2);
 }

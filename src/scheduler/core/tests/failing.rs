@@ -5,11 +5,11 @@ use mesoform_mesos::TaskState;
 #[test]
 fn tasks_of_a_lost_agent_start_elsewhere_and_are_killed_when_they_come_back() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 2).offers().run_all_tasks().expect_running("/web", 2);
+    simulation.create_app("/web", 2).send_offers().run_all_tasks().expect_running("/web", 2);
     simulation
         .agent_lost(0)
         .expect_running("/web", 1)
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .expect_running("/web", 2);
     assert_eq!(simulation.hosts("/web"), ["h2", "h2"]);
@@ -22,10 +22,10 @@ fn tasks_of_a_lost_agent_start_elsewhere_and_are_killed_when_they_come_back() {
 #[test]
 fn tasks_of_a_removed_agent_are_reconciled_at_once() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 2).offers().run_all_tasks();
+    simulation.create_app("/web", 2).send_offers().run_all_tasks();
     simulation.agents[0].reachable = false;
     simulation.input(Input::AgentLost("A0".to_owned())).expect_running("/web", 1);
-    simulation.offers().run_all_tasks().expect_running("/web", 2);
+    simulation.send_offers().run_all_tasks().expect_running("/web", 2);
     assert_eq!(simulation.hosts("/web"), ["h2", "h2"]);
     let calls_before = simulation.calls.len();
     simulation.input(Input::AgentLost("unknown".to_owned()));
@@ -35,7 +35,7 @@ fn tasks_of_a_removed_agent_are_reconciled_at_once() {
 #[test]
 fn a_kill_is_sent_until_the_task_is_gone() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     simulation.agents[0].reachable = false;
     simulation.delete("/web");
     let kills =
@@ -53,7 +53,7 @@ fn a_kill_is_sent_until_the_task_is_gone() {
 #[test]
 fn a_task_that_runs_after_its_kill_is_killed_again() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers();
+    simulation.create_app("/web", 1).send_offers();
     simulation.agents[0].reachable = false;
     simulation.delete("/web");
     simulation.agents[0].reachable = true;
@@ -65,7 +65,7 @@ fn a_task_that_runs_after_its_kill_is_killed_again() {
 #[test]
 fn a_new_leader_sends_the_pending_kills_of_the_old_leader() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 3).offers().run_all_tasks();
+    simulation.create_app("/web", 3).send_offers().run_all_tasks();
     simulation.disconnect().scale("/web", 1);
     assert_eq!(simulation.task_count("/web"), 3);
     simulation.failover();
@@ -76,13 +76,13 @@ fn a_new_leader_sends_the_pending_kills_of_the_old_leader() {
 #[test]
 fn reconciliation_finds_changes_made_while_disconnected() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 2).offers().run_all_tasks().disconnect();
+    simulation.create_app("/web", 2).send_offers().run_all_tasks().disconnect();
     let killed = simulation.tasks_where(|_| true).remove(0);
     simulation.tasks.remove(&killed);
     simulation
         .connect()
         .expect_running("/web", 1)
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .expect_running("/web", 2);
 }
@@ -90,20 +90,20 @@ fn reconciliation_finds_changes_made_while_disconnected() {
 #[test]
 fn a_removed_framework_subscribes_again_and_relaunches_its_apps() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 2).offers().run_all_tasks();
+    simulation.create_app("/web", 2).send_offers().run_all_tasks();
     simulation.tasks.clear();
     simulation.input(Input::FrameworkRemoved);
     assert_eq!(simulation.state().framework_id, None);
-    simulation.connect().offers().run_all_tasks().expect_running("/web", 2);
+    simulation.connect().send_offers().run_all_tasks().expect_running("/web", 2);
 }
 
 /// After a restore, there are no records of tasks that were launched since the backup.
 #[test]
 fn a_running_task_without_a_record_is_killed() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     let backup = simulation.records.clone();
-    simulation.app("/later", 2).offers().run_all_tasks();
+    simulation.create_app("/later", 2).send_offers().run_all_tasks();
     assert_eq!(simulation.task_count("/later"), 2);
     simulation.records = backup;
     simulation.failover();
@@ -116,7 +116,7 @@ fn a_running_task_without_a_record_is_killed() {
 fn a_task_without_a_record_is_killed_when_its_agent_returns() {
     let mut simulation = Simulation::with_agents(1);
     let backup = simulation.records.clone();
-    simulation.app("/later", 1).offers().run_all_tasks();
+    simulation.create_app("/later", 1).send_offers().run_all_tasks();
     simulation.records = backup;
     simulation.agents[0].reachable = false;
     simulation.failover();
@@ -142,7 +142,7 @@ fn all_tasks_are_requested_from_the_master_every_five_minutes() {
 #[test]
 fn an_invalid_offer_does_not_delay_the_app() {
     let mut simulation = Simulation::with_agents(1);
-    simulation.app("/web", 1).offers();
+    simulation.create_app("/web", 1).send_offers();
     let task = simulation.tasks_where(|_| true).remove(0);
     simulation.tasks.clear();
     simulation.input(Input::Update(crate::core::StatusUpdate {
@@ -155,5 +155,5 @@ fn an_invalid_offer_does_not_delay_the_app() {
         healthy: None,
         addresses: Vec::new(),
     }));
-    simulation.offers().expect_launches(2);
+    simulation.send_offers().expect_launches(2);
 }

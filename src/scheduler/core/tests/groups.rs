@@ -67,7 +67,7 @@ fn apps_start_after_those_that_they_depend_on() {
         );
         assert_eq!(deployment["totalSteps"], 4);
         assert_eq!(deployment["currentActions"][0]["app"], app);
-        simulation.offers().expect_launches(step + 1).run_all_tasks().expect_running(app, 1);
+        simulation.send_offers().expect_launches(step + 1).run_all_tasks().expect_running(app, 1);
     }
     simulation.expect_deployed();
 }
@@ -84,24 +84,25 @@ fn dependency_order_holds_with_health_checks_updates_and_failovers() {
         shop
     };
     simulation.create_group("/", shop_with_checks("a")).unwrap();
-    simulation.offers().run_all_tasks().offers().expect_launches(1);
-    simulation.failover().offers().expect_launches(1);
-    simulation.wait(3.0).offers().run_all_tasks().expect_launches(2);
-    simulation.wait(3.0).offers().run_all_tasks().expect_launches(3).expect_deployed();
+    simulation.send_offers().run_all_tasks().send_offers().expect_launches(1);
+    simulation.failover().send_offers().expect_launches(1);
+    simulation.wait(3.0).send_offers().run_all_tasks().expect_launches(2);
+    simulation.wait(3.0).send_offers().run_all_tasks().expect_launches(3).expect_deployed();
     simulation.put_group("/", shop_with_checks("b"));
-    simulation.offers().run_all_tasks().expect_launches(4);
-    assert_eq!(simulation.task_count("/shop/api"), 1, "its step has not started");
-    // An instance that ends before the app's deployment step is replaced by one of the old definition.
+    simulation.send_offers().run_all_tasks().expect_launches(4);
+    assert_eq!(simulation.task_count("/shop/api"), 1, "the step of /shop/api has not started");
+    // If an instance ends before the app's deployment step begins, its replacement uses the old
+    // definition.
     let old = simulation.tasks_where(|t| t.app == "/shop/api").remove(0);
     simulation.set_task_state(&old, mesoform_mesos::TaskState::Failed);
     simulation
         .failover()
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .expect_launches(5)
         .expect_running("/shop/api", 1);
     for _ in 0..3 {
-        simulation.wait(3.0).offers().run_all_tasks();
+        simulation.wait(3.0).send_offers().run_all_tasks();
     }
     simulation.expect_deployed().expect_launches(6);
     assert_eq!(simulation.state().apps[&id("/shop/api")].cmd.as_deref(), Some("b"));
@@ -141,17 +142,17 @@ fn a_group_can_return_to_an_older_version() {
     let mut simulation = Simulation::with_agents(2);
     simulation.create_group("/", shop()).unwrap();
     simulation
-        .offers()
+        .send_offers()
         .run_all_tasks()
-        .offers()
+        .send_offers()
         .run_all_tasks()
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .expect_deployed();
     let before = simulation.state().version_of(&group("/shop"));
     let running = simulation.tasks_where(|_| true);
     simulation.put_group("/shop", json!({ "apps": [app("other")], "groups": [] }));
-    simulation.offers().run_all_tasks().expect_deployed();
+    simulation.send_offers().run_all_tasks().expect_deployed();
     assert_eq!(simulation.apps(), ["/shop/other"]);
     simulation.put_group("/shop", json!({ "version": before }));
     assert_eq!(simulation.apps(), ["/shop/api", "/shop/db", "/shop/front/web"]);
@@ -159,11 +160,11 @@ fn a_group_can_return_to_an_older_version() {
         simulation.state().groups[&group("/shop/front")].dependencies.contains(&id("/shop/api"))
     );
     simulation
-        .offers()
+        .send_offers()
         .run_all_tasks()
-        .offers()
+        .send_offers()
         .run_all_tasks()
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .expect_deployed();
     assert_eq!(simulation.tasks.len(), running.len());
@@ -200,7 +201,7 @@ fn cycles_are_refused_with_their_members() {
 #[test]
 fn existing_paths_are_refused_for_new_groups_and_deletion_is_recursive() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/plain", 1).create_group("/", shop()).unwrap();
+    simulation.create_app("/plain", 1).create_group("/", shop()).unwrap();
     let again = simulation.create_group("/", shop()).unwrap_err();
     assert_eq!(again.to_string(), "Group /shop is already created. Use PUT to change this group.");
     let app = simulation.create_group("/", json!({ "id": "/plain" })).unwrap_err();
@@ -217,7 +218,7 @@ fn existing_paths_are_refused_for_new_groups_and_deletion_is_recursive() {
 fn a_cancelled_change_leaves_no_groups() {
     let mut simulation = Simulation::with_agents(2);
     simulation.create_group("/", shop()).unwrap();
-    let deployment = simulation.deployment.clone();
+    let deployment = simulation.last_deployment_id.clone();
     simulation.command(Command::Cancel { deployment, force: false }).unwrap();
     simulation.expect_deployed();
     assert!(simulation.state().apps.is_empty() && simulation.state().groups.is_empty());
@@ -226,7 +227,7 @@ fn a_cancelled_change_leaves_no_groups() {
 #[test]
 fn only_apps_with_dependencies_have_a_format_that_earlier_versions_refuse() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/plain", 1);
+    simulation.create_app("/plain", 1);
     simulation.create_group("/", shop()).unwrap();
     let format = |key: &str| {
         let record = &simulation.records[&format!("/mesoform/scheduler/{key}")];
@@ -247,16 +248,16 @@ fn large_groups_are_rolled_back_by_their_versions() {
     };
     simulation.put_group("/many", json!({ "apps": apps("one") })).expect_deployed();
     simulation.put_group("/many", json!({ "apps": apps("two")[..199], "groups": [] }));
-    simulation.app("/waits", 1);
+    simulation.create_app("/waits", 1);
     // This deletes `/many`. The deployment does not end, since `/waits` gets no offers.
     simulation.put_group("/", json!({ "apps": [app("/waits")], "groups": [] }));
-    let is_deployment = |key: &String| key.contains(&simulation.deployment);
+    let is_deployment = |key: &String| key.contains(&simulation.last_deployment_id);
     let (_, record) = simulation.records.iter().find(|(key, _)| is_deployment(key)).unwrap();
     // The record names the versions of the apps instead of containing their definitions. Earlier
     // versions of mesoform do not support this, and refuse format 2.
     assert!(record.len() < 64 * 1024, "{}", record.len());
     assert!(record.starts_with("{\"format\":2"), "{record}");
-    let deployment = simulation.deployment.clone();
+    let deployment = simulation.last_deployment_id.clone();
     simulation.command(Command::Cancel { deployment, force: false }).unwrap();
     assert_eq!(simulation.state().apps.len(), 199 + 1);
     assert_eq!(simulation.state().apps[&id("/many/a1")].cmd.as_deref(), Some("two"));

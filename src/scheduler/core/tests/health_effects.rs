@@ -24,7 +24,7 @@ fn an_app_is_deployed_when_all_its_instances_are_healthy() {
     let mut simulation = Simulation::with_agents(2);
     simulation
         .create(app_with_health_checks(2, json!({})))
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .expect_running("/web", 2);
     simulation.expect_deploying();
@@ -37,11 +37,11 @@ fn an_app_is_deployed_when_all_its_instances_are_healthy() {
 fn failures_count_after_the_grace_period_or_the_first_success() {
     let mut simulation = Simulation::with_agents(1);
     simulation.all_unhealthy = true;
-    simulation.create(app_with_health_checks(1, json!({}))).offers().run_all_tasks().wait(59.0);
+    simulation.create(app_with_health_checks(1, json!({}))).send_offers().run_all_tasks().wait(59.0);
     assert_eq!(alive(&simulation), [None]);
     simulation.wait(12.0);
     assert_eq!(alive(&simulation), [Some(false)]);
-    simulation.wait(20.0).offers().expect_launches(2);
+    simulation.wait(20.0).send_offers().expect_launches(2);
     let failure = simulation.state().failures[&id("/web")].message.clone();
     assert_eq!(failure, "Task was killed since health check failed. Reason: status 503");
 }
@@ -51,27 +51,27 @@ fn an_unhealthy_instance_is_replaced() {
     let mut simulation = Simulation::with_agents(2);
     simulation
         .create(app_with_health_checks(2, json!({})))
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .wait(5.0)
         .expect_deployed();
     let unhealthy = simulation.tasks_where(|_| true).remove(0);
     simulation.unhealthy.insert(unhealthy.clone());
-    simulation.wait(11.0).offers().expect_launches(2);
-    assert_eq!(simulation.task_count("/web"), 2, "one failure kills nothing");
+    simulation.wait(11.0).send_offers().expect_launches(2);
+    assert_eq!(simulation.task_count("/web"), 2, "one failed check kills no task");
     simulation.wait(20.0);
     assert!(!simulation.tasks.contains_key(&unhealthy));
-    simulation.offers().run_all_tasks().wait(3.0).expect_running("/web", 2).expect_launches(3);
+    simulation.send_offers().run_all_tasks().wait(3.0).expect_running("/web", 2).expect_launches(3);
 }
 
 #[test]
-fn without_a_limit_failures_kill_nothing() {
+fn with_max_consecutive_failures_0_no_task_is_killed() {
     let mut simulation = Simulation::with_agents(1);
     let checks =
         json!([{ "intervalSeconds": 1, "gracePeriodSeconds": 0, "maxConsecutiveFailures": 0 }]);
     simulation
         .create(app_with_health_checks(1, json!({ "healthChecks": checks })))
-        .offers()
+        .send_offers()
         .run_all_tasks();
     simulation.all_unhealthy = true;
     simulation.wait(1000.0).expect_launches(1).expect_running("/web", 1).expect_deploying();
@@ -82,13 +82,13 @@ fn old_instances_stay_until_new_ones_are_healthy() {
     let mut simulation = Simulation::with_agents(4);
     simulation
         .create(app_with_health_checks(3, json!({})))
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .wait(5.0)
         .expect_deployed();
     let old = simulation.tasks_where(|_| true);
     simulation.put("/web", json!({ "cmd": "better" })).unwrap();
-    simulation.offers();
+    simulation.send_offers();
     let new = simulation.tasks_where(|t| t.state == TaskState::Staging);
     simulation.unhealthy.extend(new.clone());
     simulation.run_all_tasks().wait(30.0);
@@ -107,11 +107,11 @@ fn an_app_that_never_was_healthy_can_be_repaired() {
     let mut simulation = Simulation::with_agents(1);
     let checks = json!([{ "intervalSeconds": 5, "maxConsecutiveFailures": 0 }]);
     let fields = json!({ "upgradeStrategy": strategy, "healthChecks": checks });
-    simulation.create(app_with_health_checks(2, fields)).offers().run_all_tasks();
+    simulation.create(app_with_health_checks(2, fields)).send_offers().run_all_tasks();
     simulation.fail_health_checks("/web").wait(400.0).expect_deploying();
     simulation.force_put("/web", json!({ "cmd": "better" })).unwrap();
     for _ in 0..4 {
-        simulation.offers().run_all_tasks().wait(5.0);
+        simulation.send_offers().run_all_tasks().wait(5.0);
     }
     simulation.expect_deployed().expect_running("/web", 2);
 }
@@ -121,7 +121,7 @@ fn a_new_leader_probes_again_and_kills_nothing_meanwhile() {
     let mut simulation = Simulation::with_agents(3);
     simulation
         .create(app_with_health_checks(3, json!({})))
-        .offers()
+        .send_offers()
         .run_all_tasks()
         .wait(600.0)
         .expect_deployed();
@@ -138,9 +138,9 @@ fn a_new_leader_probes_again_and_kills_nothing_meanwhile() {
 #[test]
 fn a_new_leader_continues_an_upgrade_without_killing_healthy_instances() {
     let mut simulation = Simulation::with_agents(4);
-    simulation.create(app_with_health_checks(3, json!({}))).offers().run_all_tasks().wait(5.0);
+    simulation.create(app_with_health_checks(3, json!({}))).send_offers().run_all_tasks().wait(5.0);
     simulation.put("/web", json!({ "cmd": "better" })).unwrap();
-    simulation.offers().run_all_tasks().failover();
+    simulation.send_offers().run_all_tasks().failover();
     assert_eq!(simulation.task_count("/web"), 6);
     simulation.wait(5.0).expect_deployed();
     assert_eq!(simulation.task_count("/web"), 3);
@@ -152,7 +152,7 @@ fn results_of_command_checks_come_from_the_executor() {
     let checks = json!([{ "protocol": "COMMAND", "command": { "value": "true" } }]);
     simulation
         .create(app_with_health_checks(1, json!({ "healthChecks": checks })))
-        .offers()
+        .send_offers()
         .run_all_tasks();
     simulation.wait(100.0).expect_deploying();
     let task = simulation.tasks_where(|_| true).remove(0);
@@ -171,7 +171,7 @@ fn probes_are_spread_and_their_number_is_bounded() {
         "ports": [], "healthChecks": [{ "port": 80, "intervalSeconds": 60 }] })
     };
     for n in 0..50 {
-        simulation.create(app(n)).offers();
+        simulation.create(app(n)).send_offers();
     }
     simulation.run_all_tasks();
     // The results of the running checks.
@@ -193,7 +193,7 @@ fn probes_are_spread_and_their_number_is_bounded() {
         for probed in in_flight.drain(..done) {
             let output = simulation.core.handle(Input::Probed(probed), now);
             let recorded = output.ops.iter().any(|op| !op.key().contains("/deployments/"));
-            assert!(!recorded, "results are not recorded");
+            assert!(!recorded, "health check results are not written to the store");
         }
     }
     assert!(max_effects < 150, "{max_effects} at once");

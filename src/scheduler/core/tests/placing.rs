@@ -11,7 +11,7 @@ fn launch_with_constraint(instances: u32, constraint: Value) -> Vec<String> {
         .create(json!({
             "id": "/web", "cmd": "x", "instances": instances, "constraints": [constraint],
         }))
-        .offers();
+        .send_offers();
     simulation.hosts("/web")
 }
 
@@ -49,8 +49,8 @@ fn the_constraint_max_per_limits_the_instances_for_each_value() {
 fn the_constraint_group_by_distributes_instances_evenly() {
     for value in [json!(["rack", "GROUP_BY"]), json!(["rack", "GROUP_BY", "2"])] {
         let hosts = launch_with_constraint(4, value);
-        let first = hosts.iter().filter(|h| *h == "h1" || *h == "h3").count();
-        assert_eq!((hosts.len(), first), (4, 2), "{hosts:?}");
+        let in_rack_1 = hosts.iter().filter(|h| *h == "h1" || *h == "h3").count();
+        assert_eq!((hosts.len(), in_rack_1), (4, 2), "{hosts:?}");
     }
 }
 
@@ -61,7 +61,7 @@ fn an_app_waits_for_its_required_ports() {
         .create(json!({
             "id": "/web", "cmd": "x", "instances": 3, "ports": [31005], "requirePorts": true,
         }))
-        .offers()
+        .send_offers()
         .expect_launches(2);
     assert!(simulation.state().all_instances().iter().all(|i| i.ports == [31005]));
 }
@@ -71,7 +71,7 @@ fn a_port_outside_the_offer_is_never_assigned() {
     let mut simulation = Simulation::with_agents(1);
     simulation
         .create(json!({ "id": "/web", "cmd": "x", "ports": [80], "requirePorts": true }))
-        .offers()
+        .send_offers()
         .expect_launches(0);
     let now = simulation.now();
     let reason = simulation.core.view(now).waiting(now.wall).next().unwrap().reason;

@@ -154,10 +154,10 @@ fn perform(simulation: &mut Simulation, step: Step) {
             };
         }
         Step::CancelLast { force } => {
-            let deployment = simulation.deployment.clone();
+            let deployment = simulation.last_deployment_id.clone();
             let _ = simulation.command(Command::Cancel { deployment, force });
         }
-        Step::Offers => drop(simulation.offers()),
+        Step::Offers => drop(simulation.send_offers()),
         Step::TaskRuns(n) => {
             let staging = simulation.tasks_where(|t| t.state == TaskState::Staging);
             if let Some(task) = staging.get(n % staging.len().max(1)) {
@@ -206,7 +206,7 @@ fn end_all_faults(simulation: &mut Simulation) {
     });
     for _ in 0..30 {
         // Longer than the maximum delay of a launch after failures, 300 s.
-        simulation.wait(310.0).offers().run_all_tasks();
+        simulation.wait(310.0).send_offers().run_all_tasks();
     }
 }
 

@@ -9,7 +9,7 @@ fn with_unreachable_instance(strategy: Value) -> Simulation {
     let app = json!({
         "id": "/web", "cmd": "run", "cpus": 1, "instances": 1, "unreachableStrategy": strategy,
     });
-    simulation.create(app).offers().run_all_tasks().expect_deployed();
+    simulation.create(app).send_offers().run_all_tasks().expect_deployed();
     let host = simulation.hosts("/web")[0].trim_start_matches('h').parse::<usize>().unwrap();
     simulation.agent_lost(host - 1);
     simulation
@@ -37,7 +37,7 @@ fn status(task_id: &str, state: TaskState, reason: &str) -> Input {
 #[test]
 fn an_instance_whose_agent_does_not_answer_is_shown_as_unreachable() {
     let mut simulation = Simulation::with_agents(2);
-    simulation.app("/web", 1).offers().run_all_tasks();
+    simulation.create_app("/web", 1).send_offers().run_all_tasks();
     let task_id = simulation.tasks.keys().next().unwrap().clone();
     let mut report = |reason: &str| {
         simulation.input(status(&task_id, TaskState::Running, reason));
@@ -54,8 +54,8 @@ fn an_unreachable_instance_is_replaced_after_some_time() {
     let mut simulation = with_unreachable_instance(
         json!({ "inactiveAfterSeconds": 60, "expungeAfterSeconds": 600 }),
     );
-    simulation.wait(59.0).offers().expect_launches(1).expect_running("/web", 0);
-    simulation.wait(2.0).offers().run_all_tasks().expect_launches(2).expect_running("/web", 1);
+    simulation.wait(59.0).send_offers().expect_launches(1).expect_running("/web", 0);
+    simulation.wait(2.0).send_offers().run_all_tasks().expect_launches(2).expect_running("/web", 1);
     assert_eq!(simulation.state().all_instances().len(), 2, "the agent may reconnect");
     simulation.wait(560.0);
     assert_eq!(simulation.state().all_instances().len(), 1);
@@ -67,7 +67,7 @@ fn an_instance_that_returns_in_time_stays() {
         json!({ "inactiveAfterSeconds": 60, "expungeAfterSeconds": 600 }),
     );
     reconnect_all_agents(&mut simulation);
-    simulation.wait(700.0).offers().expect_launches(1).expect_running("/web", 1);
+    simulation.wait(700.0).send_offers().expect_launches(1).expect_running("/web", 1);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn the_excess_instance_is_killed_if_a_replaced_instance_returns() {
     let mut simulation = with_unreachable_instance(
         json!({ "inactiveAfterSeconds": 60, "expungeAfterSeconds": 600 }),
     );
-    simulation.wait(61.0).offers().run_all_tasks();
+    simulation.wait(61.0).send_offers().run_all_tasks();
     reconnect_all_agents(&mut simulation);
     simulation.expect_running("/web", 1).expect_launches(2);
     assert_eq!(simulation.task_count("/web"), 1);
@@ -84,8 +84,8 @@ fn the_excess_instance_is_killed_if_a_replaced_instance_returns() {
 #[test]
 fn with_a_disabled_strategy_the_instance_is_never_replaced() {
     let mut simulation = with_unreachable_instance(json!("disabled"));
-    simulation.wait(100_000.0).offers().expect_launches(1);
-    simulation.failover().wait(100_000.0).offers().expect_launches(1);
+    simulation.wait(100_000.0).send_offers().expect_launches(1);
+    simulation.failover().wait(100_000.0).send_offers().expect_launches(1);
 }
 
 #[test]
@@ -93,8 +93,8 @@ fn a_new_leader_resumes_the_unreachable_timeout() {
     let mut simulation = with_unreachable_instance(
         json!({ "inactiveAfterSeconds": 60, "expungeAfterSeconds": 600 }),
     );
-    simulation.wait(50.0).failover().wait(5.0).offers().expect_launches(1);
-    simulation.wait(6.0).offers().expect_launches(2);
+    simulation.wait(50.0).failover().wait(5.0).send_offers().expect_launches(1);
+    simulation.wait(6.0).send_offers().expect_launches(2);
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn an_instance_that_returned_while_the_scheduler_was_disconnected_stays() {
     );
     simulation.disconnect().wait(700.0);
     simulation.agents.iter_mut().for_each(|agent| agent.reachable = true);
-    simulation.connect().offers().expect_launches(1).expect_running("/web", 1);
+    simulation.connect().send_offers().expect_launches(1).expect_running("/web", 1);
 }
 
 /// After an election, the timeouts may expire before the master knows whether the agent returns, since the master's

@@ -215,7 +215,7 @@ fn a_deleted_prefix_and_new_keys_below_it_are_separate_transactions() {
     assert_eq!(pack(vec![output(&prefix), output(&put("v/other#2"))]).len(), 1);
 }
 
-/// The key-value store would refuse these operations in one transaction.
+/// The key-value store refuses a transaction that deletes a prefix and writes a key below it.
 #[test]
 fn a_deleted_prefix_with_a_new_key_below_it_is_journaled() {
     let ops = vec![Op::DeletePrefix { prefix: "v/web#".to_owned() }, put("v/web#2")];

@@ -139,7 +139,8 @@ async fn a_failed_call_causes_a_new_subscription() {
     assert!(matches!(within_timeout(harness.inputs.recv()).await, Input::Connected { .. }));
 }
 
-/// The connection to a master stays open when its host fails.
+/// If the master's host crashes, the TCP connection is not closed, so the scheduler's pending call
+/// never gets a response.
 #[tokio::test]
 async fn a_call_without_an_answer_does_not_disturb_the_next_subscription() {
     let mut harness = harness().await;
@@ -155,7 +156,7 @@ async fn a_call_without_an_answer_does_not_disturb_the_next_subscription() {
     assert!(matches!(within_timeout(harness.inputs.recv()).await, Input::Connected { .. }));
     harness.effects.send(kill()).await.unwrap();
     assert_eq!(within_timeout(harness.calls.recv()).await["type"], "KILL");
-    assert!(harness.inputs.try_recv().is_err(), "the new subscription has ended, too");
+    assert!(harness.inputs.try_recv().is_err(), "the new subscription must stay open");
 }
 
 #[tokio::test]

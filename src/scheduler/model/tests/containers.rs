@@ -5,7 +5,7 @@ use crate::model::{AppDefinition, AppUpdate, ContainerKind, HostPort, NetworkMod
 use serde_json::{Value, json};
 
 /// The fields about containers, in the JSON of `GET`.
-fn shown(value: Value) -> Value {
+fn container_fields(value: Value) -> Value {
     let json = app(value.clone()).unwrap_or_else(|e| panic!("{value}: {e}")).to_json();
     let names = ["container", "networks", "portDefinitions", "requirePorts"];
     names.iter().map(|name| (name.to_string(), json[*name].clone())).collect()
@@ -14,12 +14,12 @@ fn shown(value: Value) -> Value {
 #[test]
 fn old_and_new_container_definitions_mean_the_same() {
     let mapping = json!({ "containerPort": 80, "servicePort": 9000 });
-    let old = shown(json!({
+    let old = container_fields(json!({
         "container": { "type": "DOCKER", "docker": {
             "image": "nginx", "network": "BRIDGE", "portMappings": [mapping],
         } },
     }));
-    let new = shown(json!({
+    let new = container_fields(json!({
         "container": { "docker": { "image": "nginx" }, "portMappings": [mapping] },
         "networks": [{ "mode": "container/bridge" }],
     }));
@@ -34,7 +34,7 @@ fn a_container_of_2014_maps_ports_that_its_image_exposes() {
     let container = json!({ "image": "docker:///quay.io/x/web:1", "options": options });
     insta::assert_json_snapshot!(
         "of_2014",
-        shown(json!({ "container": container, "ports": [0, 8080] }))
+        container_fields(json!({ "container": container, "ports": [0, 8080] }))
     );
     let check = json!({ "protocol": "MESOS_TCP" });
     let unknown_port = json!({ "container": container, "healthChecks": [check] });

@@ -1,7 +1,7 @@
 //! The stored records of apps, as read by older and newer versions of mesoform.
 
 use super::app;
-use crate::model::{Action, AppDefinition, Deployment, Original, Target, Timestamp};
+use crate::model::{Action, AppDefinition, Deployment, OriginalApp, Target, Timestamp};
 use crate::records::{FORMAT, decode, encode};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -38,7 +38,7 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
         let record = encode(&app);
         assert_eq!(format(&record), u64::from(FORMAT), "{name}");
         assert_eq!(decode::<AppDefinition>(record.as_bytes()).unwrap(), app);
-        let original = Original {
+        let original = OriginalApp {
             app: app.id.clone(),
             definition: Some(Arc::new(app.clone())),
             version: None,
@@ -46,10 +46,10 @@ fn apps_with_fields_that_older_versions_would_drop_have_a_newer_format() {
         let deployment = Deployment {
             id: "d".to_owned(),
             version: Timestamp::default(),
-            targets: vec![Target { app: app.id, action: Action::Stop, order: 0 }],
+            targets: vec![Target { app: app.id, action: Action::Stop, step_number: 0 }],
             originals: vec![original],
             groups: Vec::new(),
-            reached: 0,
+            last_started_step: 0,
         };
         assert_eq!(format(&encode(&deployment)), u64::from(FORMAT), "{name}");
     }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 impl Simulation {
     /// The master offers the free resources of all reachable agents, unless the core has asked for
     /// no offers.
-    pub fn offers(&mut self) -> &mut Self {
+    pub fn send_offers(&mut self) -> &mut Self {
         if self.suppressed {
             return self;
         }

@@ -43,7 +43,7 @@ impl Simulation {
     }
 
     /// Creates an app whose instances need a core each.
-    pub fn app(&mut self, id: &str, instances: u32) -> &mut Self {
+    pub fn create_app(&mut self, id: &str, instances: u32) -> &mut Self {
         self.create(json!({ "id": id, "cmd": "run", "cpus": 1, "mem": 16, "instances": instances }))
     }
 
@@ -105,7 +105,7 @@ impl Simulation {
             CommandResult::Created { deployment, .. } | CommandResult::Deploying { deployment, .. },
         ) = &answer
         {
-            self.deployment.clone_from(deployment);
+            self.last_deployment_id.clone_from(deployment);
         }
         answer
     }

@@ -1,4 +1,4 @@
-//! A master that carries out the core's effects, and checks them like a real one.
+//! A master that carries out the core's effects, and validates them as a real master would.
 
 use super::{Simulation, Task};
 use crate::core::{Effect, Launch, Output, TaskRef};
@@ -58,7 +58,7 @@ impl Simulation {
     /// Checks that an upgrade does not run more instances than the app's strategy allows.
     pub(super) fn check_capacity(&self, app: &AppId) {
         let state = self.core.view(self.now).state;
-        let Some(definition) = state.wanted(app) else { return };
+        let Some(definition) = state.effective_definition(app) else { return };
         let reachable = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
         let active = reachable.filter(|i| i.goal != Goal::Decommissioned).count();
         let wanted = definition.instances as usize;

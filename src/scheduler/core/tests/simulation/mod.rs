@@ -25,7 +25,7 @@ pub struct Agent {
 
 pub struct Task {
     pub app: String,
-    /// An index of [`Simulation::agents`].
+    /// An index into [`Simulation::agents`].
     pub agent: usize,
     pub state: TaskState,
     cpus: i64,
@@ -63,8 +63,7 @@ pub struct Simulation {
     pub unhealthy: BTreeSet<String>,
     /// All checks fail, as if the scheduler could reach no agent.
     pub all_unhealthy: bool,
-    /// The id of the last deployment.
-    pub deployment: String,
+    pub last_deployment_id: String,
 }
 
 pub fn id(text: &str) -> AppId {
@@ -106,7 +105,7 @@ impl Simulation {
             probes: Vec::new(),
             unhealthy: BTreeSet::new(),
             all_unhealthy: false,
-            deployment: String::new(),
+            last_deployment_id: String::new(),
         };
         simulation.connect();
         simulation
