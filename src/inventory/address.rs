@@ -121,7 +121,7 @@ fn is_ipv6(text: &str) -> bool {
 /// Labels of letters, digits, `_`, `-` and ranges, joined by dots.
 fn is_hostname(text: &str) -> bool {
     let mut rest = text;
-    let mut label_begins = true;
+    let mut at_label_start = true;
     let mut last = None;
     while let Some(c) = rest.chars().next() {
         if c == '[' {
@@ -129,21 +129,21 @@ fn is_hostname(text: &str) -> bool {
             if !is_range(&rest[1..close]) {
                 return false;
             }
-            (last, label_begins) = (Some(']'), false);
+            (last, at_label_start) = (Some(']'), false);
             rest = &rest[close + 1..];
             continue;
         }
         match c {
-            '.' if label_begins || matches!(last, Some('-' | '_')) => return false,
-            '.' => label_begins = true,
-            '-' if label_begins => return false,
-            c if c.is_alphanumeric() || c == '_' || c == '-' => label_begins = false,
+            '.' if at_label_start || matches!(last, Some('-' | '_')) => return false,
+            '.' => at_label_start = true,
+            '-' if at_label_start => return false,
+            c if c.is_alphanumeric() || c == '_' || c == '-' => at_label_start = false,
             _ => return false,
         }
         last = Some(c);
         rest = &rest[c.len_utf8()..];
     }
-    !label_begins && !matches!(last, Some('-' | '_'))
+    !at_label_start && !matches!(last, Some('-' | '_'))
 }
 
 /// `1:3`, `a:c` or `01:10:2`, the content of a range's brackets.

@@ -29,7 +29,7 @@ pub(crate) struct HostDraft {
     pub groups: Vec<GroupId>,
     /// The first variable that sets the host's address. Used to detect a conflicting address.
     address: Option<Arc<Var>>,
-    /// The port after the name in the first line of the host.
+    /// The port (`name:port`) on the first line that lists the host.
     port: Option<u16>,
 }
 
@@ -73,7 +73,7 @@ impl Draft {
 
     /// Adds a host to `group`. Creates the host if needed.
     ///
-    /// Like Ansible, uses the port only from the first line of a host.
+    /// Like Ansible, uses the port only from the first line that lists the host.
     pub fn add_host(
         &mut self,
         name: String,

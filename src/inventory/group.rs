@@ -20,7 +20,7 @@ impl<'a> Group<'a> {
         self.data.origin.as_ref()
     }
 
-    /// A variable that an inventory sets for this group, not one of `group_vars`.
+    /// A variable that an inventory sets for this group. `group_vars` files are not searched.
     pub fn var(&self, name: &str) -> Option<&'a Var> {
         self.data.vars.get(name).map(|var| &**var)
     }

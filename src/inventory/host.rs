@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub struct Host {
     pub(crate) name: String,
     pub(crate) origin: Origin,
-    /// Indexes of the groups that contain it directly. Hosts with the same groups share the list.
+    /// Indexes of the host's direct groups. Hosts with the same groups share the list.
     pub(crate) own_groups: Arc<[GroupId]>,
     /// See [`Self::groups`].
     pub(crate) groups: Arc<[String]>,
@@ -92,7 +92,7 @@ impl Host {
         &self.vars.own
     }
 
-    /// The variables of its groups and of `-e`. Hosts with the same groups share this map.
+    /// The variables of the host's groups and of `-e`. Hosts with the same groups share this map.
     pub fn shared_vars(&self) -> &Arc<Vars> {
         &self.vars.shared
     }

@@ -54,7 +54,7 @@ pub fn unescape(text: &str) -> String {
 mod tests {
     use super::unescape;
 
-    /// What `parse_kv` of ansible-core 2.19 gives.
+    /// The expected values come from `parse_kv` of ansible-core 2.19.
     #[test]
     fn only_escapes_of_ansible_are_replaced() {
         for (text, wanted) in [

@@ -91,7 +91,8 @@ impl LoadOptions {
         let mut folders: Vec<&Path> = Vec::new();
         let playbook_dir = self.playbook_dir.as_deref();
         for folder in sources.iter().filter_map(Source::folder).chain(playbook_dir) {
-            // Later folders have priority. If several sources are in the same folder, the last one decides.
+            // Later folders have priority. A folder with several sources gets the position of its
+            // last source.
             folders.retain(|known| *known != folder);
             folders.push(folder);
         }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 pub(crate) struct VarSources {
     pub hash_behaviour: HashBehaviour,
-    /// The folders with variable files, in the order of their priority.
+    /// The variable files of each folder, from the lowest to the highest priority.
     pub files: Vec<VarFiles>,
     pub extra: ExtraVars,
 }
@@ -140,7 +140,8 @@ fn by_priority<'g>(
     by_priority
 }
 
-/// Merges the variables of these groups and their ancestors, and of `-e`. `parents`: see [`parents`].
+/// Merges the variables of `own_groups`, of their ancestors, and of `-e`. `parents` is the result
+/// of [`parents`].
 pub(crate) fn from_groups(
     own_groups: &[GroupId],
     groups: &Groups,

@@ -83,8 +83,8 @@ fn update_ungrouped(draft: &mut Draft) {
     draft.groups[UNGROUPED].hosts = ungrouped;
 }
 
-/// Reports hosts with the name of a group, since Ansible sets their variables for the whole group. A group that only
-/// contains the host of this name is common, and not reported.
+/// Reports hosts with the name of a group, since Ansible sets their variables for the whole group.
+/// Skips the common case in which the host is the only member of that group.
 fn report_equal_names(draft: &Draft, diagnostics: &mut Diagnostics) {
     for (id, (name, host)) in draft.hosts.iter().enumerate() {
         let Some(group) = draft.groups.get(name) else { continue };

@@ -80,7 +80,8 @@ const MAX_CHUNK: usize = 64 << 10;
 
 fn text_of(mut file: impl Read, size: usize) -> Result<Vec<u8>, InventoryErrorKind> {
     let mut bytes = Vec::with_capacity(size);
-    // Thousands of hosts may have a small file each, so the buffer is not larger than the file. The size of a pipe is 0.
+    // Limit the buffer to the file size, since thousands of hosts may have a small file each. A
+    // pipe reports the size 0, and gets the largest buffer.
     let mut chunk = vec![0; if size == 0 { MAX_CHUNK } else { size.min(MAX_CHUNK) }];
     loop {
         let read = match file.read(&mut chunk) {

@@ -72,8 +72,8 @@ pub(crate) fn decrypt<'h>(
     common: &mut Vars,
     vault: &VaultPasswords,
 ) {
-    // Hosts share variables, which are decrypted once. The caches are keyed by address. They also hold the encrypted
-    // value, so that its address cannot be reused.
+    // Two caches ensure that variables which hosts share are decrypted only once. They are keyed
+    // by address. Each entry also holds the encrypted value, so that its address cannot be reused.
     let mut decrypted_vars: HashMap<*const Var, [Arc<Var>; 2]> = HashMap::new();
     let mut decrypt = |var: &mut Arc<Var>| {
         if !has_encrypted_text(&var.value) {

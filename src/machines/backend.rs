@@ -52,9 +52,9 @@ pub struct Machine {
 /// The mesoform binary to preinstall on machines, so that `up` does not have to upload it.
 #[derive(Debug, Clone)]
 pub struct Binary {
-    /// Its path on this computer.
+    /// The binary's path on this computer.
     pub file: PathBuf,
-    /// Its path on the machines.
+    /// The binary's path on the machines.
     pub installed: PathBuf,
 }
 

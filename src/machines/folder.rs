@@ -163,7 +163,7 @@ impl Folder {
         self.remove_credentials()?;
         let files = ["hosts.ini", "ssh_config", "documents", "machines.json"];
         files.iter().try_for_each(|name| remove(&self.path.join(name)))?;
-        if self.written_hash().is_some_and(|written| written == self.vagrantfile_hash()) {
+        if self.saved_hash().is_some_and(|saved| saved == self.vagrantfile_hash()) {
             remove(&self.path.join("Vagrantfile"))?;
             remove(&self.hash_file())?;
         }
@@ -188,7 +188,7 @@ impl Folder {
     /// Writes the Vagrantfile if it is missing, or replaces an unmodified one from an older version.
     fn write_vagrantfile(&self) -> Result<(), MachineError> {
         let exists = self.path.join("Vagrantfile").exists();
-        if exists && self.written_hash().is_none_or(|it| it != self.vagrantfile_hash()) {
+        if exists && self.saved_hash().is_none_or(|it| it != self.vagrantfile_hash()) {
             return Ok(());
         }
         self.write("Vagrantfile", VAGRANTFILE)?;
@@ -202,7 +202,7 @@ impl Folder {
         self.path.join(".Vagrantfile.sha256")
     }
 
-    fn written_hash(&self) -> Option<String> {
+    fn saved_hash(&self) -> Option<String> {
         fs::read_to_string(self.hash_file()).ok()
     }
 

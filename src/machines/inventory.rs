@@ -2,7 +2,7 @@ use crate::{Machine, Resources, SavedOptions};
 use std::fmt::Write;
 use std::path::Path;
 
-/// The cluster's name, and that of its folder in `.mesoform/`.
+/// The cluster's name, which is also the name of its folder in `.mesoform/`.
 pub(crate) const CLUSTER: &str = "vagrant";
 /// Maximum number of masters. Each master also runs a voting member of the replicated store.
 const MAX_MASTERS: usize = 3;

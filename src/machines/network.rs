@@ -13,18 +13,19 @@ const BRIDGE: &str = "br0";
 /// The bridge's interface to the host.
 const UPLINK: &str = "uplink";
 
-/// ARP settings of the host's interface to the machines. With the defaults, the kernel notices up to a second
-/// late that a machine has booted, and up to a minute late that one is off.
+/// ARP settings of the host's interface to the machines. With the defaults, the kernel takes up to
+/// a second to notice that a machine has booted, and up to a minute to notice that it is off.
 const ARP_SETTINGS: [(&str, &str); 3] = [
     ("retrans_time_ms", "50"),
     ("base_reachable_time_ms", "1000"),
     ("delay_first_probe_time", "1"),
 ];
 
-/// The network of the machines in one folder.
+/// The network of the machines that belong to one `vagrant/` folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Network {
-    /// Random, since several folders can have machines at the same time.
+    /// Part of the namespace and interface names. It is random, since several folders can have
+    /// machines at the same time.
     id: String,
     /// Third byte of 10.213.x.0/24.
     network: u8,

@@ -131,8 +131,8 @@ impl Templates {
         Arc::clone(program)
     }
 
-    /// The variables for the templates of a host, by priority: `inventory_hostname` and others that Ansible defines,
-    /// `groups`, those of the host, and those of its groups.
+    /// The variables for the templates of a host, highest priority first: magic variables such as
+    /// `inventory_hostname`, the variable `groups`, host variables, and group variables.
     fn layers(&self, inventory: &Inventory, host: &Host) -> [Layer; 4] {
         let groups = || ("groups".to_owned(), json!(groups_of(inventory)));
         let groups = self.groups.get_or_init(|| Arc::new(Map::from_iter([groups()])));

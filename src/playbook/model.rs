@@ -23,7 +23,7 @@ pub struct Playbook {
 pub struct Play {
     pub name: String,
     pub location: SourceLocation,
-    /// Whether it is the first play of one of the playbooks that the operator has named.
+    /// Whether this is the first play of a playbook that was named on the command line.
     pub begins_playbook: bool,
     /// Patterns, which may hold templates.
     pub hosts: Value,
@@ -65,7 +65,7 @@ pub struct Program {
     pub name: String,
     /// Variables of the play.
     pub vars: Vars,
-    /// Variables of the `vars_files` that exist before the run, and whose names are known then.
+    /// Variables of those `vars_files` that exist, and whose names are known, before the run.
     pub file_vars: Vars,
     pub tasks: Vec<Arc<Task>>,
     pub blocks: Vec<Arc<Block>>,
@@ -74,7 +74,7 @@ pub struct Program {
     pub root: usize,
     /// Tasks that run when they are notified, in the order of their definition.
     pub handlers: Vec<usize>,
-    /// The keyword `collections`: the collections in which roles are searched for, if their names do not contain one.
+    /// The keyword `collections`: the collections to search for roles with unqualified names.
     pub collections: Vec<String>,
     /// Hosts that have facts from earlier plays do not gather them again.
     pub gathers_facts_once: bool,
@@ -101,13 +101,13 @@ pub struct Role {
     pub path: PathBuf,
     pub defaults: Vars,
     pub vars: Vars,
-    /// Parameters from its entry in the play, or in the role that depends on it.
+    /// Parameters from the role's entry in `roles` or `dependencies`.
     pub params: Vars,
-    /// The block with its tasks. `None` while the role is read.
+    /// The index of the block with the role's tasks. `None` while the role is being loaded.
     pub block: Option<usize>,
-    /// The roles that depend on it or include it, the nearest first.
+    /// The roles that depend on this role or include it, the nearest first.
     pub parents: Vec<usize>,
-    /// The roles that it depends on, also indirectly. The variables of the first ones have priority.
+    /// The role's direct and indirect dependencies. The variables of earlier entries have priority.
     pub dependencies: Vec<usize>,
     /// The role's path, parameters and keywords. Roles with the same identity are called equal. A
     /// host runs only one of them, unless `may_repeat` is set.
@@ -119,7 +119,7 @@ pub struct Role {
     /// The first role with the same `identity`, if that is another role. Only that role stores
     /// `defaults` and `vars`, so that they are sent to hosts only once.
     pub original: Option<usize>,
-    /// Whether other tasks see its variables. Those of `include_role` are private.
+    /// Whether tasks outside the role see its variables. By default, false for `include_role`.
     pub is_public: bool,
 }
 
@@ -159,15 +159,17 @@ pub struct Task {
     pub location: SourceLocation,
     pub name: Option<String>,
     pub action: Action,
-    /// The action's name as it is written, possibly with its collection.
+    /// The action's name as it is written in the playbook, possibly with a collection prefix.
     pub written: String,
     /// The arguments, with their templates not rendered yet.
     pub args: Map<String, Value>,
     pub role: Option<usize>,
-    /// Conditions, those of outer blocks first.
+    /// The conditions of the enclosing blocks, outermost first, and then the task's own.
     pub when: Vec<Value>,
     /// The task's `loop` or `with_NAME`.
-    pub looped: Option<Loop>,
+    // `looped` is the serialized name.
+    #[serde(rename = "looped")]
+    pub loop_spec: Option<Loop>,
     pub register: Option<String>,
     pub changed_when: Option<Value>,
     pub failed_when: Option<Value>,
@@ -177,17 +179,17 @@ pub struct Task {
     pub notify: Vec<Value>,
     /// Notifications that start the handler, besides its name.
     pub listen: Vec<Value>,
-    /// Variables of the blocks around it and its own, the innermost last.
+    /// The variables of the enclosing blocks, outermost first, and then the task's own.
     pub vars: Vec<Vars>,
     /// Variables that have priority over `set_fact`: parameters of roles and of files that are included during the run.
     pub params: Vec<Vars>,
     pub environment: Vec<Value>,
     pub tags: Vec<String>,
-    /// Whether `--tags` and `--skip-tags` select it.
+    /// Whether `--tags` and `--skip-tags` select the task.
     pub is_selected: bool,
     /// Inherited keywords, and the task's own `async` and `poll`.
     pub settings: Settings,
-    /// The task is not in a file: it gathers facts, or runs handlers.
+    /// The loader has generated the task, for example to gather facts or to flush handlers.
     pub is_implicit: bool,
     /// Set only for `include_tasks` and `include_role`: the context around this task, which the
     /// included tasks inherit.
@@ -255,8 +257,9 @@ pub struct Loop {
     pub control: LoopControl,
 }
 
-/// How many of the first items of `with_NAME` are lists themselves. In old Ansible versions, such
-/// an item can be a variable name without braces. So can the whole value of any `with_NAME`.
+/// The number of leading items of `with_NAME` that are lists themselves. Old Ansible versions
+/// accept a variable name without braces for each of these items, as they do for the whole value of
+/// any `with_NAME`.
 pub fn inner_list_count(lookup: &str) -> usize {
     match lookup {
         "flattened" | "nested" | "together" => usize::MAX,
@@ -293,7 +296,7 @@ impl Task {
             args,
             role: None,
             when: Vec::new(),
-            looped: None,
+            loop_spec: None,
             register: None,
             changed_when: None,
             failed_when: None,
@@ -318,7 +321,8 @@ impl Task {
         self.outer.is_some()
     }
 
-    /// The variables of a task that includes others, without those of the blocks around it.
+    /// The `vars` of an `include_tasks` or `include_role` task itself, without the variables of the
+    /// enclosing blocks.
     pub fn own_vars(&self) -> &[Vars] {
         let outer = self.outer.as_ref().map_or(0, |outer| outer.vars.len());
         self.vars.get(outer..).unwrap_or_default()

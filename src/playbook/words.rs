@@ -167,7 +167,7 @@ mod tests {
     use proptest::prelude::*;
     use serde_json::json;
 
-    /// What `parse_kv` of ansible-core 2.19 gives.
+    /// Expected values are from `parse_kv` of ansible-core 2.19.
     #[test]
     fn words_are_split_as_in_ansible() {
         for (text, expected) in [

@@ -1,5 +1,6 @@
-//! Compared with the source of ansible-core 2.19: `add_dynamic_host` and `add_dynamic_group` in `inventory/manager.py`,
-//! `inventory/group.py`, and `get_vars` in `vars/manager.py`.
+//! The expected results follow the source of ansible-core 2.19: `add_dynamic_host` and
+//! `add_dynamic_group` in `inventory/manager.py`, `inventory/group.py`, and `get_vars` in
+//! `vars/manager.py`.
 
 use crate::{AnsibleSettings, Inventory, LoadOptions, Value, VaultPasswords};
 use serde_json::{Map, json};

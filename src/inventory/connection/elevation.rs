@@ -35,7 +35,8 @@ impl Become {
     }
 }
 
-/// The names of the variables for a method. If several are set, the last one wins, as in Ansible.
+/// The variable names for a become method. If several names for a setting are set, the last one
+/// wins, as in Ansible.
 #[derive(Clone, Copy, Debug)]
 pub struct BecomeVariables {
     pub user: [&'static str; 2],

@@ -29,7 +29,7 @@ fn older_names_of_variables_are_read() {
 }
 
 #[test]
-fn each_method_has_its_own_variables() {
+fn each_become_method_has_its_own_variables() {
     let vars = "ansible_su_pass=one ansible_su_flags=-l ansible_become_pass=two \
         ansible_sudo_flags=-E ansible_doas_pass=three";
     for (method, password, flags) in [

@@ -86,7 +86,8 @@ impl Constructed<'_> {
     fn hosts(&self, options: &Options) -> Option<IndexMap<String, Host>> {
         let groups = groups_so_far(self.draft)?;
         let folders = if options.uses_vars_plugins { self.folders } else { &[] };
-        // These files are read again for the whole inventory, and only then are their errors reported.
+        // Ignore errors in the variable files here. They are reported when the files are read again
+        // for the whole inventory.
         let mut unreported = Diagnostics::default();
         let read =
             |folder: &PathBuf| VarFiles::read(folder, self.draft, self.vault, &mut unreported);

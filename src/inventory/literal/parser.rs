@@ -20,7 +20,7 @@ pub(super) fn parse(text: &str) -> Option<Value> {
 struct Parser<'a> {
     rest: &'a str,
     depth: usize,
-    /// Number of lists, dictionaries and sets so far.
+    /// Number of lists, dictionaries and sets parsed so far.
     unhashable_count: usize,
 }
 

@@ -135,7 +135,7 @@ impl JsonWriter {
     }
 }
 
-/// Python has a sign and two digits in exponents: `1e+16`, `1e-05`.
+/// Formats a number like Python, whose exponents have a sign and two digits: `1e+16`, `1e-05`.
 fn number_text(number: &Number) -> String {
     let Some(float) = number.as_f64().filter(|_| number.is_f64()) else {
         return number.to_string();

@@ -122,7 +122,7 @@ fn write_meta(json: &mut JsonWriter, inventory: &Inventory) {
         }
     }
     json.close('}');
-    // ansible-core prints this from 2.19 on.
+    // ansible-core 2.19 and later print this key.
     json.key("profile");
     json.string("inventory_legacy");
     json.close('}');

@@ -27,7 +27,7 @@ impl<'a> NameMatcher<'a> {
             }
             None => return Ok(Self::Exact(expression)),
         };
-        // The last line has the error; the lines before it repeat the expression.
+        // Keep only the last line of the message. The lines before it repeat the expression.
         matcher.map_err(|cause| {
             cause.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned()
         })

@@ -99,7 +99,7 @@ impl Inventory {
                 _ => selected.extend(hosts),
             }
         }
-        // Removes excluded hosts, and duplicates, for which `insert` returns false as well.
+        // `insert` returns false for excluded hosts and for duplicates, so this removes both.
         selected.retain(|id| excluded.insert(*id));
         let name = |id| self.host_at(id).map(|host| host.name().to_owned());
         Ok(Selection { hosts: selected.into_iter().filter_map(name).collect(), unmatched })

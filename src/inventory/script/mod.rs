@@ -24,7 +24,7 @@ pub(crate) fn read(
             return diagnostics.error(origin.clone(), InventoryErrorKind::Script { cause });
         }
     };
-    // Old scripts print the variables of one host at a time.
+    // Old scripts print no `_meta`, so the variables of each host are queried with `--host`.
     let query = |host: &str| run(script, &["--host", host]);
     add(groups, Some(&query), &mut Reader { origin, draft, diagnostics, hosts: IndexSet::new() });
 }

@@ -30,7 +30,7 @@ enum Source {
     File(PathBuf),
     /// `prompt` or `LABEL@prompt`, with the question.
     Prompt { id: String, question: String },
-    /// The operator has entered it before the inventory was read.
+    /// A password that the operator entered before the inventory was read.
     Typed,
 }
 
@@ -53,7 +53,7 @@ impl VaultPasswords {
         Self { passwords: by_id.chain(typed).collect(), ..Self::default() }
     }
 
-    /// Sets the function for identities with a prompt.
+    /// Sets the function that prompts for the password of an identity such as `LABEL@prompt`.
     #[must_use]
     pub fn with_prompt(self, ask: Ask) -> Self {
         Self { ask: Some(ask), ..self }
@@ -79,8 +79,8 @@ impl VaultPasswords {
         })
     }
 
-    /// Tries the first `count` passwords: like Ansible, begins with those that have the label of the vault, and then
-    /// prefers those that need no prompt.
+    /// Tries the first `count` passwords. Like Ansible, starts with the passwords whose label
+    /// matches the vault's label. Of the others, passwords that need a prompt come last.
     fn decrypt_with(&self, count: usize, text: &str) -> Result<String, String> {
         let vault = Vault::parse(text)?;
         let rank = |password: &Password| match &password.source {
@@ -198,7 +198,8 @@ impl fmt::Debug for VaultPasswords {
     }
 }
 
-/// The password in a file, or the one that it prints if it is a program. Passwords of Ansible Vault have a `label`.
+/// Reads the password from a file, or runs the file if it is executable and returns its output.
+/// `label` is the vault ID, and is only set for passwords of Ansible Vault.
 ///
 /// As in Ansible, spaces at the ends are removed from the password in a file, but not from the output of a program.
 ///

@@ -30,7 +30,8 @@ pub(crate) fn document(text: &str) -> Result<Option<Document>, YamlError> {
     Ok(document)
 }
 
-/// The values of tags that Ansible knows, for [`mesoform_yaml::document`].
+/// Converts a value with a YAML tag that Ansible knows, such as `!vault`. Returns `None` for other
+/// tags. This is the callback for [`mesoform_yaml::document`].
 pub fn read_tag(tag: &str, data: Data) -> Option<Result<Data, String>> {
     Some(match (tag, data) {
         ("!unsafe", mut data) => {

@@ -1,5 +1,5 @@
-//! Finds values in mesoform's variables that YAML 1.1 changes, and for which users should write quotes: `010` is 8,
-//! `1:30` is 90, and `no` is false.
+//! Finds unquoted values in mesoform's variables that YAML 1.1's implicit typing changes: `010` is
+//! 8, `1:30` is 90, and `no` is false. Users should quote such values.
 
 use crate::diagnostics::Diagnostics;
 use crate::node::{Data, Entry, Node};

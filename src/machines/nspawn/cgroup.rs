@@ -102,8 +102,8 @@ fn children(group: &Path) -> impl Iterator<Item = PathBuf> {
 
 fn collect_pids(group: &Path, pids: &mut Vec<i32>) {
     let listed = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();
-    // Processes outside of this PID namespace are listed as 0. A signal to 0 would end this program's own process
-    // group.
+    // Processes outside of this PID namespace are listed as 0. Skip them: `kill(0, …)` would
+    // signal this program's own process group.
     pids.extend(listed.lines().filter_map(|line| line.parse::<i32>().ok()).filter(|pid| *pid > 1));
     children(group).for_each(|child| collect_pids(&child, pids));
 }

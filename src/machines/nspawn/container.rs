@@ -48,7 +48,7 @@ impl Container {
         !self.group.processes().is_empty()
     }
 
-    /// The file with its public SSH host key.
+    /// The file with the container's public SSH host key.
     pub fn host_key_file(&self) -> PathBuf {
         self.dir.join("ssh_host_ed25519_key.pub")
     }
@@ -96,8 +96,8 @@ impl Container {
         ]);
         command.arg("--directory").arg(self.dir.join("root"));
         command.stdin(Stdio::null()).stdout(console).stderr(stderr);
-        // A killed systemd-nspawn would leave its lock files in /run. The lock of the machines' folder prevents a
-        // second start.
+        // Disable the locking of systemd-nspawn, which leaves its lock files in /run if it is
+        // killed. The lock on the machines' folder already prevents a second start.
         command.env("SYSTEMD_NSPAWN_LOCK", "0");
         let boot_error = |error: std::io::Error| self.boot_error(error.to_string());
         command.spawn().map(drop).map_err(boot_error)
@@ -127,7 +127,8 @@ impl Container {
             stream.read_exact(&mut greeting).await?;
             Ok::<_, std::io::Error>(greeting)
         };
-        // The first packet may be lost before the interface is up, and the kernel retransmits it only after a second.
+        // Use a short timeout: the first packet may be lost before the interface is up, and the
+        // kernel retransmits it only after a second.
         matches!(timeout(Duration::from_millis(500), greeting).await, Ok(Ok(greeting)) if &greeting == b"SSH-")
     }
 

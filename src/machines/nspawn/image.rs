@@ -16,7 +16,7 @@ const CACHE: &str = "/var/cache/mesoform/images";
 const RELEASE: &str = "bookworm";
 const PACKAGES: &str =
     "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,procps,curl,ca-certificates,busybox";
-/// debootstrap and tar print nothing while they unpack a large file.
+/// Maximum time without output. debootstrap and tar print nothing while they unpack a large file.
 const SILENCE_LIMIT: Duration = Duration::from_secs(600);
 /// The name of the image in progress messages.
 const IMAGE: &str = "base image";

@@ -65,7 +65,8 @@ impl Nspawn {
         containers
     }
 
-    /// Checks the programs, the user and the folder.
+    /// Checks that the required programs are installed, that the user is root, and that the
+    /// folder's path has no whitespace.
     fn check(&self) -> Result<(), MachineError> {
         let mut needed = vec![NSPAWN, IP, SSH_KEYGEN, NSENTER, SETSID];
         match &self.options.image {
@@ -110,7 +111,7 @@ impl Nspawn {
             let (content, network) = (&content, &network);
             async move {
                 match container.is_running() {
-                    // The container may be shutting down. Then it is started again.
+                    // The container may be shutting down. If it stops, boot it again.
                     true => match container.wait_for_sshd().await {
                         Err(_) if !container.is_running() => {
                             boot(&container, content, network, report).await?

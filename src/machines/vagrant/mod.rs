@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const VAGRANT: Program = Program { name: "vagrant", package: "vagrant" };
-/// Vagrant prints nothing while an emulated machine boots.
+/// Maximum time without output. Vagrant prints nothing while an emulated machine boots.
 const SILENCE_LIMIT: Duration = Duration::from_secs(45 * 60);
 const ALTERNATIVES: &str = "Without virtual machines: `mesoform vagrant --backend nspawn` starts containers (on Linux, \
                             as root), and `mesoform up` starts a cluster on this machine alone";

@@ -101,7 +101,7 @@ impl Loader<'_> {
 /// The path of the file in the first of these folders that contains it.
 ///
 /// # Errors
-/// There is none. The error has the paths that were tried.
+/// No folder contains the file. The error lists the paths that were tried.
 pub fn search(name: &str, folders: &[PathBuf]) -> Result<PathBuf, Vec<PathBuf>> {
     let mut tried: Vec<PathBuf> =
         folders.iter().map(|folder| folder.join(expanded(name))).collect();

@@ -129,7 +129,7 @@ impl Builder<'_, '_> {
         self.loader
             .custom_modules
             .retain(|name, _| custom_modules.contains_key(name) || !is_supported(name));
-        let may_be_skipped = !task.when.is_empty() || !task.is_selected || task.looped.is_some();
+        let may_be_skipped = !task.when.is_empty() || !task.is_selected || task.loop_spec.is_some();
         for error in self.loader.errors.split_off(first_error) {
             use PlaybookError::{Arguments, CustomModule, Module};
             match error {
@@ -315,7 +315,8 @@ fn add_during_run(
 /// The keywords and variables that included tasks inherit from the including task.
 fn context_of_included(including: &Task, loader: &mut Loader<'_>) -> Context {
     let mut context = including.outer.as_deref().cloned().unwrap_or_default();
-    // The task's own variables stay templates, since they may need variables of the included tasks.
+    // The task's own variables are not rendered here, since they may refer to variables of the
+    // included tasks.
     context.params.extend(including.own_vars().iter().cloned());
     apply_keywords(including, &mut context, loader);
     context

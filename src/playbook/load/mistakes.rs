@@ -120,11 +120,11 @@ fn shadowed_handlers(program: &Program) -> Vec<String> {
     let location = |at: usize| program.handlers.get(at).map(|task| &program.tasks[*task].location);
     let mut warnings = Vec::new();
     for (name, handlers) in by_name {
-        let Some(started) = program.select_handler(&handlers).and_then(location) else { continue };
+        let Some(selected) = program.select_handler(&handlers).and_then(location) else { continue };
         let shadowed =
-            handlers.into_iter().filter_map(location).filter(|location| *location != started);
+            handlers.into_iter().filter_map(location).filter(|location| *location != selected);
         warnings.extend(shadowed.map(|location| {
-            format!("{location}: a notification of '{name}' starts the handler at {started} instead of this one")
+            format!("{location}: a notification of '{name}' starts the handler at {selected} instead of this one")
         }));
     }
     warnings

@@ -63,7 +63,7 @@ impl Loader<'_> {
 
 impl Builder<'_, '_> {
     /// Whether the playbook is for old versions of Ansible. False while the dialect is being detected.
-    pub(super) fn reads_old_playbook(&self) -> bool {
+    pub(super) fn is_legacy_dialect(&self) -> bool {
         // Files that are included during the run belong to a program whose dialect is known.
         let dialects = [self.loader.options.dialect, Some(self.program.dialect)];
         dialects.contains(&Some(Dialect::Legacy))
@@ -77,7 +77,7 @@ impl Builder<'_, '_> {
         args: &mut Map<String, Value>,
     ) {
         let Action::Module(name) = action else { return };
-        let module = mesoform_modules::find(name).filter(|_| self.reads_old_playbook());
+        let module = mesoform_modules::find(name).filter(|_| self.is_legacy_dialect());
         let Some(module) = module else { return };
         let has = |name: &str| {
             let mut known = module.arguments().iter().copied().flatten();
@@ -99,7 +99,7 @@ impl Builder<'_, '_> {
     /// Adds the argument for the MD5 sum, which `stat` returned by default until Ansible 2.4.
     pub(super) fn enable_md5_in_result(&self, action: &Action, args: &mut Map<String, Value>) {
         let is_stat = matches!(action, Action::Module(name) if name == "stat");
-        if is_stat && self.reads_old_playbook() {
+        if is_stat && self.is_legacy_dialect() {
             args.entry("get_md5").or_insert(Value::Bool(true));
         }
     }
@@ -121,15 +121,15 @@ impl Builder<'_, '_> {
     pub(super) fn find_bare_variable(
         &mut self,
         location: &SourceLocation,
-        looped: &Loop,
+        loop_spec: &Loop,
         context: &Context,
     ) {
-        let Some(lookup) = looped.lookup.as_deref() else { return };
+        let Some(lookup) = loop_spec.lookup.as_deref() else { return };
         if self.loader.options.dialect == Some(Dialect::Modern) || !VALUE_LOOKUPS.contains(&lookup)
         {
             return;
         }
-        let texts = match &looped.items {
+        let texts = match &loop_spec.items {
             Value::Array(items) => &items[..items.len().min(inner_list_count(lookup))],
             one => std::slice::from_ref(one),
         };
@@ -140,7 +140,8 @@ impl Builder<'_, '_> {
         }
     }
 
-    /// Whether the first name in a path such as `result.stdout_lines` can be a variable when the task runs.
+    /// Whether the first name in a path such as `result.stdout_lines` may be a defined variable
+    /// when the task runs.
     fn may_be_set(&self, path: &str, context: &Context) -> bool {
         let name = path.split(['.', '[']).next().unwrap_or_default();
         let is_set_by = |task: &Arc<Task>| match task.action.name() {

@@ -26,7 +26,7 @@ impl Loader<'_> {
         }
         let error_count = self.errors.len();
         let Some(node) = self.read_file(file) else {
-            // The file is empty if it has no errors.
+            // If `read_file` has reported no error, the file is empty.
             if self.errors.len() == error_count {
                 self.report_empty(file);
             }
@@ -222,10 +222,10 @@ impl Loader<'_> {
         })
     }
 
-    /// Reads the files that exist and whose names are known, so that names of roles and files can
-    /// use their variables. The remaining files are read after the facts are gathered. All files
-    /// after the first such file are then read again, since later files have priority. Returns the
-    /// variables, and the files to read during the run.
+    /// Reads the `vars_files` that exist and whose names are known before the run, so that names of
+    /// roles and files can use their variables. The other files are deferred until the facts are
+    /// gathered. All files after the first deferred file are then read again, since later files
+    /// have priority. Returns the variables, and the files to read during the run.
     fn read_vars_files(
         &mut self,
         files: Vec<Value>,
@@ -266,7 +266,7 @@ impl Loader<'_> {
                 continue;
             };
             let (encrypt, salt) = (text("encrypt"), text("salt"));
-            // Only checks whether the kind of hash is supported.
+            // Hash an empty password to check whether the algorithm is supported.
             let hashed = encrypt.as_ref().map(|kind| password_hash("", kind, "", Some(0)));
             if let Some(Err(cause)) = hashed {
                 self.report(&item.location, format!("vars_prompt '{name}': {cause}"));

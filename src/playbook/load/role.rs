@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 impl Builder<'_, '_> {
-    /// Reads the roles of a play, or those that a role depends on. Returns their indices and their tasks. `parents`:
-    /// see [`Role::parents`].
+    /// Reads the roles of a play, or those that a role depends on. Returns their indices and
+    /// their tasks. `parents` becomes the [`Role::parents`] of each role.
     pub(super) fn read_roles(
         &mut self,
         node: Option<&Node>,
@@ -35,13 +35,13 @@ impl Builder<'_, '_> {
         (roles, steps)
     }
 
-    /// Returns a role and its ancestors, as the `parents` of the roles that it includes.
+    /// Returns a role and its ancestors. They are the `parents` of each role that it includes.
     pub(super) fn with_parents(&self, role: Option<usize>) -> Vec<usize> {
         let path = |role: usize| self.program.roles.get(role).map(|role| &role.path);
         let parents = role.and_then(|role| self.program.roles.get(role)).map(|role| &role.parents);
         let mut roles: Vec<usize> = Vec::new();
         for role in role.into_iter().chain(parents.into_iter().flatten().copied()) {
-            // A role can include itself many times.
+            // List each role once, since a role can include itself many times.
             if !roles.iter().any(|known| path(*known) == path(role)) {
                 roles.push(role);
             }
@@ -73,7 +73,7 @@ impl Builder<'_, '_> {
             let allow_duplicates = meta.as_ref().and_then(|meta| meta.get("allow_duplicates"));
             let allows_duplicates = allow_duplicates.map(Node::value) == Some(json!(true));
             // Old versions of Ansible ran a role as often as a play named it.
-            allows_duplicates || (self.reads_old_playbook() && parents.is_empty())
+            allows_duplicates || (self.is_legacy_dialect() && parents.is_empty())
         });
         let names = [&files.tasks, &files.handlers, &files.defaults, &files.vars];
         let identity = json!([path.display().to_string(), params, keywords, names, is_included]);
@@ -130,7 +130,8 @@ impl Builder<'_, '_> {
         Some((role, Some(Step::Block(block))))
     }
 
-    /// The name of the role in an entry, with its templates rendered. `None`: there is an error.
+    /// The name of the role in an entry, with its templates rendered. Returns `None` after
+    /// reporting an error.
     fn role_name(&mut self, entry: &RoleEntry, context: &Context) -> Option<String> {
         let RoleEntry { name, location, .. } = entry;
         let cause = match self.loader.render_early(name, &self.early_vars(context)) {

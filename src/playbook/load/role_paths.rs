@@ -21,7 +21,7 @@ impl Builder<'_, '_> {
             parent_roles_dir.and_then(|role| role.path.parent()).map(PathBuf::from);
         let is_of_collection =
             |folder: &PathBuf| folder.iter().any(|part| part == "ansible_collections");
-        // As in Ansible, collections have priority, starting with that of the parent role.
+        // As in Ansible, collections have priority, starting with the parent role's collection.
         let own_collection = parent_roles_dir.iter().filter(|folder| is_of_collection(folder));
         let mut tried: Vec<PathBuf> = own_collection.map(|folder| folder.join(name)).collect();
         tried.extend(self.paths_in_collections(name));

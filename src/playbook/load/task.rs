@@ -137,8 +137,9 @@ impl Builder<'_, '_> {
         Action::Module(name)
     }
 
-    /// Turns errors about modules and their arguments into warnings, starting at index `first_error`. As in Ansible,
-    /// they do not matter for tasks that a condition or their tags leave out, such as those for Windows.
+    /// Turns errors about modules and their arguments into warnings, starting at index
+    /// `first_error`. As in Ansible, these errors do not matter if a condition or the tags skip the
+    /// task, for example a task for Windows.
     fn downgrade_errors_to_warnings(&mut self, first_error: usize) {
         for error in self.loader.errors.split_off(first_error) {
             let name = match &error {
@@ -185,7 +186,7 @@ impl Builder<'_, '_> {
         for name in task.args.keys().filter(|name| !is_known(name)) {
             let closest = closest_name(name, known.iter().copied());
             let hint = closest.map(|name| format!("; did you mean '{name}'?")).unwrap_or_default();
-            if may_be_skipped || self.reads_old_playbook() {
+            if may_be_skipped || self.is_legacy_dialect() {
                 self.loader
                     .warn_once(format!("{location}: {written}: '{name}' has no effect{hint}"));
             } else {
@@ -242,9 +243,9 @@ impl Builder<'_, '_> {
         let first_file = self.read_first_available_file(node, &mut args);
         self.check_arguments(&call, &action, &args);
         let is_selected = self.loader.options.tags.selects(&inner.tags);
-        let looped = self.read_loop(node, entries).or(first_file);
-        if let Some(looped) = &looped {
-            self.find_bare_variable(&node.location, looped, &inner);
+        let loop_spec = self.read_loop(node, entries).or(first_file);
+        if let Some(loop_spec) = &loop_spec {
+            self.find_bare_variable(&node.location, loop_spec, &inner);
         }
         Task {
             location: node.location.clone(),
@@ -253,7 +254,7 @@ impl Builder<'_, '_> {
             written: call.name_as_written,
             args,
             role: inner.role,
-            looped,
+            loop_spec,
             register: text("register"),
             changed_when: value("changed_when"),
             failed_when: value("failed_when"),
@@ -295,7 +296,8 @@ impl Builder<'_, '_> {
         }
         let entry = entries.iter().find(|entry| entry.key.starts_with("with_"))?;
         let lookup = entry.key.strip_prefix("with_").unwrap_or_default().to_owned();
-        // The items stay as written: in old versions, a name without braces is a variable if there is one during the run.
+        // Keep the items as written: old versions of Ansible treat a name without braces as a
+        // variable if that variable is defined when the task runs.
         Some(Loop { lookup: Some(lookup), items: entry.node.value(), control })
     }
 }

@@ -11,8 +11,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 impl LocalMachine<'_> {
-    /// Evaluates a lookup. To add one, add it here. Plugin names with a space are internal: filters, tests and
-    /// variables use them.
+    /// Evaluates a lookup. To add a lookup, add an arm to the `match` below. Plugin names with a
+    /// space are internal: they implement filters, tests and variables.
     pub fn lookup(
         &self,
         task: usize,
@@ -164,7 +164,7 @@ fn has_mount(mounts: &str, path: &Path) -> bool {
     mounts.lines().filter_map(|line| line.split(' ').nth(1)).any(is_here)
 }
 
-/// The text at a URL.
+/// Downloads the text at a URL.
 fn fetch(url: &str, options: &Map<String, Value>) -> Result<String> {
     let mut arguments = options.clone();
     arguments.remove("split_lines");

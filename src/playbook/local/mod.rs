@@ -35,14 +35,15 @@ impl LocalMachine<'_> {
         self.program.tasks.get(task).cloned()
     }
 
-    /// The folders that are searched for the files of a task. `kind`: such as `files` or `templates`.
+    /// The folders that are searched for the files of a task. `kind` is the name of the subfolder,
+    /// such as `files` or `templates`.
     pub fn folders(&self, task: usize, kind: &str) -> Vec<PathBuf> {
         let program = &self.program;
         let task = program.tasks.get(task);
         task.map(|task| search_folders(program, task, kind)).unwrap_or_default()
     }
 
-    /// The path of a file or folder. `kind`: see [`Self::folders`].
+    /// Searches the [`Self::folders`] of a task for a file or folder.
     pub fn find_path(&self, task: usize, kind: &str, name: &str) -> Result<PathBuf> {
         let mut tried = Vec::new();
         for folder in self.folders(task, kind) {

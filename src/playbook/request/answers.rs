@@ -31,8 +31,9 @@ struct StoredAnswers {
 }
 
 impl Answers {
-    /// Returns the cached answer. The answer to an action is removed, since it may be used only once. Host variables
-    /// that this method has returned are sent with the next segment.
+    /// Returns the cached answer. The answer to an action (a request with side effects) is removed,
+    /// since it may be used only once. Host variables that this method has returned are sent with
+    /// the next segment.
     pub fn get(&self, request: &ControllerRequest) -> Option<Answer> {
         let mut cache = self.lock();
         if let ControllerRequest::HostVars { host } = request {
@@ -89,7 +90,7 @@ impl Answers {
         self.lock().is_outdated = true;
     }
 
-    /// Removes the answers for earlier tasks if they are large.
+    /// Clears the cached answers if their total size exceeds [`MAX_KEPT_SIZE`].
     pub fn limit_size(&self) {
         let mut cache = self.lock();
         if total_size(&cache) > MAX_KEPT_SIZE {

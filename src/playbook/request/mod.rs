@@ -36,7 +36,7 @@ pub enum ControllerRequest {
         task: usize,
         args: Map<String, Value>,
     },
-    /// `vars_files` whose names need facts.
+    /// The `vars_files` that are read during the run, since their names may depend on facts.
     VarsFiles {
         files: Vec<Value>,
     },
@@ -92,8 +92,8 @@ pub enum RemoteUser {
     Delegated { task: usize, elevation: BecomeOptions, connection: Option<String> },
 }
 
-/// Options for `become`: those of the command line, or those of a task, whose keywords replace them. The variables of a
-/// host have priority over both.
+/// Options for `become`, from the command line or from a task. A task's keywords override the
+/// command line, and a host's variables override the keywords.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BecomeOptions {
     pub is_on: bool,

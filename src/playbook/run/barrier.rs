@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// Variables that differ between hosts, besides those of the inventory.
+/// Variables that differ between hosts, in addition to those that differ in the inventory.
 const HOST_SPECIFIC: &[&str] = &[
     "ansible_default_ipv4",
     "ansible_fqdn",
@@ -29,7 +29,8 @@ const HOST_SPECIFIC: &[&str] = &[
     "nodename",
 ];
 
-/// A task that all hosts must have completed before they start certain other tasks.
+/// A task that all hosts must complete before any of them starts a later task that may depend on
+/// it. [`Self::blocks`] decides which later tasks must wait.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Barrier {
     position: Position,
@@ -56,7 +57,7 @@ impl Barrier {
         // ignored, since hosts would otherwise wait after every task.
         let changes_files = !segment.common.is_local && changes_files(task);
         let position = at.position.clone();
-        let is_needed = changes_files || !selection.is_empty() || reads_hosts(task);
+        let is_needed = changes_files || !selection.is_empty() || reads_hostvars(task);
         is_needed.then_some(Self { position, selection, changes_files })
     }
 
@@ -80,9 +81,9 @@ pub fn changes_files(task: &Task) -> bool {
 
 /// Whether a task reads variables of other hosts. A host must not change its variables in later tasks before all hosts
 /// have read them.
-fn reads_hosts(task: &Task) -> bool {
+fn reads_hostvars(task: &Task) -> bool {
     let is_read = |value: &Value| value.to_string().contains("hostvars");
-    let items = task.looped.iter().map(|looped| &looped.items);
+    let items = task.loop_spec.iter().map(|loop_spec| &loop_spec.items);
     task.args.values().chain(&task.when).chain(items).any(is_read)
 }
 

@@ -18,7 +18,7 @@ pub struct BatchScheduler {
     /// A task with `any_errors_fatal` has failed. Once all hosts have finished that task, it is
     /// marked as failed on all of them.
     fatal_error: Option<FatalError>,
-    /// A task with `any_errors_fatal` has failed outside of all blocks with `rescue`.
+    /// A task with `any_errors_fatal` has failed, and no enclosing block has a `rescue`.
     is_fatal: bool,
     /// The number of hosts that have failed because they cannot be reached.
     unreachable: usize,
@@ -27,9 +27,9 @@ pub struct BatchScheduler {
 /// How the hosts of a batch wait for each other, and when failed hosts stop the whole batch.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct Limits {
-    /// Each task waits for all hosts.
+    /// No host starts a task until all hosts have completed the previous one.
     pub is_stepwise: bool,
-    /// All tasks have `any_errors_fatal`, so that unreachable hosts stop the others, too.
+    /// All tasks have `any_errors_fatal`. An unreachable host then also stops the other hosts.
     pub any_errors_fatal: bool,
     /// All hosts stop if more than this share of them has failed, in percent. As in Ansible, hosts that cannot be reached do
     /// not count.

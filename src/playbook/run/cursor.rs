@@ -160,7 +160,7 @@ impl Cursor {
         }
     }
 
-    /// Leaves the innermost block, file or list of handlers, and moves to what follows it.
+    /// Leaves the innermost block, file or list of handlers, and moves to the step after it.
     fn leave_frame(&mut self) {
         self.frames.pop();
         self.advance();

@@ -45,7 +45,7 @@ pub(super) struct Interpreter<'a> {
 
 /// Why the segment ends before or within a task.
 pub(super) enum Stop {
-    /// The task needs the answer of the operator's machine to this request.
+    /// The task needs the operator's machine to answer this request.
     Ask(Box<ControllerRequest>),
     Wait(Wait),
     EndPlay,
@@ -129,7 +129,7 @@ impl Interpreter<'_> {
             stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
         let task = named.as_ref().unwrap_or(task);
         // A task that resumes after a request does not wait for other hosts again.
-        let has_started = self.segment.state.progress.begun.as_ref() == Some(&at.position);
+        let has_started = self.segment.state.progress.started_task.as_ref() == Some(&at.position);
         if !has_started {
             self.check_wait(task, at, &scope)?;
         }
@@ -142,7 +142,7 @@ impl Interpreter<'_> {
             let state = &mut self.segment.state;
             state.barrier = barrier.or(state.barrier.take());
             state.progress = Default::default();
-            state.progress.begun = Some(at.position.clone());
+            state.progress.started_task = Some(at.position.clone());
             state.changes = TaskChanges::default();
         }
         let task_result = self.run_items(task, at, &scope)?;
@@ -174,7 +174,7 @@ impl Interpreter<'_> {
         let throttle: usize = throttle.and_then(|limit| limit.trim().parse().ok()).unwrap_or(0);
         let barrier = self.segment.state.barrier.take_if(|barrier| barrier.blocks(task, at));
         if barrier.as_ref().is_some_and(|barrier| barrier.changes_files) {
-            // This host must read the files of the operator's machine again.
+            // Files on the operator's machine may have changed, so this host must read them again.
             self.segment.answers.mark_outdated();
             self.segment.answers.end_task();
         }
@@ -334,7 +334,7 @@ impl Interpreter<'_> {
         keyword: &str,
     ) -> bool {
         let is_include = matches!(task.action.name(), "include_role" | "include_tasks");
-        let has_items = task.looped.is_some() && self.segment.state.progress.items.is_some();
+        let has_items = task.loop_spec.is_some() && self.segment.state.progress.items.is_some();
         let results = result.get("results").and_then(Value::as_array).filter(|_| has_items);
         let Some(results) = results else {
             let is_fatal = is_include && result.contains_key(INCLUDE_ERROR);
@@ -363,7 +363,7 @@ impl Interpreter<'_> {
         (self.report)(Report::unreachable(&self.segment.state, cause));
     }
 
-    /// The result for the report: without secrets, and without long facts.
+    /// The result for the report. Hides it for `no_log`, and omits gathered facts without `-v`.
     pub(super) fn visible_result(
         &self,
         task: &Task,

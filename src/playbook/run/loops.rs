@@ -28,12 +28,12 @@ impl Interpreter<'_> {
         scope: &Arc<Scope>,
     ) -> std::result::Result<TaskResult, Stop> {
         let has_items = false;
-        let Some(looped) = &task.looped else {
+        let Some(loop_spec) = &task.loop_spec else {
             let result = self.run_item(task, at, scope)?;
             return Ok(self.task_result(task, result, has_items));
         };
         if self.segment.state.progress.items.is_none() {
-            match self.loop_items(task, looped, scope) {
+            match self.loop_items(task, loop_spec, scope) {
                 Ok(LoopItems::Found(items)) => self.segment.state.progress.items = Some(items),
                 Ok(LoopItems::Skipped(result)) => {
                     return Ok(self.task_result(task, result, has_items));
@@ -53,8 +53,9 @@ impl Interpreter<'_> {
             result.insert("results".into(), json!([]));
             return Ok(self.task_result(task, result, has_items));
         }
-        // In old playbooks, one call changes the packages of all items. `progress.packages` then has their results.
-        self.change_packages(task, at, looped, &items, scope)?;
+        // In old playbooks, a loop over a package module runs as one call. This stores the result
+        // of each item in `progress.packages`.
+        self.change_packages(task, at, loop_spec, &items, scope)?;
         while let Some(item) = items.get(self.segment.state.progress.results.len()) {
             let index = self.segment.state.progress.results.len();
             let progress = &mut self.segment.state.progress;
@@ -63,16 +64,16 @@ impl Interpreter<'_> {
                 // `run_item` begins with this result instead of calling the module.
                 progress.raw = Some(result);
             }
-            let vars = loop_vars(looped, &items, index, item);
+            let vars = loop_vars(loop_spec, &items, index, item);
             let mut item_vars = self.vars_of_earlier_items(task);
             item_vars.extend(vars.clone());
             let included = Arc::new(self.segment.state.changes.included.clone());
             let scope = scope.with_layer(Layer::template(&included)).with(item_vars);
             let mut result = self.run_item(task, at, &scope)?;
             result.extend(vars);
-            self.report_item(task, at, &scope, looped, item, result.clone());
+            self.report_item(task, at, &scope, loop_spec, item, result.clone());
             let is_unreachable = result.get("unreachable").is_some_and(is_truthy);
-            let ends_loop = looped.control.break_when.as_ref().is_some_and(|condition| {
+            let ends_loop = loop_spec.control.break_when.as_ref().is_some_and(|condition| {
                 let scope = self.result_scope(task, &scope, &result);
                 matches!(scope.holds(condition), Ok(true))
             });
@@ -81,7 +82,7 @@ impl Interpreter<'_> {
                 break;
             }
             let is_last = index + 1 == items.len();
-            if let Some(pause) = looped.control.pause.as_ref().filter(|_| !is_last) {
+            if let Some(pause) = loop_spec.control.pause.as_ref().filter(|_| !is_last) {
                 self.pause(scope.render(pause).ok().as_ref());
             }
         }
@@ -98,17 +99,17 @@ impl Interpreter<'_> {
         result: &Map<String, Value>,
         is_wanted: impl Fn(&Value) -> bool,
     ) -> Option<Vec<Arc<Scope>>> {
-        let (looped, items) = (task.looped.as_ref()?, self.segment.state.progress.items.as_ref()?);
+        let (loop_spec, items) = (task.loop_spec.as_ref()?, self.segment.state.progress.items.as_ref()?);
         let results = result.get("results").and_then(Value::as_array)?;
         let pairs = items.iter().zip(results).enumerate();
         let wanted = pairs.filter(|(_, (_, result))| is_wanted(result));
-        let vars = wanted.map(|(index, (item, _))| loop_vars(looped, items, index, item));
+        let vars = wanted.map(|(index, (item, _))| loop_vars(loop_spec, items, index, item));
         Some(vars.map(|vars| scope.with(vars)).collect())
     }
 
-    /// As in Ansible, an item sees what the items before it have set with `set_fact`, and the last
-    /// result. The variables of `include_vars` are not returned: the caller adds them as a separate
-    /// layer, since they can contain templates.
+    /// As in Ansible, a loop item sees the variables that earlier items have set with `set_fact`,
+    /// and the last registered result. The variables of `include_vars` are not returned: the caller
+    /// adds them as a separate layer, since they can contain templates.
     fn vars_of_earlier_items(&self, task: &Task) -> Map<String, Value> {
         let state = &self.segment.state;
         let has_run = |result: &&Map<String, Value>| !result.get("skipped").is_some_and(is_truthy);
@@ -124,7 +125,7 @@ impl Interpreter<'_> {
         task: &Task,
         at: &TaskPosition,
         scope: &Arc<Scope>,
-        looped: &Loop,
+        loop_spec: &Loop,
         item: &Value,
         result: Map<String, Value>,
     ) {
@@ -133,7 +134,7 @@ impl Interpreter<'_> {
         if is_include && result.contains_key("include") {
             return;
         }
-        let label = label_of_item(task, &self.result_scope(task, scope, &result), looped, item);
+        let label = label_of_item(task, &self.result_scope(task, scope, &result), loop_spec, item);
         let has_items = true;
         let TaskResult { status, result, .. } = self.task_result(task, result, has_items);
         let position = at.position.clone();
@@ -142,9 +143,9 @@ impl Interpreter<'_> {
         (self.report)(Report::Item { position, status, label, result, is_shown });
     }
 
-    fn loop_items(&mut self, task: &Task, looped: &Loop, scope: &Arc<Scope>) -> Result<LoopItems> {
-        let found = match &looped.lookup {
-            None => match scope.render(&looped.items) {
+    fn loop_items(&mut self, task: &Task, loop_spec: &Loop, scope: &Arc<Scope>) -> Result<LoopItems> {
+        let found = match &loop_spec.lookup {
+            None => match scope.render(&loop_spec.items) {
                 Ok(Value::Array(items)) => Ok(items),
                 Ok(value) if value == OMIT => Err(omitted_items()),
                 Ok(other) => Err(EvalError::Failed(format!(
@@ -152,7 +153,7 @@ impl Interpreter<'_> {
                 ))),
                 Err(error) => Err(error),
             },
-            Some(name) => self.look_up_items(name, &looped.items, scope),
+            Some(name) => self.look_up_items(name, &loop_spec.items, scope),
         };
         match found {
             Ok(items) => Ok(LoopItems::Found(items)),
@@ -178,7 +179,7 @@ impl Interpreter<'_> {
         };
         let terms = match items {
             Value::Array(items) => {
-                // Loops such as `with_nested` take several lists, and each can be such a name.
+                // Loops such as `with_nested` take several lists, and each can be a bare name.
                 let list_count = inner_list_count(name);
                 let item = |(at, item): (usize, &Value)| match at < list_count {
                     true => one(item),
@@ -208,11 +209,11 @@ fn omitted_items() -> EvalError {
 }
 
 /// The label of a loop item in the output.
-pub(super) fn label_of_item(task: &Task, scope: &Arc<Scope>, looped: &Loop, item: &Value) -> Value {
+pub(super) fn label_of_item(task: &Task, scope: &Arc<Scope>, loop_spec: &Loop, item: &Value) -> Value {
     if has_no_log(task, scope) {
         return json!("(censored due to no_log)");
     }
-    let label = looped.control.label.as_ref().and_then(|label| scope.render(label).ok());
+    let label = loop_spec.control.label.as_ref().and_then(|label| scope.render(label).ok());
     label.unwrap_or_else(|| item.clone())
 }
 
@@ -229,12 +230,12 @@ fn legacy_term(text: &str, scope: &Arc<Scope>) -> Result<Value> {
 
 /// The variables of a loop item, such as `item`. They are also added to the item's result.
 pub(super) fn loop_vars(
-    looped: &Loop,
+    loop_spec: &Loop,
     items: &[Value],
     index: usize,
     item: &Value,
 ) -> Map<String, Value> {
-    let control = &looped.control;
+    let control = &loop_spec.control;
     let name = control.loop_var.clone().unwrap_or_else(|| "item".to_owned());
     let mut vars = Map::from_iter([
         (name.clone(), item.clone()),
@@ -289,7 +290,7 @@ fn loop_result(mut results: Vec<Map<String, Value>>) -> Map<String, Value> {
     result.insert("skipped".into(), are_skipped.into());
     result.insert("changed".into(), is_changed.into());
     result.insert("msg".into(), message.into());
-    // As in Ansible, only the items have `failed: false`.
+    // As in Ansible, the loop's result omits `failed: false`, unlike the results of its items.
     if is_failed {
         result.insert("failed".into(), true.into());
     }

@@ -45,7 +45,7 @@ impl Interpreter<'_> {
         }
         let state = &mut self.segment.state;
         if applies_to_all_hosts(task) {
-            // The other hosts copy these changes, so clear those of the previous task.
+            // The other hosts will copy `state.changes`, so clear the previous task's changes.
             state.changes = TaskChanges::default();
         }
         if let Some(handler) = state.cursor.handler().filter(|_| at.is_handler) {

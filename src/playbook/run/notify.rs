@@ -75,7 +75,8 @@ impl Interpreter<'_> {
         Ok(())
     }
 
-    /// Marks the handlers of all notifications, so that they run next. Returns whether there are any.
+    /// Resolves the pending notifications to handlers, and marks these handlers to run. Returns
+    /// whether any handler is marked.
     pub(super) fn mark_notified_handlers(&mut self) -> bool {
         for name in std::mem::take(&mut self.segment.state.notifications) {
             let found = self.handlers(&name);

@@ -57,7 +57,7 @@ impl Report {
         let message = format!("Failed to connect to the host: {cause}");
         let result = json!({ "changed": false, "msg": message, "unreachable": true });
         Self::End {
-            position: state.progress.begun.clone().unwrap_or_default(),
+            position: state.progress.started_task.clone().unwrap_or_default(),
             status: Status::Unreachable,
             result: result.as_object().cloned().unwrap_or_default(),
             is_ignored: false,

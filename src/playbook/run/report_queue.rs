@@ -27,9 +27,9 @@ struct HostStream {
     reports: VecDeque<Report>,
     /// The latest task that the host is known to have reached.
     at: Position,
-    /// The host has reported something about this task.
+    /// The host has sent a report about the task at `at`.
     has_begun: bool,
-    /// The host does not wait for other hosts.
+    /// The host is running, as opposed to waiting for other hosts.
     is_running: bool,
     has_ended: bool,
 }

@@ -48,8 +48,8 @@ impl Interpreter<'_> {
         Ok(result)
     }
 
-    /// Evaluates a condition about a result. `None`: it cannot be evaluated. The task has failed then, and its result
-    /// contains the cause.
+    /// Evaluates `changed_when` or `failed_when`. If the condition cannot be evaluated, marks
+    /// `result` as failed, stores the cause in it, and returns `None`.
     fn result_condition(
         &self,
         task: &Task,

@@ -78,7 +78,7 @@ pub trait ModuleRunner {
 /// Runs modules on this machine.
 pub struct LocalRunner<'a> {
     pub worker: &'a Worker,
-    /// The files as earlier tasks would have left them, for check mode.
+    /// For check mode: the state that the files would have if earlier tasks had changed them.
     pub predicted: Arc<Mutex<PredictedFiles>>,
 }
 
@@ -90,7 +90,7 @@ impl ModuleRunner for LocalRunner<'_> {
         call: Call,
         user: Option<&Become>,
     ) -> Result<Fields, Unreachable> {
-        // In a run that changes the host, tasks with `check_mode: yes` see the real files, too.
+        // Without `--check`, all tasks see the real files, even tasks with `check_mode: yes`.
         if !segment.common.check {
             return Ok(self.worker.run(call, user).0);
         }
@@ -121,7 +121,8 @@ struct SendingRunner<'a> {
     runner: LocalRunner<'a>,
     login: Become,
     send: &'a mut dyn FnMut(ModuleResult) -> bool,
-    /// A result could not be sent. Tasks with `ignore_unreachable` let the interpreter continue after that.
+    /// A result could not be sent. This flag keeps further modules from running, since the
+    /// interpreter continues after the error if the task has `ignore_unreachable`.
     is_closed: bool,
 }
 
@@ -140,7 +141,8 @@ impl ModuleRunner for SendingRunner<'_> {
         }
         let user = user.unwrap_or(&self.login);
         let mut result = self.runner.run(segment, id, call, Some(user))?;
-        // Both interpreters must evaluate the same result.
+        // The operator's machine removes these fields. Remove them here, too, so that both
+        // interpreters evaluate the same result.
         result.retain(|name, _| !name.starts_with("_ansible_"));
         if serde_json::to_string(&result).is_ok_and(|text| text.len() > MAX_RESULT_SIZE) {
             result = too_large_result(&result);
@@ -160,7 +162,7 @@ fn too_large_result(result: &Fields) -> Fields {
     failed
 }
 
-/// A connection to a host that runs segments ahead.
+/// A connection to a host that runs segments (parts of a play) with its own interpreter.
 pub trait HostLink {
     /// Sends a segment, which the host starts to run.
     ///

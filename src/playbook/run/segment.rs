@@ -12,7 +12,7 @@ pub struct Segment {
     pub program: Arc<Program>,
     pub state: HostState,
     pub common: Arc<PlayContext>,
-    /// The host's variables of the inventory.
+    /// The host's inventory variables.
     pub inventory: Vars,
     pub answers: Arc<Answers>,
     pub permit: Permit,
@@ -36,9 +36,9 @@ pub struct PlayContext {
     pub verbosity: u8,
     /// Dictionaries of the same name are merged instead of replaced (`hash_behaviour = merge`).
     pub merges_dictionaries: bool,
-    /// Conditions can have values of any type.
+    /// Conditions can have values of any type, not only booleans (`allow_broken_conditionals`).
     pub allows_any_condition: bool,
-    /// Each task waits for all hosts.
+    /// No host starts a task until all hosts have completed the previous one.
     pub is_stepwise: bool,
     /// Hosts wait for each other where their order matters (`Barrier`): in plays with several hosts, but not with
     /// `strategy: free`.

@@ -18,16 +18,17 @@ pub struct HostState {
     /// Variables from `set_fact` and `register`.
     pub set: Vars,
     pub cursor: Cursor,
-    /// Names of handlers, which are looked up when handlers run: an included role may have replaced some.
+    /// The notified handler names. They are resolved only when the handlers run, since an included
+    /// role may replace a handler before then.
     pub notifications: BTreeSet<String>,
     /// The handlers to run, as indices into `Program::handlers`.
     pub notified: BTreeSet<usize>,
     /// The indices of the roles that have run at least one task.
     pub roles: BTreeSet<usize>,
-    /// Variables from the `vars_files` whose names need facts.
+    /// Variables from the `vars_files` whose names depend on facts.
     pub file_vars: Vars,
     pub progress: Progress,
-    /// The task that other hosts must have completed, too, before this host starts certain other tasks.
+    /// The task that all hosts must complete before this host starts a task that may depend on it.
     pub barrier: Option<Barrier>,
     /// A task with `any_errors_fatal` has failed, and the other hosts do not know it yet.
     pub fatal_error: Option<FatalError>,
@@ -51,10 +52,15 @@ pub struct FatalError {
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Progress {
     /// The position of the task that has started and whose title was reported.
-    pub begun: Option<Position>,
+    // `begun` is the serialized name.
+    #[serde(rename = "begun")]
+    pub started_task: Option<Position>,
+    /// The items of the task's loop, once they are rendered.
     pub items: Option<Vec<Value>>,
-    /// In a loop whose packages were changed by one call: the result of each item, until the item is evaluated.
+    /// Per-item results of a package loop that ran as one call of the package manager. Each result
+    /// is kept until the loop processes its item.
     pub packages: Option<Vec<Option<Map<String, Value>>>>,
+    /// The results of the completed loop items.
     pub results: Vec<Map<String, Value>>,
     /// The result of a module before `changed_when`, `failed_when` and `until`.
     pub raw: Option<Map<String, Value>>,

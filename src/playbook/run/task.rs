@@ -165,8 +165,8 @@ pub(super) fn true_keywords(
     task: &Task,
     scope: &Arc<Scope>,
 ) -> std::result::Result<BTreeSet<String>, Stop> {
-    // Each report evaluates `no_log` again and cannot make requests, so request any lookups in it
-    // now.
+    // `no_log` is evaluated again for each report, when no requests are possible. Evaluate it now,
+    // so that the answers to its lookups are cached.
     drop(stop_if_unanswered(task.flag(scope, "no_log"))?);
     let mut keywords = BTreeSet::new();
     for name in SAVED_KEYWORDS {

@@ -69,7 +69,7 @@ impl HostVariables<'_> {
         self.finish_layers(layers)
     }
 
-    /// Removes empty layers, and adds one with merged dictionaries if Ansible's configuration says so.
+    /// Removes empty layers, and adds a layer of merged dictionaries for `hash_behaviour = merge`.
     fn finish_layers(&self, mut layers: Vec<Layer>) -> Vec<Layer> {
         layers.retain(|layer| !layer.vars.is_empty());
         if self.common.merges_dictionaries {

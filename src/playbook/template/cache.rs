@@ -7,7 +7,8 @@ use minijinja::Value;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
-/// Cached values by name. A value that refers to a scope is valid only at the nesting depth stored with it.
+/// Cached values by name. A value that refers to a scope is valid only at the nesting depth stored
+/// with it. Values with the depth `None` are valid at any depth.
 type Values = HashMap<String, Vec<(Option<usize>, Value)>>;
 
 /// Values of the variables of one host.

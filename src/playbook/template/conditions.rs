@@ -65,7 +65,7 @@ impl ScopeData {
             && let Some((inner @ Json::String(_), true)) = self.raw(expression.unwrap_or(text))
         {
             return self.part_holds(inner, depth + 1).map_err(|error| match error {
-                // As an expression, a string such as `yes` is the name of a variable.
+                // Evaluated as an expression, a value such as `yes` is an undefined variable.
                 EvalError::Undefined(cause) if to_bool(inner).is_some() => {
                     EvalError::Undefined(format!("{cause}; write '{text} | bool'"))
                 }

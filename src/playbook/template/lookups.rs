@@ -182,7 +182,7 @@ pub fn evaluate(
             found
         }
         _ => {
-            // A single list contains the terms.
+            // If the only term is a list, these lookups use its items as the terms.
             if terms.len() == 1 && matches!(name, "file" | "lines" | "pipe" | "env" | "fileglob") {
                 terms = as_list(&terms[0]);
             }
@@ -243,7 +243,8 @@ pub fn subelements(terms: &[Json]) -> Result<Vec<Json>, String> {
     Ok(pairs)
 }
 
-/// Removes the list from the first item of a pair of [`subelements`]. The lookup does this, but the filter does not.
+/// Removes the list at `path` from the parent in a `[parent, child]` pair of [`subelements`]. The
+/// lookup `subelements` removes this list, whereas the filter of the same name keeps it.
 fn remove_subelements(mut pair: Json, path: &str) -> Json {
     let (parents, list) = path.rsplit_once('.').unwrap_or(("", path));
     let mut parents = parents.split('.').filter(|key| !key.is_empty());

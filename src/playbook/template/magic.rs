@@ -34,7 +34,7 @@ pub fn file_vars(dialect: Dialect, name: &str, path: &str) -> Map<String, Json> 
 }
 
 impl ScopeData {
-    /// One of [`FILE_VARS`]. `None`: no template file is rendered.
+    /// The value of one of the [`FILE_VARS`]. Returns `None` outside of a template file.
     pub(super) fn file_var(self: &Arc<Self>, name: &str) -> Option<Value> {
         let (path, _) = self.raw("template_fullpath")?;
         let managed = self.raw(MANAGED).and_then(|(text, _)| text.as_str());

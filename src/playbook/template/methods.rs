@@ -70,7 +70,7 @@ fn search(
     let found = unknown_method_callback(state, &Value::from(section), method, &[wanted])?;
     match found.as_i64().filter(|_| matches!(method, "find" | "rfind")) {
         Some(at) if at >= 0 => Ok(Value::from(at + start)),
-        // Unlike `find`, `index` fails if the text is not there.
+        // Unlike `find`, `index` fails if the substring is not found.
         Some(_) if name != method => Err(failed("substring not found".to_owned())),
         _ => Ok(found),
     }
@@ -103,7 +103,8 @@ fn call_on_text(text: &str, name: &str, args: &[Value]) -> Result<Option<Value>,
             text.chars().map(swapped).collect::<String>().into()
         }
         "title" => {
-            // Unlike the filter `title`, each letter that does not follow another one becomes a capital.
+            // Unlike the filter `title`, the method capitalizes each letter that does not follow
+            // another letter.
             let mut before = ' ';
             let titled = |c: char| match std::mem::replace(&mut before, c).is_alphabetic() {
                 true => c.to_lowercase().to_string(),

@@ -1,5 +1,5 @@
-//! Ansible's templates: variables are rendered when they are used, in the context of the task, and one expression alone
-//! keeps its type.
+//! Ansible's templates. Variables are rendered when they are used, in the context of the task. A
+//! template that consists of a single expression keeps the type of the expression's value.
 //!
 //! Values that differ between machines, such as times and paths, are requested from the operator's machine, so that
 //! hosts get the same results.
@@ -56,7 +56,7 @@ use serde_json::{Map, Value};
 use std::sync::Arc;
 use thiserror::Error;
 
-/// Why a template could not be rendered, or a task not run.
+/// Why a template could not be rendered, or why a task could not run.
 #[derive(Debug, Clone, Error)]
 pub enum EvalError {
     /// The task needs an answer from the operator's machine, and is evaluated again when the answer is available.

@@ -26,7 +26,7 @@ pub fn add(environment: &mut Environment<'static>) {
     environment.add_function(FUNCTION, |value: Value| -> Result<Value, Error> {
         let is_list = value.downcast_object_ref::<List>().is_some();
         Ok(match value.kind() {
-            // After `set b = a`, both are the same value.
+            // Do not copy a mutable value: after `set b = a`, `a` and `b` must be the same object.
             _ if is_list || value.downcast_object_ref::<Mapping>().is_some() => value,
             ValueKind::Seq | ValueKind::Iterable => {
                 let items = value.try_iter()?.checked().collect::<Result<_, _>>()?;
@@ -63,7 +63,7 @@ fn variables<'a>(text: &'a str, method: &'a str) -> impl Iterator<Item = &'a str
     names.filter(|name| !name.is_empty())
 }
 
-/// Adds `a` if the template has `set b = a` and changes `b`.
+/// Adds `a` to `names` if the template has `set b = a` and `names` contains `b`.
 fn add_originals<'t>(names: &mut BTreeSet<&'t str>, text: &'t str, delimiters: Delimiters<'_>) {
     let [open, close] = delimiters.block;
     let blocks = text.split(open).skip(1).filter_map(|rest| Some(rest.split_once(close)?.0));

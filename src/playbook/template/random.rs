@@ -10,7 +10,7 @@ pub const LETTERS: &str = "abcdefghijklmnopqrstuvwxyz";
 #[derive(Debug, Default)]
 pub struct Random {
     seed: String,
-    /// The item or attempt, and how many numbers it has used.
+    /// Identifies the current loop item or attempt, and counts the numbers generated for it.
     used: Mutex<(String, u64)>,
 }
 

@@ -36,7 +36,7 @@ impl Rendering {
         self.details.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether a variable has caused an error, so that later values can be wrong.
+    /// Whether a variable has caused an error. Values computed after an error can be wrong.
     pub fn has_failed(&self) -> bool {
         self.details().failure.is_some()
     }
@@ -53,7 +53,8 @@ impl Rendering {
             Ok(value) => value,
             // A value that needs an undefined variable is undefined itself.
             Err(error) if is_undefined(&error) && !details.has_loop => {
-                // To build the error message, minijinja has evaluated variables that the template may not use.
+                // Discard the recorded failure: to build its error message, minijinja has evaluated
+                // variables that the template may not use.
                 details.failure = None;
                 let cause = error.detail().map(str::to_owned);
                 details.cause = details.cause.take().or(cause);
@@ -66,10 +67,11 @@ impl Rendering {
         }
     }
 
-    /// Evaluates the template of a variable or item. `nesting`: the number of lists, mappings and hosts that led to it.
+    /// Evaluates the template of a variable or item. `nesting` is the number of lists, mappings and
+    /// `hostvars` entries on the path to the template.
     ///
     /// # Errors
-    /// Those of `evaluate`, or the variable refers to itself.
+    /// `evaluate` fails, or the variable refers to itself.
     pub fn nested(
         &self,
         nesting: usize,
@@ -96,7 +98,7 @@ impl Rendering {
         if details.request.is_none()
             && let Some(failure) = details.failure.clone()
         {
-            // After an error, the request may have wrong arguments.
+            // Do not record a request after an error, since its arguments may be wrong.
             return Error::new(ErrorKind::InvalidOperation, failure);
         }
         details.request.get_or_insert(request);

@@ -27,7 +27,8 @@ pub const HANDLE: &str = "__mesoform_scope";
 #[derive(Debug, Clone)]
 pub struct Layer {
     pub vars: Arc<Map<String, Json>>,
-    /// Text from playbooks and inventories is rendered, but never text from hosts.
+    /// Whether strings are rendered as templates. True for text from playbooks and inventories,
+    /// and never for text from hosts.
     pub is_template: bool,
 }
 
@@ -54,7 +55,7 @@ pub struct TaskContext {
     pub random: Arc<Random>,
     /// The variables for `hostvars` of the task's own host.
     pub own_vars: Arc<Vec<Layer>>,
-    /// Conditions can have values of any type.
+    /// Conditions can have values of any type, not only booleans (`allow_broken_conditionals`).
     pub allows_any_condition: bool,
 }
 
@@ -104,7 +105,7 @@ pub struct ScopeData {
     cache: Arc<Cache>,
     /// All caches of the scope.
     caches: Arc<Caches>,
-    /// The number of lists, mappings and hosts that led to these variables.
+    /// The number of lists, mappings and `hostvars` entries on the path to these variables.
     nesting: usize,
     nested: OnceLock<Arc<ScopeData>>,
     rendering: Arc<Rendering>,
@@ -234,7 +235,7 @@ impl ScopeData {
     /// Renders the text of a template file.
     ///
     /// # Errors
-    /// As [`Self::render`], with the line.
+    /// Same as [`Self::render`]. The error includes the line number.
     pub fn render_file(
         self: &Arc<Self>,
         name: &str,
@@ -303,7 +304,8 @@ impl ScopeData {
         Value::from_object(Root(Arc::clone(self)))
     }
 
-    /// The answer of the operator's machine. If it is missing, rendering ends, and is repeated with the answer.
+    /// The cached answer of the operator's machine to a request. If there is none, the rendering is
+    /// aborted, and is repeated once the answer is available.
     ///
     /// # Errors
     /// There is no answer yet, or it is an error.
@@ -315,7 +317,7 @@ impl ScopeData {
         }
     }
 
-    /// Requests a missing answer, and returns the error that ends the rendering until the answer is there.
+    /// Requests a missing answer, and returns the error that aborts the rendering.
     pub(super) fn request(&self, request: ControllerRequest) -> Error {
         self.rendering.request(request)
     }
@@ -344,7 +346,7 @@ impl ScopeData {
         if value.is_undefined() {
             return None;
         }
-        // After an error, values can be wrong.
+        // Do not cache values after an error, since they can be wrong.
         if !self.rendering.has_failed() {
             let nesting = may_refer_to_scope(&value, raw).then_some(self.nesting);
             self.cache.add(name, nesting, value.clone());

@@ -172,7 +172,7 @@ fn uri<'v>(value: &'v Json, call_args: &Arguments) -> Option<(String, &'v str)> 
     is_accepted.then_some((scheme, rest))
 }
 
-/// With `convert_bool`, words such as `no` have the truth value that they name.
+/// Whether the value is truthy. With `convert_bool`, words such as `no` are parsed as booleans.
 fn is_true(value: &Json, call_args: &Arguments) -> bool {
     let named = Some(value).filter(|_| call_args.flag(0, "convert_bool")).and_then(to_bool);
     named.unwrap_or_else(|| is_truthy(value))

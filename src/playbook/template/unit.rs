@@ -61,7 +61,7 @@ fn variables_are_rendered_when_they_are_used() {
         ("{{ 'a long text' | truncate(8, true, '', 0) }}", json!("a long t")),
         ("{{ 'aXb' | regex_replace(pattern='X', replacement='-') }}", json!("a-b")),
         ("{{ ('2024-01-02 03:04:05' | to_datetime).strftime('%d.%m.') }}", json!("02.01.")),
-        // The end of a certificate, as OpenSSL prints it.
+        // The expiry date of a certificate, as OpenSSL prints it.
         (
             "{{ 'Jan  2 03:04:05 2030 GMT' | to_datetime('%b %d %H:%M:%S %Y %Z') }}",
             json!("2030-01-02T03:04:05"),
@@ -398,7 +398,7 @@ fn texts_have_the_methods_of_python() {
 }
 
 #[test]
-fn all_loops_know_their_length() {
+fn loop_length_is_available_for_all_iterables() {
     let vars = json!({"text": "aä", "l": ["a"], "d": {"a": 1, "ä": 2}, "recursive": {"if": "aä"}});
     let scope = scope(vars, Dialect::Modern);
     let body = "{{ c }}{{ loop.revindex }}/{{ loop.length }}{{ ',' if not loop.last }}";

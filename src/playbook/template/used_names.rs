@@ -44,7 +44,7 @@ pub fn lookup_names(text: &str, is_code: bool) -> Vec<String> {
 fn find_in_code(text: &str, is_code: bool, find: impl Fn(&str) -> Vec<String>) -> Vec<String> {
     let found = RefCell::new(if is_code { find(text) } else { Vec::new() });
     if is_template(text) {
-        // Only visits the code, and does not use the changed string.
+        // `map_code` is used only to visit the code. Its result is discarded.
         map_code(text, Delimiters::default(), |code| {
             found.borrow_mut().extend(find(code));
             String::new()

@@ -102,7 +102,7 @@ impl Ansible {
         std::fs::write(site.path("hosts"), inventory).unwrap();
         let mut command = Command::new(&self.program);
         command.arg("-i").args([site.path("hosts"), site.path("site.yml")]).args(options);
-        // The script that starts an old version names its own Python.
+        // Old versions need no setting, since their wrapper scripts choose the Python interpreter.
         if self.version == Version::Current {
             let python = self.program.with_file_name("python");
             command.env("ANSIBLE_PYTHON_INTERPRETER", python);

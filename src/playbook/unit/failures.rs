@@ -1,4 +1,4 @@
-//! What failed tasks and hosts mean for the rest of the run.
+//! How failed tasks and hosts affect the rest of the run.
 
 use super::harness::Site;
 use crate::run::RunOptions;
@@ -62,7 +62,7 @@ fn failed_hosts_run_their_handlers_if_forced() {
     assert_eq!(site.run("a\n").normalized().text(), text);
 }
 
-/// The other hosts must not continue as if the task had succeeded.
+/// The hosts that did not run the task must not continue as if it had succeeded.
 #[test]
 fn all_hosts_continue_with_rescue_if_a_run_once_task_fails() {
     let tasks = "  - block:

@@ -1,4 +1,4 @@
-//! Files of the operator's machine on remote hosts.
+//! Tasks on remote hosts that use files of the operator's machine.
 
 use super::harness::{RunLog, Site, remote};
 use crate::run::RunOptions;
@@ -372,7 +372,7 @@ fn non_module_files_in_library_are_ignored() {
     assert_eq!(site.run("a\n").normalized().text(), "run: a=ok\nsee: a=new\n");
 }
 
-/// Lossy decoding would corrupt such files.
+/// Lossy decoding would corrupt the files that tasks write from this data.
 #[test]
 fn file_and_pipe_lookups_refuse_non_utf8_data() {
     let site = Site::new(&[

@@ -49,7 +49,8 @@ fn first_host_decides_whether_the_play_ends() {
     assert_eq!(site.run("a\nb\n").normalized().text(), "end: \nmore: a=x b=x\nreally: \n");
 }
 
-/// Without a valid time, `pause` would ask the operator to continue, and not wait if there is no terminal.
+/// If `pause` ignored an invalid duration, it would prompt the operator instead, and would not wait
+/// at all without a terminal.
 #[test]
 fn pause_refuses_invalid_durations() {
     let site = Site::with_handlers(
@@ -179,7 +180,7 @@ fn forks_limit_the_hosts_that_work_at_the_same_time() {
     assert_eq!(text, "alone: a=changed b=changed c=changed\n");
 }
 
-/// Only the first host runs the handlers of these tasks.
+/// Only the first host runs the handlers that a `run_once` task notifies.
 #[test]
 fn run_once_tasks_run_on_the_first_host() {
     for strategy in ["", "  strategy: linear\n"] {

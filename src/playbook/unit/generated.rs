@@ -1,5 +1,5 @@
-//! Random plays run as in Ansible: the order and results of their tasks and handlers, blocks with `rescue` and `always`,
-//! registered results, and the recap.
+//! Runs random plays with mesoform and with Ansible. Compares the order and results of tasks and
+//! handlers, blocks with `rescue` and `always`, registered results, and the recap.
 
 use super::ansible::{AnsibleLog, Line, Version, is_long_run, lines_of};
 use super::harness::Site;
@@ -84,7 +84,7 @@ impl Generator {
         let is_1_9 = self.version == Version::V1_9;
         let max_depth = match self.version {
             Version::V1_9 => 0,
-            // This version can forget a failure in deeper blocks.
+            // Ansible 2.7 can lose a failure in more deeply nested blocks.
             Version::V2_7 => 1,
             Version::Current => 2,
         };
@@ -103,7 +103,7 @@ impl Generator {
                 let handler = HANDLERS[number % 2];
                 json!({ "command": "true", "changed_when": format!("{number} > 1"), "notify": handler })
             }
-            // Ansible 1.9 would run the handler.
+            // Omit `notify`: unlike mesoform, Ansible 1.9 runs the handlers of an ignored failure.
             3 if is_1_9 => json!({ "command": "false", "ignore_errors": true }),
             3 => json!({ "command": "false", "ignore_errors": true, "notify": "one" }),
             // Only one host fails, since no further play would run if all hosts failed.

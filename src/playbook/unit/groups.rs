@@ -9,7 +9,7 @@ fn play(hosts: &str, tasks: &str) -> String {
 }
 
 /// A `debug` task that prints `text`.
-fn see(name: &str, text: &str) -> String {
+fn debug_task(name: &str, text: &str) -> String {
     format!("  - {{name: {name}, debug: {{msg: \"{text}\"}}}}\n")
 }
 
@@ -17,14 +17,14 @@ fn see(name: &str, text: &str) -> String {
 fn hosts_have_the_variables_of_their_new_groups() {
     let tasks = [
         "  - {name: group, group_by: {key: 'os_{{ os }}'}}\n".to_owned(),
-        see("own", "{{ tool }}"),
-        see("other", "{{ hostvars.b.tool }} {{ hostvars.b.group_names | join }}"),
+        debug_task("own", "{{ tool }}"),
+        debug_task("other", "{{ hostvars.b.tool }} {{ hostvars.b.group_names | join }}"),
         "  - {name: some, debug: {msg: x}, when: package == 'apt'}\n".to_owned(),
     ];
     let plays = [
         play("all", &tasks.concat()),
-        play("os_Debian", &see("next", "{{ package }}")),
-        play("ungrouped", &see("never", "x")),
+        play("os_Debian", &debug_task("next", "{{ package }}")),
+        play("ungrouped", &debug_task("never", "x")),
     ];
     let site = Site::new(&[
         ("site.yml", &plays.concat()),
@@ -49,7 +49,7 @@ fn added_hosts_have_variables_of_groups_and_files() {
     run_once: yes
 ";
     let text = "{{ of_group }} {{ of_section }} {{ kind }} {{ line }} {{ ansible_ssh_port }}";
-    let plays = [play("all", add), play("new", &see("see", text))];
+    let plays = [play("all", add), play("new", &debug_task("see", text))];
     let site = Site::new(&[
         ("site.yml", &plays.concat()),
         ("hosts.ini", "[web]\na\n[web:vars]\nof_section=1\nkind=section\n"),
@@ -66,7 +66,7 @@ fn limit_selects_added_hosts_and_groups() {
         "  - {name: add, add_host: {name: '{{ item }}', groups: '{{ item }}s'}, loop: [web, db]}
   - {name: group, group_by: {key: 'port_{{ port }}'}}
 ";
-    let plays = [play("all", tasks), play("all", &see("see", "x"))].concat();
+    let plays = [play("all", tasks), play("all", &debug_task("see", "x"))].concat();
     let site = Site::new(&[
         ("site.yml", &plays),
         ("hosts.ini", "[webs]\na port=1\nb port=2\n[dbs]\nc port=1\n"),
@@ -90,9 +90,9 @@ see: a=x c=x db=x web=x
 
 #[test]
 fn implicit_localhost_can_be_added_to_groups() {
-    let tasks = ["  - {name: group, group_by: {key: here}}\n", &see("see", "{{ x }}")].concat();
+    let tasks = ["  - {name: group, group_by: {key: here}}\n", &debug_task("see", "{{ x }}")].concat();
     let plays =
-        [play("localhost", &tasks), play("here", &see("next", "{{ x }} {{ groups.all | join }}"))];
+        [play("localhost", &tasks), play("here", &debug_task("next", "{{ x }} {{ groups.all | join }}"))];
     let site = Site::new(&[
         ("site.yml", &plays.concat()),
         ("hosts.ini", "a\n"),
@@ -106,7 +106,7 @@ fn implicit_localhost_can_be_added_to_groups() {
 fn mistakes_in_files_of_new_groups_fail_the_task() {
     let tasks = [
         "  - {name: group, group_by: {key: '{{ item }}'}, loop: [bad, good], ignore_errors: yes, register: r}\n",
-        &see("see", "{{ r.results[0].msg | regex_replace('.*/', '') }} {{ group_names | join }}"),
+        &debug_task("see", "{{ r.results[0].msg | regex_replace('.*/', '') }} {{ group_names | join }}"),
     ];
     let site = Site::new(&[
         ("site.yml", &play("all", &tasks.concat())),

@@ -123,8 +123,9 @@ fn inventory(hosts: &str) -> Inventory {
 }
 
 pub struct RunLog {
-    /// Tasks with `host=status` for each result, in the order of the output. `debug` has its message in place of `ok`.
-    /// Until [`Self::normalized`], the position of a task follows its title.
+    /// The title of each task with a `host=status` entry for each result, in output order. For
+    /// `debug` tasks, the status is the message instead of `ok`. Each title ends with the task's
+    /// position, which [`Self::normalized`] removes.
     pub lines: Vec<(String, Vec<String>)>,
     /// Warnings of modules.
     pub warnings: Vec<String>,
@@ -197,7 +198,8 @@ impl Observer for Recorder {
                 };
                 lines.last_mut().unwrap().1.push(format!("{host}={word}"));
             }
-            // The first task of a batch has a line of its own, also if it was the last task of the batch before.
+            // Add a separator, so that the first task of a batch starts a new line even if the
+            // previous batch ended with the same task.
             Event::Play { .. } => lines.push((String::new(), Vec::new())),
             Event::NoHostsLeft => lines.push(("NO MORE HOSTS LEFT".to_owned(), Vec::new())),
             _ => {}

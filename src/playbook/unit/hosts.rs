@@ -54,7 +54,8 @@ impl Hosts for TestHosts {
         }
         let line = call.arguments.get("_raw_params").and_then(Value::as_str).unwrap_or_default();
         let mut boots = self.boots.lock().unwrap();
-        // The commands with which the action `reboot` restarts a host, and waits for another boot ID.
+        // Simulate the commands that the action `reboot` runs to restart a host and to read its
+        // boot ID.
         let output = match line {
             line if line.contains("boot_id") => boots.to_string(),
             line if line.contains("shutdown") => {

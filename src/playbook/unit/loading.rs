@@ -76,7 +76,7 @@ fn playbooks_can_have_cr_crlf_a_bom_or_utf16() {
     }
 }
 
-/// For example, a file that was not written completely.
+/// Such a playbook may be a truncated file.
 #[test]
 fn playbooks_without_plays_are_errors() {
     for text in ["", "# later\n", "[]\n"] {
@@ -119,7 +119,7 @@ fn yaml_errors_have_a_position() {
     assert!(errors.starts_with("site.yml:3:") && errors.contains("quotes"), "{errors}");
 }
 
-/// Ansible knows these variables before the run, too.
+/// The names use only variables that Ansible also resolves before the run.
 #[test]
 fn names_of_files_can_have_variables() {
     let site = Site::new(&[
@@ -282,7 +282,7 @@ fn names_of_files_and_roles_can_have_lookups() {
     assert!(role("'pipe', 'echo r'").contains("is evaluated only during the run"));
 }
 
-/// Many public roles have such playbooks for tests.
+/// Many public roles have a test playbook that refers to the role as `../../`.
 #[test]
 fn playbooks_within_a_role_can_name_it_by_its_path() {
     let site = Site::new(&[
@@ -310,7 +310,7 @@ fn playbooks_of_collections_can_be_imported() {
     assert_eq!(site.run("a\n").normalized().text(), "see: a=x\n");
 }
 
-/// As in Ansible, where the variables of missing files are undefined.
+/// As in Ansible, a missing file is not an error. Its variables are undefined.
 #[test]
 fn vars_files_can_be_missing_or_created_by_an_earlier_play() {
     let site = Site::new(&[(

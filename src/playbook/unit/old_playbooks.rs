@@ -5,7 +5,7 @@ use crate::run::RunOptions;
 use crate::{Dialect, LoadOptions, Tags, load};
 use std::os::unix::fs::PermissionsExt as _;
 
-/// A play whose keyword `sudo` only old versions know.
+/// A play with the keyword `sudo`, which selects the legacy dialect.
 fn old_play(rest: &str) -> String {
     format!("- hosts: all\n  gather_facts: no\n  sudo: no\n{rest}")
 }
@@ -56,14 +56,14 @@ fn old_playbooks_are_recognised() {
 
 #[test]
 fn loops_can_name_variables_without_braces() {
-    let items = |looped: &str| {
+    let items = |loop_keyword: &str| {
         let see =
             "{name: see, debug: {msg: \"{{ r.results | map(attribute='item') | join(' ') }}\"}}";
         let tasks =
-            format!("  - {{name: loop, debug: {{msg: x}}, {looped}, register: r}}\n  - {see}\n");
+            format!("  - {{name: loop, debug: {{msg: x}}, {loop_keyword}, register: r}}\n  - {see}\n");
         run(&tasks).text()
     };
-    for (looped, expected) in [
+    for (loop_keyword, expected) in [
         ("with_items: l", "1 2"),
         ("with_items: d.l", "3"),
         ("with_items: \"d['l']\"", "3"),
@@ -72,7 +72,7 @@ fn loops_can_name_variables_without_braces() {
         ("with_items: [l, d]", "l d"),
         ("with_flattened: [l, d.l]", "1 2 3"),
     ] {
-        assert_eq!(items(looped), format!("loop: a=ok\nsee: a={expected}\n"), "{looped}");
+        assert_eq!(items(loop_keyword), format!("loop: a=ok\nsee: a={expected}\n"), "{loop_keyword}");
     }
 }
 
@@ -148,8 +148,8 @@ fn old_keywords_set_the_method_of_become() {
     }
 }
 
-/// In current versions, the role runs once, and the last handler wins. Only the last task shows that the playbook is
-/// old.
+/// In current versions, the role runs once, and the last handler wins. Only the last task has old
+/// syntax, so the dialect is detected after the roles were read.
 #[test]
 fn plays_run_roles_as_often_as_they_name_them() {
     let run = |last: &str| {
@@ -253,7 +253,8 @@ add*) echo "$*" >>log; shift; printf '%s\n' "$@" >>installed ;;
 esac
 "#;
 
-/// Current versions of Ansible call the module for each item.
+/// Old playbooks (`sudo`) install all packages with one call. Current ones (`become`) call the
+/// module for each item.
 #[test]
 fn packages_of_a_loop_are_installed_together() {
     // The module uses the first package manager that lists any installed packages. The others are

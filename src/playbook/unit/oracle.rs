@@ -29,8 +29,8 @@ const ROLES: [(&str, &str); 9] = [
     ("roles/web/vars/main.yml", include_str!("ansible/roles/web/vars/main.yml")),
 ];
 
-/// A site with all plays. Each has a host of its own, with the play's name, for which `HOST` stands. `OUT` stands for
-/// the folder with the results.
+/// A site with all plays. Each play runs on its own host, which is named after the play. In the
+/// plays, `HOST` is replaced by that name, and `OUT` by the folder for the results.
 fn site(out: &Path) -> Site {
     let text = |name: &str, text: &str| {
         text.replace("HOST", name).replace("OUT", &out.display().to_string())

@@ -152,7 +152,7 @@ fn play_on(hosts: &str) -> Site {
 }
 
 #[test]
-fn later_tasks_know_added_hosts_and_groups() {
+fn later_tasks_see_added_hosts_and_groups() {
     let site = Site::new(&[(
         "site.yml",
         "\

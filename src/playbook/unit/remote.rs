@@ -1,4 +1,4 @@
-//! Hosts that are lost, reboot, or send unexpected results.
+//! Hosts that are unreachable, reboot, or send unexpected results.
 
 use super::harness::{Site, remote};
 use super::hosts::TestHosts;
@@ -208,7 +208,7 @@ fn tasks_run_as_the_user_who_logs_in_after_a_failed_connection() {
     assert_eq!(text, format!("lost: a=unreachable\nagain: a={failed}\n"));
 }
 
-/// Otherwise the task would change the operator's machine instead of its host.
+/// If such a task ran, it would change the operator's machine instead of its host.
 #[test]
 fn tasks_that_need_their_host_fail_in_local_plays() {
     let play = "\

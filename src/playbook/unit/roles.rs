@@ -29,7 +29,7 @@ fn included_roles_replace_their_handlers() {
 /// As in Ansible, `import_tasks` first looks beside its own file, and `include_tasks` in the folder of the role's tasks.
 #[test]
 fn files_of_roles_can_have_the_same_name_in_subfolders() {
-    let see = |text: &str| format!("- {{name: see, debug: {{msg: {text}}}}}\n");
+    let debug_task = |text: &str| format!("- {{name: see, debug: {{msg: {text}}}}}\n");
     let site = Site::new(&[
         ("site.yml", "- {hosts: all, gather_facts: no, tasks: [{include_role: {name: r}}]}\n"),
         ("roles/r/tasks/main.yml", "- import_tasks: sub/main.yml\n"),
@@ -37,9 +37,9 @@ fn files_of_roles_can_have_the_same_name_in_subfolders() {
             "roles/r/tasks/sub/main.yml",
             "- import_tasks: both.yml\n- include_tasks: both.yml\n- include_tasks: only.yml\n",
         ),
-        ("roles/r/tasks/both.yml", &see("top")),
-        ("roles/r/tasks/sub/both.yml", &see("sub")),
-        ("roles/r/tasks/sub/only.yml", &see("only")),
+        ("roles/r/tasks/both.yml", &debug_task("top")),
+        ("roles/r/tasks/sub/both.yml", &debug_task("sub")),
+        ("roles/r/tasks/sub/only.yml", &debug_task("only")),
     ]);
     let text = site.run("a\n").normalized().text();
     assert!(text.starts_with("include_role : r: "), "{text}");
@@ -47,8 +47,8 @@ fn files_of_roles_can_have_the_same_name_in_subfolders() {
     assert_eq!(lines, ["r : see: a=sub", "r : see: a=top", "r : see: a=only"]);
 }
 
-/// The roles `one` and `two` both depend on `common`. It also runs if conditions or tags skip
-/// `one`.
+/// The roles `one` and `two` both depend on `common`. If conditions or tags skip `one`, `common`
+/// still runs before `two`.
 #[test]
 fn each_host_runs_equal_roles_once() {
     let run = |roles: &str, options: RunOptions| {

@@ -28,13 +28,13 @@ fn loops_have_the_items_that_they_have_in_ansible() {
 "
     .to_owned();
     let mut expected = String::new();
-    for (looped, text, items) in LOOPS {
+    for (loop_keyword, text, items) in LOOPS {
         let see = "{{ r.results | map(attribute='msg') | join(' ') }}";
         play.push_str(&format!(
             r#"  - name: loop
     debug: {{msg: "{{{{ {text} }}}}"}}
     register: r
-    {looped}
+    {loop_keyword}
   - {{name: see, debug: {{msg: "{see}"}}}}
 "#
         ));

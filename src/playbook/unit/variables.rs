@@ -262,7 +262,7 @@ fn roles_of_collections_are_found() {
 
 #[test]
 fn roles_of_the_same_name_are_resolved_as_in_ansible() {
-    let see = |text: &str| format!("- {{name: see, debug: {{msg: {text}}}}}\n");
+    let debug_task = |text: &str| format!("- {{name: see, debug: {{msg: {text}}}}}\n");
     let in_collection = "collections/ansible_collections/my/tools/roles";
     let site = Site::new(&[
         (
@@ -272,12 +272,12 @@ fn roles_of_the_same_name_are_resolved_as_in_ansible() {
 - {hosts: all, gather_facts: no, roles: [one]}
 ",
         ),
-        ("roles/two/tasks/main.yml", &see("beside the playbook")),
+        ("roles/two/tasks/main.yml", &debug_task("beside the playbook")),
         (&format!("{in_collection}/two/meta/main.yml"), "dependencies: [common]\n"),
-        (&format!("{in_collection}/two/tasks/main.yml"), &see("of the collection")),
-        (&format!("{in_collection}/common/tasks/main.yml"), &see("common of the collection")),
-        ("first/common/tasks/main.yml", &see("common of the first folder")),
-        ("second/common/tasks/main.yml", &see("common of the second folder")),
+        (&format!("{in_collection}/two/tasks/main.yml"), &debug_task("of the collection")),
+        (&format!("{in_collection}/common/tasks/main.yml"), &debug_task("common of the collection")),
+        ("first/common/tasks/main.yml", &debug_task("common of the first folder")),
+        ("second/common/tasks/main.yml", &debug_task("common of the second folder")),
         ("second/one/meta/main.yml", "dependencies: [common]\n"),
     ]);
     let roles_path = ["first", "second"].map(|folder| site.path(folder)).to_vec();
@@ -333,11 +333,11 @@ fn only_internal_variables_are_hidden() {
     assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
-/// This holds even if the play itself does not see these variables, because it includes the role
-/// without `public`.
+/// The roles see these variables although the play does not, since it includes `outer` without
+/// `public`.
 #[test]
 fn roles_see_variables_of_dependencies_and_of_roles_that_include_them() {
-    let see = |text: &str| format!("- {{name: see, debug: {{msg: '{text}'}}}}\n");
+    let debug_task = |text: &str| format!("- {{name: see, debug: {{msg: '{text}'}}}}\n");
     let site = Site::new(&[
         ("site.yml", "- {hosts: all, gather_facts: no, tasks: [{include_role: {name: outer}}]}\n"),
         ("roles/outer/meta/main.yml", "dependencies: [common]\n"),
@@ -346,12 +346,12 @@ fn roles_see_variables_of_dependencies_and_of_roles_that_include_them() {
             "roles/outer/tasks/main.yml",
             &format!(
                 "{}- include_role: {{name: one}}\n- import_role: {{role: two}}\n",
-                see("{{ of_common }} {{ both }}")
+                debug_task("{{ of_common }} {{ both }}")
             ),
         ),
         ("roles/common/defaults/main.yml", "{of_common: 2, both: common}\n"),
-        ("roles/one/tasks/main.yml", &see("{{ of_outer }} {{ ansible_parent_role_names | join }}")),
-        ("roles/two/tasks/main.yml", &see("{{ of_outer }}")),
+        ("roles/one/tasks/main.yml", &debug_task("{{ of_outer }} {{ ansible_parent_role_names | join }}")),
+        ("roles/two/tasks/main.yml", &debug_task("{{ of_outer }}")),
     ]);
     let text = site.run("a\n").normalized().text();
     let lines: Vec<&str> = text.lines().filter(|line| !line.contains("include_role")).collect();

@@ -43,7 +43,7 @@ fn probable_mistakes_are_reported() {
     assert_eq!(tag, "no task has the tag 'wbe'; did you mean 'web'?");
 }
 
-/// The role is read twice.
+/// The play lists the role twice, so the role's tasks are read twice.
 #[test]
 fn modes_without_a_leading_zero_are_reported_once() {
     let site = Site::new(&[

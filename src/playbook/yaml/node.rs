@@ -29,7 +29,7 @@ pub struct Entry {
 }
 
 impl Node {
-    /// Adds the file to all positions.
+    /// Converts a parsed node, and adds `file` to all its positions.
     pub(super) fn of_file(node: mesoform_yaml::Node, file: &Arc<Path>) -> Self {
         let entry = |entry: mesoform_yaml::Entry| Entry {
             key: entry.key,
@@ -46,7 +46,7 @@ impl Node {
         Self { location: SourceLocation::new(file, node.at.line, node.at.column), yaml }
     }
 
-    /// Replaces encrypted strings by what `decrypt` returns. `None`: the text stays encrypted.
+    /// Decrypts the encrypted strings. A string stays encrypted if `decrypt` returns `None`.
     pub fn decrypt(&mut self, decrypt: &dyn Fn(&str) -> Option<String>) {
         match &mut self.yaml {
             Yaml::Scalar(value) => {

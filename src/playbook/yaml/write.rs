@@ -100,7 +100,7 @@ impl Writer {
                 self.punctuation("}");
             }
             Value::Array(items) => {
-                // The dashes are below the first letter of the key.
+                // A list below a key is not indented: its dashes start in the key's column.
                 let items_at = indent.filter(|_| is_below_key).unwrap_or(items_at);
                 for item in items {
                     self.start_line(items_at);

@@ -1,7 +1,7 @@
 use crate::ansible::Ansible;
 use mesoform_inventory::{ExtraVars, Inventory};
 
-/// Compares which lines are accepted, apart from the known differences.
+/// Ansible and this crate accept the same INI lines, apart from the known differences.
 #[test]
 fn same_lines_are_refused() {
     const REFUSED: &[&str] = &[

@@ -33,7 +33,7 @@ fn list_output_is_identical() {
 
 /// The inventories in `../shared/inputs`. If the folder is missing, the test is not run; in CI, it fails.
 #[test]
-fn inventories_of_users_are_identical() {
+fn output_for_inventories_of_users_is_identical() {
     let Some(ansible) = Ansible::find() else { return };
     let inputs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/inputs");
     let Ok(cases) = std::fs::read_dir(&inputs) else {
@@ -59,7 +59,8 @@ fn graph_output_is_identical() {
     }
 }
 
-/// Formats, folders, several inventories, and folders of playbooks.
+/// Compares the `--list` output for all file formats, inventory folders, several inventories, and
+/// `--playbook-dir`.
 #[test]
 fn all_sources_are_identical() {
     let Some(ansible) = Ansible::find() else { return };

@@ -1,4 +1,4 @@
-//! `include_tasks`, `include_role`, `include_vars`, and `vars_files` whose names need facts.
+//! `include_tasks`, `include_role`, `include_vars`, and `vars_files` whose names depend on facts.
 
 use super::{Fields, Result, fields, unexpected};
 use crate::Task;
@@ -41,15 +41,15 @@ impl Interpreter<'_> {
         // rendered yet is rendered when an included task uses it.
         let mut vars = include_vars.unwrap_or_default();
         let mut label = None;
-        if let Some(looped) = &task.looped {
-            let name = looped.control.loop_var.clone().unwrap_or_else(|| "item".to_owned());
+        if let Some(loop_spec) = &task.loop_spec {
+            let name = loop_spec.control.loop_var.clone().unwrap_or_else(|| "item".to_owned());
             let names =
-                [Some(name), looped.control.index_var.clone(), Some("ansible_loop".to_owned())];
+                [Some(name), loop_spec.control.index_var.clone(), Some("ansible_loop".to_owned())];
             for name in names.into_iter().flatten() {
                 vars.extend(scope.raw(&name).map(|(value, _)| (name.clone(), value.clone())));
             }
-            let item = vars.get(looped.control.loop_var.as_deref().unwrap_or("item"));
-            label = item.map(|item| label_of_item(task, scope, looped, item));
+            let item = vars.get(loop_spec.control.loop_var.as_deref().unwrap_or("item"));
+            label = item.map(|item| label_of_item(task, scope, loop_spec, item));
         }
         for own in task.own_vars() {
             for (name, value) in own.iter() {
@@ -90,7 +90,7 @@ impl Interpreter<'_> {
         Ok(fields(json!({ "ansible_facts": vars, "ansible_included_var_files": files })))
     }
 
-    /// Reads those `vars_files` of the play whose names need facts.
+    /// Reads those `vars_files` of the play whose names depend on facts.
     pub(super) fn read_vars_files(
         &mut self,
         at: &TaskPosition,

@@ -2,9 +2,9 @@
 //!
 //! - `module`: modules, with their files.
 //! - `named_module`: tasks whose module is the value of a variable.
-//! - `packages`: modules that change the packages of all items of a loop together.
+//! - `packages`: runs a loop over a package module as one call of the package manager.
 //! - `user`: the user of a task, and how to become this user.
-//! - `template`, `include`, `fetch`: modules and actions with files of the operator's machine.
+//! - `template`, `include`, `fetch`: read or write files on the operator's machine.
 //! - `encoding`: the encodings that templates can have.
 
 mod encoding;
@@ -35,7 +35,7 @@ use mesoform_modules::{Call, to_integer};
 use serde_json::{Map, Value, json};
 use std::sync::Arc;
 
-/// Actions of the interpreter in addition to [`ACTIONS`], which include files.
+/// Actions that include files. The interpreter implements them in addition to [`ACTIONS`].
 const INCLUDE_ACTIONS: &[&str] = &["include_role", "include_tasks", "vars_files"];
 
 type Fields = Map<String, Value>;
@@ -71,7 +71,7 @@ impl Interpreter<'_> {
                 Ok(result)
             }
             "set_fact" => {
-                // As in Ansible, `ansible_facts` has these variables, too.
+                // As in Ansible, `cacheable` variables are also stored as facts.
                 let are_facts = is_set(&args, "cacheable");
                 let vars = set_fact(args, scope.context.dialect);
                 match self.delegate_host(task, scope)? {
@@ -210,8 +210,8 @@ fn arguments(task: &Task, scope: &Arc<Scope>) -> Result<Fields> {
         Value::Object(args) => args,
         _ => Fields::new(),
     };
-    // These values each provide a whole mapping of arguments. The task's own comes first, followed
-    // by those of its `module_defaults`.
+    // Each value in `VARIABLE_PARAMS` is a whole mapping of arguments. The task's own mapping comes
+    // first, followed by the mappings from `module_defaults`.
     let more = match args.remove(VARIABLE_PARAMS) {
         Some(Value::Array(more)) => more,
         Some(one) => vec![one],

@@ -27,7 +27,7 @@ impl Interpreter<'_> {
     ) -> Result<Fields> {
         let module = module_name(&task.action);
         let runs_on_host = self.delegate_host(task, scope)?.is_none()
-            && !self.is_for_operators_machine(task, scope)?;
+            && !self.runs_on_operators_machine(task, scope)?;
         // The host evaluates the same tasks without waiting for the operator's machine. If it has
         // already started this module, use its result.
         if runs_on_host
@@ -177,7 +177,7 @@ impl Interpreter<'_> {
                 delegate_facts,
             });
         }
-        if self.is_for_operators_machine(task, scope)? {
+        if self.runs_on_operators_machine(task, scope)? {
             let user =
                 RemoteUser::LocalConnection(self.become_options(task, scope)?.for_host(scope)?);
             let (host, call) = ("localhost".to_owned(), Box::new(call));
@@ -203,7 +203,7 @@ impl Interpreter<'_> {
     ///
     /// # Errors
     /// The task names a connection to its host, but the play runs on the operator's machine.
-    fn is_for_operators_machine(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
+    fn runs_on_operators_machine(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
         let connection = match scope.raw("ansible_connection") {
             Some(_) => Some(text_of(&scope.value("ansible_connection")?)),
             None => task.text_keyword(scope, "connection")?,

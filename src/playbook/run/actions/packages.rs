@@ -23,16 +23,16 @@ impl Interpreter<'_> {
         &mut self,
         task: &Task,
         at: &TaskPosition,
-        looped: &Loop,
+        loop_spec: &Loop,
         items: &[Value],
         scope: &Arc<Scope>,
     ) -> std::result::Result<(), Stop> {
-        if self.segment.state.progress.packages.is_some() || !can_share_call(task, looped, scope) {
+        if self.segment.state.progress.packages.is_some() || !can_share_call(task, loop_spec, scope) {
             return Ok(());
         }
-        let results = match self.results_of_packages(task, at, looped, items, scope) {
+        let results = match self.results_of_packages(task, at, loop_spec, items, scope) {
             Err(EvalError::Unanswered(request)) => return Err(Stop::Ask(request)),
-            // The items without results call the module themselves, and report their own errors.
+            // After an error, each item calls the module separately, and reports its own error.
             results => results.unwrap_or_default(),
         };
         self.segment.state.progress.packages = Some(results);
@@ -45,7 +45,7 @@ impl Interpreter<'_> {
         &mut self,
         task: &Task,
         at: &TaskPosition,
-        looped: &Loop,
+        loop_spec: &Loop,
         items: &[Value],
         scope: &Arc<Scope>,
     ) -> Result<Vec<Option<Fields>>> {
@@ -55,7 +55,7 @@ impl Interpreter<'_> {
         let mut packages_by_item = Vec::new();
         let mut common: Option<(Arc<Scope>, Fields)> = None;
         for (index, item) in items.iter().enumerate() {
-            let scope = scope.with(loop_vars(looped, items, index, item));
+            let scope = scope.with(loop_vars(loop_spec, items, index, item));
             if !scope.holds(&Value::Array(task.when.clone()))? {
                 continue;
             }
@@ -84,11 +84,11 @@ impl Interpreter<'_> {
 }
 
 /// Whether the items of a loop can differ only in the names of their packages.
-fn can_share_call(task: &Task, looped: &Loop, scope: &Scope) -> bool {
-    let variable = looped.control.loop_var.as_deref().unwrap_or("item");
+fn can_share_call(task: &Task, loop_spec: &Loop, scope: &Scope) -> bool {
+    let variable = loop_spec.control.loop_var.as_deref().unwrap_or("item");
     scope.context.dialect == Dialect::Legacy
         && matches!(&task.action, Action::Module(name) if PACKAGE_MODULES.contains(&name.as_str()))
-        && looped.control.break_when.is_none()
+        && loop_spec.control.break_when.is_none()
         && !task.settings.contains_key("async")
         && !json!([task.settings, task.environment]).to_string().contains(variable)
 }

@@ -84,26 +84,26 @@ fn static_files_of(task: &Task, program: &Program) -> Vec<(FileKind, String)> {
     let Some(source) = task.args.get("src").filter(|_| task.when.is_empty()) else {
         return Vec::new();
     };
-    let Some(looped) = &task.looped else {
+    let Some(loop_spec) = &task.loop_spec else {
         let name = text_of(source);
         return if is_template(&name) { Vec::new() } else { vec![(kind, name)] };
     };
-    let Value::Array(items) = &looped.items else { return Vec::new() };
-    let flat = |item: &Value| match (&looped.lookup, item) {
+    let Value::Array(items) = &loop_spec.items else { return Vec::new() };
+    let flat = |item: &Value| match (&loop_spec.lookup, item) {
         // `with_items` flattens nested lists.
         (Some(_), Value::Array(items)) => items.clone(),
         _ => vec![item.clone()],
     };
     let is_constant = |item: &Value| !is_template(&item.to_string());
     let items = items.iter().flat_map(flat).filter(is_constant);
-    let variable = looped.control.loop_var.as_deref().unwrap_or("item");
+    let variable = loop_spec.control.loop_var.as_deref().unwrap_or("item");
     let name = |item: Value| {
         let vars = Map::from_iter([(variable.to_owned(), item)]);
         let context = TaskContext { dialect: program.dialect, ..TaskContext::default() };
         let scope = Scope::new(Vec::new(), context).with(vars);
         Some((kind, text_of(&scope.render(source).ok()?)))
     };
-    match looped.lookup.as_deref() {
+    match loop_spec.lookup.as_deref() {
         None | Some("items") => items.filter_map(name).collect(),
         Some(_) => Vec::new(),
     }

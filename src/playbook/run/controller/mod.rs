@@ -47,7 +47,7 @@ impl<'a> Controller<'a> {
         Arc::clone(&lock(&self.program))
     }
 
-    /// The files and lookups for the tasks that the program has so far.
+    /// Gives access to the local files and lookups, for the current version of the program.
     fn local(&self) -> LocalMachine<'a> {
         LocalMachine { options: self.options, program: self.program(), select: self.select }
     }

@@ -155,7 +155,7 @@ impl Run<'_> {
         });
         let (user, connection) =
             resolved.map_err(|cause| format!("the user on {other} is unknown: {cause}"))?;
-        // The task and the play can set this variable, too.
+        // Use the resolved `ansible_connection`, since the task and the play can set it, too.
         let mut vars = (*vars).clone();
         vars.extend(connection.map(|connection| ("ansible_connection".to_owned(), connection)));
         Ok((user, is_local(other, &vars, connection_keyword.as_deref(), self.options)))
@@ -211,7 +211,7 @@ impl Run<'_> {
                 Ok(json!({ "changed": false, "_ansible_delegated_vars": delegated }))
             }
             "pause" => self.pause(args),
-            // `clear_host_errors`, which `BatchRun::answer` carries out.
+            // The only other action is `clear_host_errors`, which `BatchRun::answer` carries out.
             _ => Ok(json!({})),
         };
         result.map_or_else(Answer::Failed, Answer::Value)

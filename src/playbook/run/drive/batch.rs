@@ -14,7 +14,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 /// Stack size in bytes. Rendering a template recurses into other templates. Unused pages take no memory.
 pub const STACK_SIZE: usize = 256 * 1024 * 1024;
 
-/// Maximum number of bytes of a task's files. In a request they are encoded as base64, which takes a third more.
+/// Maximum total size in bytes of the files that are sent to a host for one task. They are sent as
+/// base64, which adds a third to their size.
 const MAX_SENT_SIZE: usize = 10 * 1024 * 1024;
 
 /// A host of a batch.
@@ -25,12 +26,12 @@ pub struct BatchHost {
     pub inventory: Vars,
     pub common: Arc<PlayContext>,
     pub answers: Arc<Answers>,
-    /// A request that depends on other hosts, until it is answered.
+    /// The host's pending request, if its answer depends on other hosts.
     pub request: Option<ControllerRequest>,
     /// The position of the task that made the host's last request.
     pub asked_at: Position,
     /// The position of the task that the host ran last, and the cursor before that task. Set only
-    /// if each task waits for all hosts.
+    /// if the hosts wait for each other after every task.
     pub last_task: (Position, Cursor),
 }
 

@@ -15,8 +15,8 @@ use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Modules that wait or take long. If several hosts delegate them, they run at the same time. Other modules run one
-/// after the other, since they may change the same file.
+/// Modules that wait or take long. Delegated calls of these modules from several hosts run
+/// concurrently. Other delegated calls run sequentially, since they may change the same file.
 const SLOW_MODULES: &[&str] = &[
     "command",
     "expect",
@@ -311,7 +311,8 @@ impl<'a> BatchRun<'a> {
     }
 }
 
-/// Moves the facts in a result to those of the host that the task was delegated to.
+/// Moves the facts in a result into `facts`, which belongs to the host that the task was delegated
+/// to.
 fn move_facts(answer: &mut Answer, facts: &mut Map<String, Value>) {
     if let Answer::Value(Value::Object(result)) = answer
         && let Some(Value::Object(new)) = result.shift_remove("ansible_facts")

@@ -14,7 +14,7 @@ const BOOT_ID_COMMAND: &str = "cat /proc/sys/kernel/random/boot_id";
 /// Maximum pause between attempts to connect to a host that reboots.
 const MAX_PAUSE: Duration = Duration::from_secs(12);
 
-/// Whether a call is for [`reboot_or_wait`].
+/// Whether [`reboot_or_wait`] handles this call.
 pub fn is_reboot_or_wait(call: &Call) -> bool {
     matches!(call.module.as_str(), "reboot" | "wait_for_connection")
 }

@@ -39,7 +39,8 @@ pub trait Hosts: Sync {
 pub trait Observer: Sync {
     fn on(&self, event: Event<'_>);
 
-    /// Asks for a variable of `vars_prompt`, for the end of a `pause`, or whether a task runs. `None` without a terminal.
+    /// Prompts the operator, for `vars_prompt`, `pause` or `--step`. Returns `None` if there is no
+    /// terminal.
     fn ask(&self, prompt: &VarsPrompt) -> Option<String>;
 }
 
@@ -70,7 +71,7 @@ pub struct RunOptions {
     pub check: bool,
     pub diff: bool,
     pub verbosity: u8,
-    /// Maximum number of hosts that run at the same time. `None`: all of a batch.
+    /// Maximum number of hosts that run at the same time. `None`: no limit.
     pub forks: Option<usize>,
     pub force_handlers: bool,
     pub elevation: BecomeOptions,

@@ -91,7 +91,7 @@ struct Run<'a> {
     options: &'a RunOptions,
     hosts: &'a dyn Hosts,
     observer: &'a dyn Observer,
-    /// The hosts of earlier plays, with their facts and other variables.
+    /// The states of the hosts after earlier plays, with their facts and other variables.
     states: BTreeMap<String, HostState>,
     /// Hosts that have failed. Later plays leave them out.
     failed: BTreeSet<String>,
@@ -100,7 +100,7 @@ struct Run<'a> {
     facts: FactsByHost,
     /// Answers to the `vars_prompt` of the current play.
     prompted: Map<String, Value>,
-    /// Warnings of modules that were reported.
+    /// Module warnings that were already reported.
     warnings: Mutex<BTreeSet<String>>,
     /// The hosts that the last play selected, including those that failed in earlier plays.
     last_hosts: Vec<String>,

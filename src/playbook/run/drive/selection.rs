@@ -88,8 +88,9 @@ fn vars_of(inventory: &Inventory, host: &str) -> Map<String, Value> {
     vars.unwrap_or_else(|| implicit_localhost_var(host).into_iter().collect())
 }
 
-/// The hosts of the inventory that a host's tasks are delegated to, as far as they are known before the run, and the
-/// connections that these tasks name. `groups` caches the variable `groups`, which is the same for all hosts.
+/// The inventory hosts to which the tasks of `host` are delegated, each with the connection that
+/// the task names. Finds only targets that are known before the run. `groups` caches the variable
+/// `groups`, which is the same for all hosts.
 fn delegate_hosts(
     play: &Play,
     inventory: &Inventory,
@@ -118,7 +119,7 @@ fn delegate_hosts(
     let scope = Scope::new(layers, TaskContext { dialect, ..TaskContext::default() });
     let mut hosts = BTreeSet::new();
     for task in delegated {
-        let items = match task.looped.as_ref().map(|looped| scope.render(&looped.items)) {
+        let items = match task.loop_spec.as_ref().map(|loop_spec| scope.render(&loop_spec.items)) {
             Some(Ok(Value::Array(items))) => items,
             // In old versions, a name without braces is a variable.
             Some(Ok(Value::String(text))) => match scope.expression(&text) {
@@ -128,7 +129,7 @@ fn delegate_hosts(
             Some(_) => Vec::new(),
             None => vec![Value::Null],
         };
-        let variable = task.looped.as_ref().and_then(|looped| looped.control.loop_var.clone());
+        let variable = task.loop_spec.as_ref().and_then(|loop_spec| loop_spec.control.loop_var.clone());
         let variable = variable.unwrap_or_else(|| "item".to_owned());
         // Loops such as `with_items` flatten nested lists.
         let flat = |item: Value| match item {

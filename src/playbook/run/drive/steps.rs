@@ -21,7 +21,7 @@ impl ConfirmedTasks {
         state: &mut HostState,
         position: &Position,
     ) -> bool {
-        // After `continue`, the earlier answers still apply to hosts that reach those tasks later.
+        // After `continue`, an earlier answer still applies to hosts that reach its task later.
         if self.0.is_empty() && !run.asks_before_tasks.load(Ordering::Relaxed) {
             return true;
         }

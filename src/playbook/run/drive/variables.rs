@@ -20,7 +20,7 @@ pub(super) fn group_names(inventory: &Inventory, host: &str) -> Value {
     inventory.host(host).into_iter().flat_map(Host::groups).collect()
 }
 
-/// The variable that Ansible gives to `localhost`, unless an inventory has this host.
+/// The variable that Ansible sets for the implicit `localhost`, which is in no inventory.
 pub(super) fn implicit_localhost_var(host: &str) -> Option<(String, Value)> {
     let is_localhost = LOCALHOST.contains(&host);
     is_localhost.then(|| ("ansible_connection".to_owned(), "local".into()))

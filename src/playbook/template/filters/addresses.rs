@@ -68,7 +68,7 @@ impl Address {
         self.length.unwrap_or(self.width)
     }
 
-    /// The largest address.
+    /// The largest address of this IP version.
     fn max_address(&self) -> u128 {
         u128::MAX >> (128 - self.width)
     }
@@ -94,7 +94,7 @@ impl Address {
         self.host_mask() == 0
     }
 
-    /// An address of its network; negative numbers count from the end.
+    /// The address with this index in the network. Negative numbers count from the end.
     fn nth(&self, number: i64) -> Option<u128> {
         let number = i128::from(number);
         let ip = match number < 0 {
@@ -259,7 +259,7 @@ mod tests {
 
     /// Expected values are from Ansible 2.7 with netaddr.
     #[test]
-    fn addresses_have_the_parts_that_ansible_gives() {
+    fn address_filters_match_ansible() {
         let call = |name: &str, value: Value, args: Value| {
             let (_, filter) = FILTERS.iter().find(|(known, _)| *known == name).unwrap();
             let values = args.as_array().cloned().unwrap();

@@ -1,4 +1,5 @@
-//! Ansible's filters. To add one, write a function over JSON and add it to the table `FILTERS` of its file.
+//! Ansible's filters. To add a filter, write a function that takes and returns JSON, and add it to
+//! the table `FILTERS` in its file.
 
 mod addresses;
 mod layout;

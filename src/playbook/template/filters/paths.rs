@@ -161,7 +161,7 @@ fn clean(path: &Path) -> PathBuf {
 mod tests {
     use super::*;
 
-    /// The results of ansible-core 2.19.
+    /// Expected values are from ansible-core 2.19.
     #[test]
     fn paths_of_windows_are_split_as_in_python() {
         let call_args = Arguments { values: Vec::new(), named: serde_json::Map::new() };

@@ -78,7 +78,8 @@ fn extract(key: &Value, container: &Value, more: Option<Value>) -> Result<Value,
     Ok(found)
 }
 
-/// Returns a generator of random numbers below a limit: Python's if there is a seed, otherwise the task's.
+/// Returns a function that generates a random number below a limit. It uses Python's generator if
+/// there is a seed, and otherwise the task's generator.
 fn random_generator<'a>(
     scope: &'a Arc<ScopeData>,
     seed: Option<&Json>,

@@ -20,7 +20,7 @@ const QUERY_ESCAPED: &AsciiSet = &URL_ESCAPED.remove(b' ');
 
 pub const FILTERS: &[(&str, Filter)] = &[
     ("b64decode", |value, call_args| {
-        // As in Python, line breaks such as those of the program `base64` do not matter.
+        // As in Python, ignore line breaks, which the program `base64` inserts.
         let digits: String = text_of(&value).split_whitespace().collect();
         let bytes = base64_engine(call_args)?.decode(digits);
         let bytes = bytes.map_err(|error| error.to_string())?;
@@ -156,7 +156,7 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(yaml(&value, call_args, indent, Some(false)).into())
     }),
     ("to_uuid", |value, call_args| {
-        // Version 5, by default in Ansible's name space.
+        // A version 5 UUID, by default in Ansible's namespace.
         let namespace = match call_args.text(0, "namespace") {
             Some(text) => uuid(&text).ok_or_else(|| format!("to_uuid: {text} is no UUID"))?,
             None => 0x361e_6d51_faec_444a_9079_3413_86da_8e2e,
