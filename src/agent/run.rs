@@ -29,7 +29,7 @@ const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the agent until `shutdown`. Its tasks continue to run, since only their executors end them.
 /// Reports READY to the service manager when the API is available and every existing executor was
-/// checked. STATUS contains the connection to the masters, and why state cannot be stored.
+/// checked. STATUS shows the state of the connection to the masters, and any disk error.
 /// # Errors
 /// The settings, the identity or a folder cannot be used, the port is in use, or a master
 /// has shut the agent down.
@@ -69,7 +69,8 @@ pub async fn run_with(
     let tls = identity.client_config_to(&[Role::Master], &[b"h2", b"http/1.1"])?;
     let sockets =
         engine::sockets(settings.containers.sockets.as_deref(), |name| std::env::var(name).ok());
-    // The first registration should include the engine. A slow engine is added later.
+    // The first registration should include the engine. If the engine responds too slowly, the
+    // periodic search finds it later.
     let found = tokio::time::timeout(ENGINE_TIMEOUT, engine::find(&sockets)).await.ok().flatten();
     if let Some(found) = &found {
         tracing::info!(

@@ -11,7 +11,7 @@ pub struct Host {
     pub(crate) commands: Box<dyn CommandRunner>,
     /// Whether systemd still has to reload changed unit files.
     pub(crate) needs_reload: bool,
-    /// How long to wait for the lock of another package manager.
+    /// How long to wait while another process holds the package manager's lock.
     pub(crate) package_lock_timeout: Duration,
 }
 

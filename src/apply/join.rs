@@ -32,7 +32,8 @@ pub struct JoiningHost {
     config: JoinConfig,
     /// Name and address of this machine, if the user data has placeholders for them.
     name_and_address: Option<(String, IpAddr)>,
-    /// A step for the CA certificate, which the host already has, and the steps of the join file.
+    /// The steps of the join file, preceded by a step for the CA certificate that the host already
+    /// has.
     plan: Plan,
     ca_pem: String,
 }
@@ -91,8 +92,8 @@ impl JoiningHost {
         certificates(&self.plan).next().map_or("", |certificate| certificate.pin)
     }
 
-    /// Returns the request to send, or `None` if nothing is missing. The keys in the request stay
-    /// the same until the host has joined.
+    /// Returns the join request, or `None` if the host already has all its certificates,
+    /// credentials and settings. The keys in the request stay the same until the host has joined.
     ///
     /// # Errors
     /// The state of the host cannot be read, or the keys cannot be stored.
@@ -122,7 +123,7 @@ impl JoiningHost {
     }
 
     /// Installs the certificates and settings of `answer`, records the fingerprints of the units'
-    /// input files, and deletes the token. If nothing was missing, `answer` is empty.
+    /// input files, and deletes the token. If no request was needed, `answer` is empty.
     ///
     /// # Errors
     /// The answer does not match the request, another run holds the lock of the host, or a file
@@ -227,8 +228,8 @@ impl JoiningHost {
         let mut has_new_keys = false;
         for certificate in certificates(&self.plan) {
             let role: Role = certificate.role.parse()?;
-            if let Entry::Vacant(free) = keys.entry(role) {
-                free.insert(KeyRequest::generate()?.key_pem.expose().to_owned());
+            if let Entry::Vacant(entry) = keys.entry(role) {
+                entry.insert(KeyRequest::generate()?.key_pem.expose().to_owned());
                 has_new_keys = true;
             }
         }
@@ -261,13 +262,14 @@ impl JoiningHost {
         Ok(plan_secrets)
     }
 
-    /// Records the fingerprints of the input files; `up` restarts units without a record.
+    /// Records the fingerprint of each unit's input files, since `up` restarts units that have no
+    /// such record.
     fn record_inputs(&mut self, observed: &HostState) -> Result<()> {
         for step in &self.plan.steps {
             let Step::Unit { name, enabled: true, inputs } = step else { continue };
-            let started =
+            let recorded =
                 observed.units.get(name).and_then(|unit| unit.inputs_at_last_start.as_ref());
-            if let (None, Some(inputs)) = (started, fingerprint(inputs, observed)) {
+            if let (None, Some(inputs)) = (recorded, fingerprint(inputs, observed)) {
                 self.host.record_inputs(name, Some(&inputs))?;
             }
         }

@@ -27,7 +27,7 @@ pub trait Machine {
         on_event: &mut dyn FnMut(Event),
     ) -> Result<()>;
 
-    /// Completes a series of changes: systemd reloads changed unit files.
+    /// Makes systemd reload its unit files if any have changed. Called after a series of changes.
     ///
     /// # Errors
     /// systemd cannot reload them.

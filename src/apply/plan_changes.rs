@@ -21,8 +21,8 @@ pub fn make_changes(
     for change in todo {
         on_event(Event::ChangeStarted { change: change.without_diff() });
         if let Err(error) = machine.make_change(plan, change, plan_secrets, on_event) {
-            // systemd must reload changed unit files in any case: the next run would not see that
-            // they changed.
+            // Reload changed unit files even after a failure, since the next run would not see that
+            // they have changed.
             let reload_error = machine.reload_units().err();
             reload_error.into_iter().for_each(|e| on_event(Event::Note { text: e.to_string() }));
             let step = Some(change.step);

@@ -45,8 +45,9 @@ pub struct RenewalResult {
 /// State of one certificate.
 enum CertificateState {
     Missing,
+    /// The certificate is not due for renewal until this time.
     DueAt(Timestamp),
-    /// When the new certificate expires.
+    /// The certificate was renewed. The new one expires at this time.
     Renewed(Timestamp),
 }
 

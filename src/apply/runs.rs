@@ -65,7 +65,7 @@ impl RunFolder {
     fn create_with(
         state: &StateDir,
         id: &str,
-        fill: impl FnOnce(&Self) -> Result<()>,
+        write_inputs: impl FnOnce(&Self) -> Result<()>,
     ) -> Result<Self> {
         let run = Self::of(state, id)?;
         state.prepare()?;
@@ -74,7 +74,7 @@ impl RunFolder {
         }
         prune(state);
         // On failure, overwrite the secrets and remove the incomplete folder.
-        run.create_files(state, fill).inspect_err(|_| {
+        run.create_files(state, write_inputs).inspect_err(|_| {
             run.delete_secrets();
             drop(fs::remove_dir_all(&run.dir));
         })?;
@@ -87,9 +87,9 @@ impl RunFolder {
         write_unflushed(path, &text, 0o600)
     }
 
-    fn create_files(&self, state: &StateDir, fill: impl FnOnce(&Self) -> Result<()>) -> Result<()> {
+    fn create_files(&self, state: &StateDir, write_inputs: impl FnOnce(&Self) -> Result<()>) -> Result<()> {
         make_folder(&self.dir, 0o700)?;
-        fill(self)?;
+        write_inputs(self)?;
         write_unflushed(&self.journal_file(), "", 0o600)?;
         write_unflushed(&self.job_lock_file(), "", 0o600)?;
         // The content of the files is not flushed: after a crash of the host, no job needs it. The
@@ -183,7 +183,8 @@ impl RunFolder {
         Ok(true)
     }
 
-    /// Called after a play has ended: its events contain variables, and results of tasks with `no_log`.
+    /// Deletes the journal. Called after a play has ended, since its events may contain secrets:
+    /// variables, and results of tasks with `no_log`.
     pub fn delete_journal(&self) {
         drop(fs::remove_file(self.journal_file()));
     }

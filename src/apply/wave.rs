@@ -29,7 +29,7 @@ pub struct StartingUnit {
     /// Invocation id before the start.
     old_invocation: String,
     /// Number of automatic restarts before the start.
-    restarts: u32,
+    old_restarts: u32,
     /// The last `Result` other than `success`. systemd resets this property when it restarts a
     /// unit.
     last_failure: String,
@@ -68,7 +68,7 @@ impl Wave {
                 true if restart || !has_current_inputs => StartAction::Restart,
                 true => StartAction::Await,
             };
-            let (old_invocation, restarts) = (status.invocation, status.restarts);
+            let (old_invocation, old_restarts) = (status.invocation, status.restarts);
             // The first check reports the state even if it does not change later.
             let last_status = UnitStatus::default();
             StartingUnit {
@@ -77,7 +77,7 @@ impl Wave {
                 action,
                 last_status,
                 old_invocation,
-                restarts,
+                old_restarts,
                 last_failure: String::new(),
                 is_up: false,
             }
@@ -126,7 +126,7 @@ impl StartingUnit {
             self.last_failure.clone_from(&current.result);
         }
         // A manual start resets systemd's restart counter.
-        self.restarts = self.restarts.min(current.restarts);
+        self.old_restarts = self.old_restarts.min(current.restarts);
         self.is_up = current.state.active == "active" && self.has_restarted(current);
         if let Some(cause) = self.failure_reason(current) {
             progress.push(UnitProgress::Failed { unit: self.unit.clone(), cause });
@@ -134,7 +134,7 @@ impl StartingUnit {
         progress
     }
 
-    /// Whether the unit has restarted, if it had to.
+    /// Whether the requested restart has happened. Always true if no restart was requested.
     fn has_restarted(&self, current: &UnitStatus) -> bool {
         match self.action {
             // systemd before version 232 has no invocation ids.
@@ -148,7 +148,7 @@ impl StartingUnit {
         if self.is_up {
             return None;
         }
-        if current.restarts >= self.restarts + MAX_RESTARTS {
+        if current.restarts >= self.old_restarts + MAX_RESTARTS {
             return Some(format!("it ended {MAX_RESTARTS} times ({})", self.last_failure));
         }
         // systemd has not finished its job for the unit.

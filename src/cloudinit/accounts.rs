@@ -27,8 +27,8 @@ pub struct Accounts {
     groups: Vec<Group>,
 }
 
-/// The user names and password fields in `/etc/shadow`. Only root can read that file, so they are
-/// separate from [`Accounts`], which a dry run by an unprivileged user also needs.
+/// The user names and password fields in `/etc/shadow`. Only root can read that file, so this type
+/// is separate from [`Accounts`], which a dry run by an unprivileged user also needs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Passwords(Vec<(String, Secret)>);
 

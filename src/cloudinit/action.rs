@@ -154,8 +154,8 @@ impl Action {
         }
     }
 
-    /// Whether the action runs after the failure of an earlier one, and its own failure stops no
-    /// others.
+    /// Whether the action has the flag `continue_on_error`: if one action with this flag fails,
+    /// later actions with this flag still run.
     pub fn continues_on_error(&self) -> bool {
         matches!(self, Self::Run(Command { continue_on_error: true, .. }))
     }
@@ -223,7 +223,7 @@ impl FileAction {
 
     /// Returns `None` unless both the old and the new file are world-readable, small, and UTF-8.
     fn diff(&self, status: Option<&FileStatus>, old: &[u8], new: &[u8]) -> Option<Diff> {
-        // Group permissions are not sufficient.
+        // A file that only its group can read may contain secrets.
         let readable_by_all = |mode: u32| mode & 0o004 != 0;
         let new_mode =
             status.filter(|_| self.keep_attributes).map_or(self.mode, |status| status.mode);
@@ -384,13 +384,13 @@ impl Command {
         Self { may_fail: true, ..self }
     }
 
-    /// See the field of this name.
+    /// Lets later actions with the same flag run even if this command fails.
     #[must_use]
     pub fn continue_on_error(self) -> Self {
         Self { continue_on_error: true, ..self }
     }
 
-    /// See the field of this name.
+    /// Skips this command unless an earlier action has changed something.
     #[must_use]
     pub fn only_after_changes(self) -> Self {
         Self { only_after_changes: true, ..self }

@@ -43,28 +43,28 @@ impl<'a> Fields<'a> {
     }
 
     /// Where the value of a key is in the document, for messages.
-    pub fn at(&self, key: &str) -> String {
+    pub fn location_of(&self, key: &str) -> String {
         if self.location.is_empty() { key.to_owned() } else { format!("{}: {key}", self.location) }
     }
 
     pub fn text(&mut self, key: &'static str) -> Option<String> {
         let node = self.node(key)?;
-        text(node, &self.at(key), self.errors)
+        text(node, &self.location_of(key), self.errors)
     }
 
     /// A non-empty text.
     pub fn required(&mut self, key: &'static str) -> Option<String> {
         match self.node(key) {
-            Some(node) => text(node, &self.at(key), self.errors).filter(|text| {
+            Some(node) => text(node, &self.location_of(key), self.errors).filter(|text| {
                 let is_set = !text.trim().is_empty();
                 if !is_set {
-                    let cause = format!("{} is empty", self.at(key));
+                    let cause = format!("{} is empty", self.location_of(key));
                     self.errors.add(node.line, cause, "enter a value");
                 }
                 is_set
             }),
             None => {
-                self.errors.add(self.line, format!("{} is missing", self.at(key)), "add it");
+                self.errors.add(self.line, format!("{} is missing", self.location_of(key)), "add it");
                 None
             }
         }
@@ -73,12 +73,12 @@ impl<'a> Fields<'a> {
     /// A boolean, with all words that cloud-init accepts.
     pub fn flag(&mut self, key: &'static str) -> Option<bool> {
         let node = self.node(key)?;
-        let word = node.word().unwrap_or_default().to_lowercase();
+        let word = node.scalar_text().unwrap_or_default().to_lowercase();
         match word.trim() {
             "true" | "1" | "on" | "yes" => Some(true),
             "false" | "0" | "off" | "no" => Some(false),
             _ => {
-                wrong_type(self.errors, node, &self.at(key), "true or false");
+                wrong_type(self.errors, node, &self.location_of(key), "true or false");
                 None
             }
         }
@@ -87,13 +87,13 @@ impl<'a> Fields<'a> {
     /// A list of strings. A single text is a list with one item.
     pub fn texts(&mut self, key: &'static str) -> Option<Vec<String>> {
         let node = self.node(key)?;
-        texts(node, &self.at(key), self.errors)
+        texts(node, &self.location_of(key), self.errors)
     }
 
     /// Reports an error if the unsupported `key` is set.
     pub fn unsupported(&mut self, key: &'static str, remedy: &str) {
         if let Some(node) = self.node(key) {
-            self.errors.add(node.line, format!("{} is not supported", self.at(key)), remedy);
+            self.errors.add(node.line, format!("{} is not supported", self.location_of(key)), remedy);
         }
     }
 
@@ -106,7 +106,7 @@ impl<'a> Fields<'a> {
                 Some(word) => format!("did you mean {word}?"),
                 None => "remove it".to_owned(),
             };
-            self.errors.add(entry.line, format!("{} is unknown", self.at(&entry.key)), remedy);
+            self.errors.add(entry.line, format!("{} is unknown", self.location_of(&entry.key)), remedy);
         }
     }
 }
@@ -114,7 +114,7 @@ impl<'a> Fields<'a> {
 /// A string, or a number as text. Reports an error for other values.
 pub fn text(node: &Node, location: &str, errors: &ErrorCollector) -> Option<String> {
     match node.value {
-        Value::Text(_) | Value::Int(..) | Value::Float(_) => node.word(),
+        Value::Text(_) | Value::Int(..) | Value::Float(_) => node.scalar_text(),
         _ => {
             wrong_type(errors, node, location, "a text");
             None

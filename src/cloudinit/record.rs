@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Records the completed modules and appends on a host, so that they are not repeated.
+/// Records which modules have completed on a host and which contents were appended to files, so
+/// that a later run repeats neither.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     /// The hash of the last applied document. `document` is the stored name.

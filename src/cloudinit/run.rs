@@ -163,7 +163,7 @@ impl Progress {
         first_error.map_or(Ok(has_changed && actions.iter().any(Action::runs_once)), Err)
     }
 
-    /// Same as [`save`], and notes that the record is saved.
+    /// Same as [`save`], and also clears `is_record_unsaved`.
     fn save(&mut self, context: &mut ApplyContext<'_>, record: &Record) -> Result<()> {
         self.is_record_unsaved = false;
         save(context, record)
@@ -203,7 +203,8 @@ impl Progress {
             && let Some(id) = &file.append_id
         {
             record.mark_appended(id);
-            // Save this before later actions can fail, so that the content is not appended again.
+            // Save the record before later actions can fail, so that the content is not appended
+            // again.
             if !context.options.check {
                 self.save(context, record)?;
             }

@@ -100,10 +100,10 @@ impl ResourceKind {
 pub struct Change {
     /// Index of the step in the plan, from 0.
     pub step: usize,
-    /// `what` in JSON.
+    /// Serialized as `what`.
     #[serde(rename = "what")]
     pub kind: ChangeKind,
-    /// `thing` in JSON.
+    /// Serialized as `thing`.
     #[serde(rename = "thing")]
     pub resource: ResourceKind,
     /// A path, a unit name or a user name.

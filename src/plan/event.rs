@@ -8,7 +8,7 @@ pub struct Failure {
     /// The path, unit or command that failed.
     pub place: String,
     pub cause: String,
-    /// What the operator can do about the failure; may be empty. `cure` in JSON.
+    /// What the operator can do about the failure; may be empty. Serialized as `cure`.
     #[serde(rename = "cure")]
     pub remedy: String,
     /// Details, for example the last journal lines of a unit.

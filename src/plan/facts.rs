@@ -23,7 +23,7 @@ pub struct Facts {
     pub epoch_ms: i64,
     /// TCP ports in state LISTEN, on any address.
     pub listening: BTreeSet<u16>,
-    /// The processes that listen on these ports, as far as known. `holders` in JSON.
+    /// The processes that listen on these ports, as far as known. Serialized as `holders`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(rename = "holders")]
     pub port_listeners: BTreeMap<u16, Vec<PortListener>>,

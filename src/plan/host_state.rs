@@ -70,7 +70,7 @@ pub struct HostState {
     pub units: BTreeMap<String, UnitState>,
     /// Public certificates in PEM format, by path.
     pub certificates: BTreeMap<PathBuf, String>,
-    /// Name of the cluster in `/etc/mesoform/cluster`. `identity` in JSON.
+    /// Name of the cluster in `/etc/mesoform/cluster`. Serialized as `identity`.
     #[serde(rename = "identity")]
     pub cluster_name: Option<String>,
     #[serde(default)]
@@ -83,7 +83,7 @@ pub struct HostState {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct BinaryVersions {
     /// The installation time (Unix timestamp in seconds) of each version, by folder name.
-    /// `there` in JSON.
+    /// Serialized as `there`.
     #[serde(rename = "there")]
     pub installed: BTreeMap<String, i64>,
     /// Targets of the symlinks that services start from.

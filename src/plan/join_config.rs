@@ -29,12 +29,12 @@ pub struct JoinConfig {
     #[serde(rename = "guest")]
     pub sends_own_name: bool,
     /// Settings files that the document does not contain. The server that signs the certificates
-    /// sends them.
+    /// sends them. Stored as `settings`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "settings")]
     pub missing_settings: Vec<PathBuf>,
-    /// The steps that must not be in a document (certificates, credentials), and the units. The
-    /// fingerprints of their input files are recorded after joining.
+    /// The steps whose results must not be in a boot document (certificates, credentials), and the
+    /// unit steps. After joining, the host records the fingerprints of the units' input files.
     pub plan: Plan,
 }
 

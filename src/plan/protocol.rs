@@ -52,7 +52,7 @@ pub enum Language {
 
 /// A request of the operator in a session with `mesoform apply --session`: one JSON object per
 /// line, one request at a time. The host answers each request with any number of [`Reply::Event`]s
-/// and one final reply ([`Reply::is_final`]).
+/// and one final reply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "kebab-case")]
 pub enum Request {
@@ -60,7 +60,7 @@ pub enum Request {
     Hello { protocol: u32 },
     /// Reply: `Observed`.
     Observe {
-        /// `interest` on the wire.
+        /// Serialized as `interest`.
         #[serde(rename = "interest")]
         query: StateQuery,
     },
@@ -90,7 +90,7 @@ pub enum Request {
     /// Reply: `Released`.
     ReleaseLock,
     /// Tells the host that the operator is connected. Sent at any time, also during other requests.
-    /// Has no reply. `beat` on the wire.
+    /// Has no reply. Serialized as `beat`.
     #[serde(rename = "beat")]
     Heartbeat,
     /// Returns the output of `mesoform report`. Reply: `Reported`.
@@ -129,8 +129,8 @@ pub struct StartedUnit {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "reply", rename_all = "kebab-case")]
 pub enum Reply {
-    /// `protocol` is the newest one that both sides support. `last_run` without an outcome is still
-    /// active.
+    /// `protocol` is the newest version that both sides support. If `last_run` has no outcome, that
+    /// run is still active, or was interrupted.
     Hello {
         protocol: u32,
         version: String,
@@ -179,7 +179,7 @@ pub enum Reply {
     Busy {
         lock: Lock,
         now_ms: i64,
-        /// `works` on the wire.
+        /// Serialized as `works`.
         #[serde(default, rename = "works")]
         has_active_job: bool,
     },

@@ -116,9 +116,10 @@ impl StateQuery {
         }
     }
 
-    /// The engine is not known yet, so the query covers all of them.
+    /// The host's container engine is not known yet, so the query covers all supported engines.
     fn add_engine(&mut self) {
-        // Reports the package manager, which determines the engine of a host without one.
+        // Setting `packages` makes the host report its package manager. If the host has no
+        // container engine, the package manager determines which engine is installed.
         self.packages.get_or_insert_default();
         ContainerEngine::programs().for_each(|path| self.add_path(path, PathDetail::Stat));
         self.units.extend(ContainerEngine::units().map(str::to_owned));

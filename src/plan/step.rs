@@ -7,9 +7,11 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Ownership {
-    /// A user name. Empty: the user who applies the plan; not compared.
+    /// A user name. If empty, a new file belongs to the user who applies the plan, and the owner of
+    /// an existing file is not compared.
     pub user: String,
-    /// A group name. Empty: the group of the user who applies the plan; not compared.
+    /// A group name. If empty, a new file gets the group of the user who applies the plan, and the
+    /// group of an existing file is not compared.
     pub group: String,
     /// Permission bits, at most `0o7777`.
     pub mode: u32,

@@ -60,13 +60,15 @@ fn lock_reports_the_longest_time_until_it_is_free() {
         expires_ms,
         last_message_ms,
     };
-    // A heartbeat just now; 20 s without heartbeats; a session killed 25 s ago; a lock of an older
-    // version.
+    // The operator has just sent a heartbeat.
     assert_eq!(lock(Some(100_000), 130_000).free_within_ms(100_000), 35_000);
+    // The last heartbeat was 20 s ago.
     assert_eq!(lock(Some(80_000), 115_000).free_within_ms(100_000), 15_000);
+    // The session was killed 25 s ago.
     assert_eq!(lock(Some(70_000), 105_000).free_within_ms(100_000), 5_000);
+    // An older version of mesoform wrote the lock, without the time of the last message.
     assert_eq!(lock(None, 130_000).free_within_ms(100_000), 30_000);
-    for odd in [i64::MIN, i64::MAX] {
-        assert!((0..=35_000).contains(&lock(Some(odd), odd).free_within_ms(-odd.max(-i64::MAX))));
+    for extreme in [i64::MIN, i64::MAX] {
+        assert!((0..=35_000).contains(&lock(Some(extreme), extreme).free_within_ms(-extreme.max(-i64::MAX))));
     }
 }

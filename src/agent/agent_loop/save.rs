@@ -1,7 +1,6 @@
 //! Writes state to the disk. While writes fail, for example because the disk is full, running tasks
-//! stay supervised:
-//! they are killed on request, and their states are reported. Only actions that depend on the
-//! stored state are delayed.
+//! stay supervised: the agent kills them on request, and reports their states. Only actions that
+//! depend on the stored state are delayed.
 //!
 //! An agent that restarts before its state is stored may repeat updates. It may also accept messages from the previous
 //! leading master, until that master notices that its lease has ended.
@@ -46,7 +45,7 @@ impl Unsaved {
 }
 
 impl AgentLoop {
-    /// Writes the agent's own state. Returns whether that was successful.
+    /// Writes the agent's own state. Returns whether the write succeeded.
     pub(super) async fn save_state(&mut self) -> bool {
         let stored = self.stored.clone();
         let saved = self.write(move |store| store.save(&stored)).await;
@@ -73,7 +72,7 @@ impl AgentLoop {
         }
     }
 
-    /// Writes the state of a task, and creates its folder if that was not possible before.
+    /// Writes the state of a task, and creates its folder if an earlier write has failed.
     pub(super) async fn save_task(&mut self, key: TaskKey, progress: Progress) {
         let Some(launch) = self.core.task(&key).map(|task| task.launch.clone()) else { return };
         let (task, was_unsaved) = (key.clone(), self.unsaved.tasks.contains(&key));

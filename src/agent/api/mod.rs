@@ -42,6 +42,7 @@ pub struct Api {
     /// The agent's registration with a master.
     pub connection: watch::Receiver<ConnectionState>,
     pub paths: AgentPaths,
+    /// When the agent process started.
     pub started: SystemTime,
     pub engine: watch::Receiver<Option<EngineInfo>>,
     /// Notifies of each change of the main loop's state.

@@ -222,7 +222,8 @@ mod tests {
         ],
     )];
 
-    /// Writes the trees, and returns the group of `unit` as in `/proc/PID/cgroup` and the mounts as in `mountinfo`.
+    /// Writes the hierarchies. Returns the group of `unit` in the format of `/proc/PID/cgroup`, and
+    /// the mounts in the format of `mountinfo`.
     fn write_trees(root: &Path, unit: &str, trees: &[Tree]) -> (String, String) {
         let (mut groups, mut mounts) = (String::new(), String::new());
         for (mount_point, options, files) in trees {

@@ -15,8 +15,9 @@ pub struct Status<'a> {
     registered: bool,
     /// `host:port` of the leading master.
     master: Option<String>,
-    /// Why the agent is not registered.
-    trouble: Option<String>,
+    /// Why the agent is not registered. `trouble` is the released name of the JSON key.
+    #[serde(rename = "trouble")]
+    connection_error: Option<String>,
     /// Whether the masters reject the agent, since the agent has accepted messages from masters
     /// that use another quorum (the key-value store), or from a newer leader. This requires
     /// operator action.
@@ -44,7 +45,7 @@ struct Engine {
 }
 
 pub fn of<'a>(view: &'a View, api: &'a Api) -> Status<'a> {
-    let (master, trouble, fenced) = match &*api.connection.borrow() {
+    let (master, connection_error, fenced) = match &*api.connection.borrow() {
         ConnectionState::Registered { master } => (Some(master.clone()), None, false),
         ConnectionState::Searching { last_error } => (None, last_error.clone(), false),
         ConnectionState::Fenced { message } => (None, Some(message.clone()), true),
@@ -58,7 +59,7 @@ pub fn of<'a>(view: &'a View, api: &'a Api) -> Status<'a> {
         agent_id: view.agent_id.as_ref().map(|id| id.as_str()),
         registered: view.registered,
         master,
-        trouble,
+        connection_error,
         fenced,
         seen_revision: view.newest_leader.map_or(0, |leader| leader.revision),
         seen_quorum: view.newest_leader.map(|leader| leader.quorum),

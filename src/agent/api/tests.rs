@@ -26,7 +26,7 @@ struct TestApi {
     /// Reports changes of the main loop's state.
     changes: watch::Sender<()>,
     connection: watch::Sender<ConnectionState>,
-    /// Keeps the channel of the API open.
+    /// Keeps the channel of `Api::engine` open.
     _engine: watch::Sender<Option<EngineInfo>>,
 }
 
@@ -66,7 +66,7 @@ async fn health_does_not_wait_for_the_main_loop() {
     assert!(api.router.oneshot(get("/state")).now_or_never().is_none());
 }
 
-/// The clock is paused, so that no response becomes too old during the test.
+/// The clock is paused, so that no cached response expires during the test.
 #[tokio::test(start_paused = true)]
 async fn the_main_loop_is_asked_once_for_each_change() {
     let TestApi { router, mut events, changes, connection, _engine } = TestApi::new();

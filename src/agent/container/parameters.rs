@@ -21,7 +21,8 @@ pub struct ContainerDraft {
     pub endpoint: EndpointSettings,
 }
 
-/// Applies the value `v` of an option to the draft `d`.
+/// Applies the value of an option to the draft. The closures in [`OPTIONS`] call the draft `d` and
+/// the value `v`.
 type Apply = fn(&mut ContainerDraft, &str) -> Result<(), String>;
 
 struct RunOption {

@@ -59,7 +59,7 @@ impl HostPathPolicy {
         let protected = PROTECTED.iter().map(Path::new).chain(folders.iter().map(PathBuf::as_path));
         let protected: Vec<PathBuf> = protected.flat_map(normalized_and_resolved).collect();
         for alias in normalized_and_resolved(path) {
-            // A parent gives access to the folder, too.
+            // Mounting a parent of a protected folder gives access to that folder, too.
             let overlaps = |p: &PathBuf| alias.starts_with(p) || p.starts_with(&alias);
             let conflict = protected.iter().find(|p| overlaps(p));
             if let Some(conflict) = conflict {

@@ -143,7 +143,7 @@ mod tests {
         assert!(
             create_folder_in(dir.path(), Path::new("away/new")).unwrap_err().contains("leads out")
         );
-        // As if the link had replaced a folder after its path was resolved.
+        // Simulates a task that replaces a folder with a symlink after the path was resolved.
         let real_sandbox = dir.path().canonicalize().unwrap();
         let error = open_in_sandbox(Path::new("away/new"), &real_sandbox, true).unwrap_err();
         assert!(error.to_string().contains("leads out"), "{error}");

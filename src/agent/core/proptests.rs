@@ -49,9 +49,11 @@ struct Simulation {
     /// there is none.
     newest_leader: i64,
     now: Duration,
+    /// The statuses that the framework has received, without repeated ones.
     received: BTreeMap<TaskKey, Vec<TaskStatus>>,
 }
 
+/// The id of the quorum (the key-value store) in which the masters elect their leader.
 const QUORUM: QuorumId = QuorumId(7);
 
 fn core(stored: Vec<(Launch, Progress)>, newest_leader: i64) -> Core {

@@ -111,7 +111,8 @@ impl Task {
         self.progress.pending.push(update);
     }
 
-    /// Removes the oldest update if its id is `uuid`, and makes the next one due at once. Returns whether it did so.
+    /// Removes the oldest update if its id is `uuid`, and makes the next one due at once. Returns
+    /// whether an update was removed.
     pub(super) fn acknowledge(&mut self, uuid: &Binary) -> bool {
         let first = self.progress.pending.first();
         if first.is_none_or(|update| update.status.uuid.as_ref() != Some(uuid)) {

@@ -109,9 +109,10 @@ impl Images {
     }
 }
 
-/// Adds the images that executors have pulled, and removes images that were not used for `max_age`.
+/// Records the images that executors have pulled in `images.json`, and removes images that were not
+/// used for `max_age`.
 /// # Errors
-/// The engine does not respond, or the list cannot be written.
+/// The engine does not respond, or `images.json` cannot be read or written.
 pub async fn clean(
     engine: &Engine,
     work_dir: &Path,

@@ -93,7 +93,7 @@ mod tests {
         agent.write_all(&[KILL, b"{\"order\":"].concat()).unwrap();
         drop(agent);
         let message = ExecutorMessage::Preparing { message: "x".to_owned() };
-        assert!(client.send(&message).is_ok(), "its last request is unread");
+        assert!(client.send(&message).is_ok(), "the last request of the client can still be read");
         assert_eq!(client.read(), [ExecutorRequest::Kill { grace_ms: 7 }]);
         assert!(client.is_closed);
     }

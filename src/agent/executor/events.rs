@@ -25,7 +25,7 @@ pub enum Event {
     Ended(Ended),
     /// The result of the health checks changed.
     Health(Health),
-    /// The task must end because of a failure: SIGTERM, and after `grace` SIGKILL.
+    /// The task must end because of a failure. It gets SIGTERM, and SIGKILL after `grace`.
     Fail { failure: Failure, grace: Duration },
     /// Run an additional command in the task's environment, like `docker exec`.
     Execute(Execute),

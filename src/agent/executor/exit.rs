@@ -21,8 +21,8 @@ pub enum Outcome {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum StopCause {
-    /// The agent has requested it, for example because the framework kills the task. `order` is the
-    /// stored name.
+    /// The agent has requested the stop, for example because the framework kills the task. `order`
+    /// is the stored name.
     #[serde(rename = "order")]
     Requested,
     /// Mesoform's own supervisor, which started the agent, has ended. `lifeline` is the stored

@@ -34,8 +34,8 @@ pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
     Check::parse(check).err()
 }
 
-/// Checks a task until there were too many consecutive failures. The executor then sends SIGTERM to
-/// the task, and SIGKILL after `kill_grace`.
+/// Runs the health check of a task until it has failed too many times in a row. The executor then
+/// sends SIGTERM to the task, and SIGKILL after `kill_grace`.
 pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events: EventSender) {
     let start = Instant::now();
     // The agent rejects invalid checks.

@@ -21,7 +21,8 @@ pub enum Input {
     Kill {
         grace: Duration,
     },
-    /// The task must end because of a failure. If it has ended already, [`Input::Ended`] follows.
+    /// The task must end because of a failure. This input also comes right before [`Input::Ended`],
+    /// to give the reason why the task has ended.
     Fail {
         failure: Failure,
         grace: Duration,
@@ -170,7 +171,7 @@ impl Lifecycle {
     fn tick(&mut self, now: Duration) -> Vec<Effect> {
         match &mut self.phase {
             Phase::Running { kill_at: Some(at), .. } if *at <= now => {
-                // Repeat soon, since a process may have forked in the meantime.
+                // Send SIGKILL again soon, since a process may have forked in the meantime.
                 *at = now + RETRY_PAUSE;
                 vec![Effect::Kill]
             }
@@ -255,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn the_first_of_a_failure_and_a_kill_is_recorded() {
+    fn of_a_failure_and_a_kill_only_the_earlier_one_is_recorded() {
         let failure = || Failure { reason: FailureReason::Unhealthy, message: "status 503".into() };
         let mut lifecycle = Lifecycle::new();
         assert_eq!(

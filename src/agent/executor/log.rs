@@ -31,7 +31,7 @@ pub struct Log {
 impl Log {
     /// Creates a log at `path` that belongs to `owner`. Each file has at most `limit` bytes.
     pub fn create(path: PathBuf, owner: Option<Account>, limit: u64) -> io::Result<Self> {
-        // An archive in the sandbox may have contained the file.
+        // A fetched archive may have contained a file with this name.
         match std::fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
@@ -187,7 +187,7 @@ mod tests {
         log.write(b"abc\n");
         std::fs::remove_file(dir.path().join("stdout")).unwrap();
         std::os::unix::fs::symlink(&other_file, dir.path().join("stdout")).unwrap();
-        log.write(b"def\n"); // The link is rotated like a file.
+        log.write(b"def\n"); // The symlink is rotated like a file.
         assert_eq!(read(dir.path(), "stdout"), "def\n");
         std::fs::remove_file(dir.path().join("stdout.1")).unwrap();
         std::fs::create_dir(dir.path().join("stdout.1")).unwrap();

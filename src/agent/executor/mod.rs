@@ -44,8 +44,8 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 
 /// Runs the task in the folder `dir` until its exit is recorded.
-/// It blocks, and uses the whole process: signals, children and session. So call it from `main`,
-/// before any thread or async runtime is started.
+/// This function blocks, and takes over the signals, the children and the session of the process.
+/// So call it from `main`, before any thread or async runtime is started.
 /// # Errors
 /// The folder cannot be used, or there are other threads. In that case the task was not
 /// started.

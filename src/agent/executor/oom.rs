@@ -1,5 +1,5 @@
-//! Detects when a task runs out of memory. The kernel then kills a single process, and the others
-//! may not work without it, so the executor ends the whole task.
+//! Detects when a task runs out of memory. The kernel then kills a single process. The task's other
+//! processes may not work without that process, so the executor ends the whole task.
 //!
 //! The executor reads the OOM kill counter of the task's cgroup. Executors that share a cgroup
 //! detect nothing, since the killed process may belong to another task.
@@ -69,8 +69,8 @@ pub fn protect_executor() {
 }
 
 impl MemoryWatch {
-    /// For a plain task, which runs in the group of its executor. `None` if there is no memory controller, or if the
-    /// group has other processes.
+    /// Watches a task without a container, which runs in the group of its executor. `None` if there
+    /// is no memory controller, or if the group has other processes.
     pub fn of_this_process() -> Option<Self> {
         Self::of_only_process(Group::of_this_process(MEMORY)?, std::process::id())
     }
@@ -82,8 +82,9 @@ impl MemoryWatch {
         if members.trim() == pid.to_string() { Self::new(group, limit) } else { None }
     }
 
-    /// For the container whose main process is `pid`. `limit`: its memory limit in bytes. `None` if it has no control
-    /// group on this host, for example because its engine runs in a virtual machine.
+    /// Watches the container whose main process is `pid`. `limit`: its memory limit in bytes.
+    /// `None` if the container has no cgroup on this host, for example because its engine runs in a
+    /// virtual machine.
     pub fn of_container(pid: i32, limit: Option<u64>) -> Option<Self> {
         let group = Group::of_process(&pid.to_string(), MEMORY)?;
         // Only cgroup v2 includes OOM kills in child groups.
@@ -94,8 +95,8 @@ impl MemoryWatch {
         Self::of_new_group(group?, limit)
     }
 
-    /// For the group of a new container. A first check is due at once, since the container may have run out of memory
-    /// already.
+    /// Watches the group of a new container. A first check is due at once, since the container may
+    /// have run out of memory already.
     fn of_new_group(group: Group, limit: Option<u64>) -> Option<Self> {
         let watch = Self::new(group, limit)?;
         Some(Self { last_kills: 0, paused_until: Some(Instant::now()), ..watch })

@@ -54,7 +54,7 @@ impl Output {
         !self.ended
     }
 
-    /// Copies the rest after the task has ended.
+    /// Copies the remaining output after the task has ended.
     pub fn copy_rest(&mut self) {
         for _ in 0..MAX_LAST_READS {
             if !self.copy_chunk() {

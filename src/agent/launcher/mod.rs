@@ -37,7 +37,7 @@ pub struct LaunchSettings {
     pub mem: f64,
     /// Time between SIGTERM and SIGKILL.
     pub grace: Duration,
-    /// Paths of the host that the executor needs, although its unit hides them.
+    /// Bind mounts for host paths that the executor needs, and that its unit would otherwise hide.
     pub binds: Vec<Bind>,
     /// Whether the task runs in a container, so that the executor needs the engine until the end.
     pub needs_engine: bool,

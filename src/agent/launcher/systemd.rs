@@ -96,7 +96,7 @@ fn properties(settings: &LaunchSettings) -> Vec<String> {
         "KillMode=mixed".to_owned(),
         format!("TimeoutStopSec={}ms", stop.as_millis()),
         "Delegate=yes".to_owned(),
-        // If the memory is used up, the task is killed, and the executor reports it.
+        // Keep the unit running after an OOM kill of the task, so that the executor can report it.
         "OOMPolicy=continue".to_owned(),
         format!("TasksMax={TASKS_MAX}"),
         // Disable RLIMIT_NPROC: it counts all processes of a user, and most tasks run as the same
@@ -145,7 +145,7 @@ fn quote(path: &Path) -> String {
 /// that are added later are hidden, too.
 /// This protects the files from tasks of other users and from mistakes, but not from tasks that run as root: they could
 /// enter other namespaces. /tmp is the host's, as in Mesos without a container image.
-/// systemd needs about 15 ms for these mounts, so units that do not need them have none.
+/// systemd needs about 15 ms for these mounts, so only units that must hide files get them.
 fn confinement(settings: &LaunchSettings, hidden: &[PathBuf]) -> Vec<String> {
     if !settings.hides_agent_files {
         return Vec::new();

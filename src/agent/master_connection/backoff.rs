@@ -25,7 +25,8 @@ impl Backoff {
     }
 }
 
-/// A random index below `n`, for the first master to try: agents spread over the masters.
+/// A random index below `n`. It selects the first master to try, so that the agents do not all
+/// contact the same master.
 pub fn random_index(n: usize) -> usize {
     if n < 2 { 0 } else { rand::rng().random_range(0..n) }
 }

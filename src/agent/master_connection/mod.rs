@@ -71,7 +71,8 @@ pub struct MasterConnection {
     engine: watch::Receiver<Option<EngineInfo>>,
     /// Attempts to register that failed since the last registration.
     failures: u32,
-    /// Number of other failed attempts since the last [`ConnectionError::Fenced`].
+    /// Number of attempts that have failed with another error since the last
+    /// [`ConnectionError::Fenced`].
     attempts_since_fenced: usize,
 }
 
@@ -287,7 +288,7 @@ mod tests {
         connection.record_failure(&unreachable);
         connection.record_failure(&fenced);
         assert!(matches!(*seen.borrow_and_update(), ConnectionState::Fenced { .. }));
-        // Each time, the agent begins with another master.
+        // In each round, the agent may begin with a different master.
         for error in [&unreachable, &unreachable, &fenced, &fenced, &unreachable] {
             connection.record_failure(error);
             assert!(

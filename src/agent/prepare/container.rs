@@ -57,8 +57,9 @@ pub fn build_container(
     Ok((container, secrets))
 }
 
-/// The user to run as if the image lacks the task's user. In Mesos, the task's user is a host user: a container of
-/// type DOCKER runs as the image's default user, and one of type MESOS with the host user's uid and gid.
+/// The user of the container in case the image lacks the task's user. In Mesos, the task's user is
+/// a user of the host. A container of type DOCKER then runs as the image's default user, and one of
+/// type MESOS with the host user's uid and gid.
 pub(super) fn fallback_user(name: &str, kind: ContainerType) -> Option<String> {
     let user = nix::unistd::User::from_name(name).ok().flatten()?;
     Some(match kind {

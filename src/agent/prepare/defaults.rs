@@ -60,7 +60,7 @@ impl TaskDefaults {
 impl ContainerDefaults {
     fn of(settings: &AgentSettings) -> Self {
         let containers = &settings.containers;
-        let allows = |right| containers.allow.contains(&right);
+        let allows = |permission| containers.allow.contains(&permission);
         let mut protected = settings.hidden.clone();
         protected.extend([settings.work_dir.clone(), settings.run_dir.clone()]);
         let files = [&settings.pki.key].into_iter().chain(&settings.http.credentials);

@@ -104,7 +104,7 @@ fn an_agent_run_by_root_uses_the_frameworks_user() {
 }
 
 #[test]
-fn the_agents_default_user_comes_last() {
+fn the_agents_default_user_has_the_lowest_precedence() {
     let task_user = Some("mesoform-task".to_owned());
     let root = TaskDefaults { is_root: true, task_user: task_user.clone(), ..unprivileged() };
     let without_user = || CommandInfo::shell("true");

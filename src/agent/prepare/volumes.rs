@@ -31,7 +31,8 @@ pub fn command_volumes(
     for (index, mount) in mounts.iter_mut().enumerate() {
         let target = Path::new(&mount.target);
         if !target.starts_with(&sandbox) {
-            // The mount hides the host's files at this path, so it must be one that tasks may change.
+            // The mount hides the host's files at this path, so the policy must allow tasks to
+            // change the path.
             let read_only = false;
             host_paths.check(target, read_only)?;
         }
@@ -45,7 +46,8 @@ pub fn command_volumes(
                 launch.binds.push(Bind { source, target: visible_path, read_only });
             }
             Source::Host(path) => host_paths.check(path, mount.read_only)?,
-            // The executor creates the folder after fetching files, which may be in it.
+            // The executor creates a missing sandbox folder later, since a fetched archive may
+            // already contain the folder.
             Source::Sandbox(_) | Source::File(_) => {}
             Source::Volume(name) => {
                 return Err(format!("{name}: a task without an image cannot mount a named volume"));

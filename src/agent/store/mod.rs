@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn state_of_a_later_version_is_not_changed() {
+    fn files_in_a_newer_format_are_not_changed() {
         let (_dir, store, key, launch) = test_store();
         store.save_launch(&key, &launch).unwrap();
         let path = store.paths.task(&key).join("progress.json");

@@ -243,7 +243,7 @@ async fn forbidden_containers_do_not_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn folders_in_the_sandbox_are_not_mounted_by_their_path() {
     if !nix::unistd::geteuid().is_root() {
-        // The agent mounts these folders for the engine, which only root can do.
+        // The executor mounts these folders for the engine, which only root can do.
         return;
     }
     let mut harness = harness().await;
@@ -275,11 +275,11 @@ async fn an_engine_that_restarts_ends_no_task() {
     };
     harness.engine.write_line("before");
     expect_output(&sandbox, "before\n");
-    for (meanwhile, lines) in
+    for (line_in_outage, lines) in
         [("away", "before\naway\nback\n"), ("again", "before\naway\nback\nagain\nback\n")]
     {
         harness.engine.stop_listening();
-        harness.engine.write_line(meanwhile);
+        harness.engine.write_line(line_in_outage);
         harness.master.expect_no_message(Duration::from_secs(2)).await;
         harness.engine.listen();
         harness.engine.write_line("back");
@@ -384,7 +384,7 @@ async fn old_images_that_mesoform_pulled_are_removed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn images_with_tags_from_users_are_kept() {
     let harness = harness().await;
-    // Newer images have taken the name `app:1` from the first two.
+    // The tag `app:1` moves from the image `named` to `replaced`, and then to `newest`.
     for (id, name) in [
         ("named", "app:1"),
         ("named", "app:mine"),
@@ -412,8 +412,8 @@ async fn images_with_tags_from_users_are_kept() {
     assert_eq!(harness.engine.images(), BTreeMap::from(remaining));
 }
 
-/// If the agent kept the record of such a pull, it could remove the user's image after mesoform has
-/// pulled another image with the same name.
+/// If the agent kept `pulled.json` for a user's image, it could remove that image after mesoform
+/// has pulled another image with the same name.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_record_of_a_pull_is_removed_if_the_engine_already_had_the_image() {
     let mut harness = harness().await;

@@ -72,7 +72,7 @@ pub struct ExecutorWatch {
     socket: PathBuf,
     context: WatchContext,
     requests: mpsc::Receiver<ExecutorRequest>,
-    /// Whether this process creates the task's container.
+    /// Whether the agent creates the task's container, in parallel with the start of the executor.
     creates_container: bool,
 }
 
@@ -266,7 +266,7 @@ fn exit_of_dead_executor() -> AssumedExit {
     AssumedExit { outcome: Outcome::Lost, message: Outcome::Lost.describe() }
 }
 
-/// Creates a container while its executor starts. Both take about the same time.
+/// Creates a container while its executor starts, since the two steps take about equally long.
 async fn create_container(container: Container, sandbox: PathBuf, dir: PathBuf) {
     let Container { name, engine, .. } = &container;
     if let Err(error) = create_container_early(&container, &sandbox).await {

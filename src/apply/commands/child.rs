@@ -30,7 +30,7 @@ impl ChildProcess {
         command.process_group(0).spawn().map(Self)
     }
 
-    /// For a process that already leads its process group, such as a session leader.
+    /// Wraps a process that already leads its process group, such as a session leader.
     pub fn from_leader(child: Child) -> Self {
         Self(child)
     }

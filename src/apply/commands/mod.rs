@@ -90,8 +90,8 @@ impl CommandLine {
 /// Runs a command that must succeed.
 ///
 /// # Errors
-/// Same as [`CommandRunner::run`]; also an exit code other than 0, with the last output of the
-/// command.
+/// Same as [`CommandRunner::run`]. An exit code other than 0 is also an error, which contains the
+/// last lines of stderr.
 pub fn run_checked(commands: &dyn CommandRunner, call: &CommandLine) -> Result<CommandResult> {
     let done = commands.run(call)?;
     if done.code == Some(0) {

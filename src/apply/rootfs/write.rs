@@ -171,7 +171,7 @@ impl OpenParent {
         self.sync()
     }
 
-    /// Opens the file to flush it.
+    /// Opens the file, so that the caller can flush it.
     fn open_file(&self) -> nix::Result<File> {
         let flags = OFlag::O_RDONLY | OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
         openat(&self.folder, self.name.as_os_str(), flags, Mode::empty()).map(File::from)

@@ -43,7 +43,8 @@ impl Session {
                 return Err(ApplyError::Closed);
             }
             // The job has ended without a final event: it was killed, or could not write its
-            // journal. There is no outcome while another process holds the job lock to check on it.
+            // journal. `resolve_outcome` returns `None` while another process holds the job lock to
+            // check whether the job is running.
             if has_ended && let Some(outcome) = runs::resolve_outcome(run)? {
                 return Ok(Reply::Applied { run_id: run.id.clone(), outcome });
             }

@@ -65,7 +65,8 @@ impl Input {
         self.closed.load(Ordering::Acquire) || self.heartbeat.is_lost()
     }
 
-    /// Without heartbeats, an idle session counts as disconnected.
+    /// Whether neither a request nor a heartbeat has arrived for [`IDLE_TIMEOUT`]. This detects a
+    /// lost operator whose protocol version has no heartbeats.
     fn is_idle(&self, since: Instant) -> bool {
         since.elapsed() > IDLE_TIMEOUT && self.heartbeat.idle_time() > IDLE_TIMEOUT
     }

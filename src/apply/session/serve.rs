@@ -35,7 +35,8 @@ pub struct Session {
     pub(super) pending_run: Option<PendingRun>,
     /// The runs whose systemd units still have to be removed.
     pub(super) ended_runs: Vec<RunFolder>,
-    /// The play whose last reply may not have reached the operator. Its journal is deleted at the next request.
+    /// The run of an Ansible play whose last reply may not have reached the operator. Its journal
+    /// is deleted at the next request.
     answered_play: Option<RunFolder>,
 }
 

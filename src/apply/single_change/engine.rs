@@ -87,6 +87,7 @@ fn start(host: &Host, unit: &str, on_event: &mut dyn FnMut(Event)) -> Result<()>
     Err(ApplyError::UnitFailed { unit: unit.to_owned(), cause, lines })
 }
 
+/// The command that makes the engine load its settings.
 /// Containers keep running: Docker only reloads its registries, and the service of Podman's API
 /// runs no containers.
 fn reload_command(engine: ContainerEngine) -> CommandLine {

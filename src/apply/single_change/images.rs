@@ -9,12 +9,12 @@ use std::time::Duration;
 /// The agent's data folder. Its file `images.json` lists the images that mesoform has pulled. An
 /// image that is not in that list yet is recorded in the `pulled.json` of its task.
 const AGENT_DIR: &str = "/var/lib/mesoform/agent";
-/// Maximum size of a list, in bytes.
+/// Maximum size of `images.json` and `pulled.json`, in bytes.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
 /// Time limit for the removal of an image, which takes long on a busy disk.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// `images.json`, with the id of each image.
+/// `images.json`: the pulled images, by id.
 #[derive(Deserialize)]
 struct ImageList {
     images: BTreeMap<String, ListedImage>,

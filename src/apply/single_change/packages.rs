@@ -55,8 +55,8 @@ struct Installer<'a> {
 
 impl Installer<'_> {
     fn install(&mut self, packages: &[String]) -> Result<()> {
-        // The installation may succeed with old package lists. If it does not, the failure of the
-        // update explains why.
+        // Continue if the update fails, since the installation may succeed with old package lists.
+        // If the installation fails, too, its error includes the errors of the update.
         let update_result = self.call(self.manager.program(), self.manager.update_arguments())?;
         let arguments = self.manager.install_arguments(packages);
         let mut install_result = self.call(self.manager.program(), arguments.clone())?;

@@ -19,7 +19,7 @@ impl JobLauncher for JobsWithUnits {
     }
 
     fn remove_unit(&self, run: &RunFolder) {
-        assert!(run.outcome().is_some(), "its job has ended");
+        assert!(run.outcome().is_some(), "the unit is removed after its job has ended");
         self.removed_units.send(run.id.clone()).unwrap();
     }
 

@@ -215,7 +215,7 @@ fn old_runs_are_deleted() {
 fn session_reports_services() {
     let test_host = TestHost::new();
     let Reply::Reported { report } = test_host.session().request(Request::Report).1 else {
-        panic!("none")
+        panic!("the reply is not a report")
     };
     assert_eq!(report["version"], "x");
 }

@@ -37,8 +37,8 @@ impl CommandExecutor {
             log: path.clone(),
         };
         if self.guard.is_none() {
-            let shell = CloudInitError::io("running", "/bin/sh");
-            self.guard = Some(CommandGuard::start().map_err(shell)?);
+            let shell_error = CloudInitError::io("running", "/bin/sh");
+            self.guard = Some(CommandGuard::start().map_err(shell_error)?);
         }
         let mut child = spawn(command, &log).map_err(|error| match error.kind() {
             io::ErrorKind::NotFound => CloudInitError::host(

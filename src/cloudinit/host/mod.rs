@@ -24,7 +24,7 @@ pub(crate) fn is_kernel_file(path: &Path) -> bool {
 mod tests {
     use super::*;
 
-    /// Secrets in `/dev/shm` need their mode and owner, which are not set on kernel files.
+    /// The writer sets no mode or owner on kernel files, but secrets in `/dev/shm` need both.
     #[test]
     fn shared_memory_has_ordinary_files() {
         for (path, expected) in [

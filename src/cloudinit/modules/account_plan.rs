@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 /// Collects the actions that create groups and users.
 pub struct AccountPlan<'a> {
     reader: &'a dyn HostReader,
+    /// The users and groups that exist before the actions run.
     present: Accounts,
     passwords: Passwords,
     incomplete: IncompleteUsers,

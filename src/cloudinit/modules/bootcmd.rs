@@ -57,12 +57,12 @@ impl Module for Bootcmd {
 
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
         let path = Path::new(STATE_DIR).join("bootcmd");
-        let location = path.display().to_string();
+        let script_path = path.display().to_string();
         let file = FileAction { mode: 0o600, ..FileAction::new(path, self.script.as_str()) };
         let mut actions = vec![Action::StateFile(file)];
         actions.extend(cloud_init_per::install(&self.script));
         if Distro::of(reader)?.has_systemd {
-            let unit = FileAction::new(UNIT, self.unit(&location));
+            let unit = FileAction::new(UNIT, self.unit(&script_path));
             actions.push(Action::File(unit));
             actions.push(Action::Link { path: WANTS_LINK.into(), target: UNIT.into() });
             let reload = Command::after_changes("systemctl", &["daemon-reload"]);
@@ -72,8 +72,8 @@ impl Module for Bootcmd {
             actions.push(Action::Note(text.to_owned()));
         }
         let command = Command::new(ChangeKind::Run, ResourceKind::Command, "bootcmd")
-            .with_reason(script::length(&self.script))
-            .program("/bin/sh", &[&location])
+            .with_reason(script::describe_length(&self.script))
+            .program("/bin/sh", &[&script_path])
             .with_env("INSTANCE_ID", &self.id())
             .with_env("PATH", &cloud_init_per::search_path(&self.script))
             .with_timeout(TIMEOUT);

@@ -12,8 +12,8 @@ pub fn install(script: &str) -> Option<Action> {
     script.contains(NAME).then_some(Action::StateFile(FileAction { mode: 0o700, ..file }))
 }
 
-/// The value of `PATH` for `script`. If cloud-init is installed, its program has priority, since it knows which commands
-/// have run before.
+/// The value of `PATH` for `script`. If cloud-init is installed, its own `cloud-init-per` has
+/// priority, since that program knows which commands have run before.
 pub fn search_path(script: &str) -> String {
     match script.contains(NAME) {
         true => format!("{SEARCH_PATH}:{STATE_DIR}/bin"),

@@ -13,7 +13,7 @@ pub fn aliases(fields: &mut Fields<'_>) -> BTreeMap<String, String> {
         wrong_type(fields.errors, node, "device_aliases", "a mapping");
         return BTreeMap::new();
     };
-    entries.iter().filter_map(|e| Some((e.key.clone(), e.node.word()?))).collect()
+    entries.iter().filter_map(|e| Some((e.key.clone(), e.node.scalar_text()?))).collect()
 }
 
 /// Path of a disk. Names that only a cloud provider defines need an alias.

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// A file system to create on a disk or partition.
 #[derive(Debug, Clone)]
 pub struct FileSystem {
-    /// The path of the disk, also if the file system is for a partition.
+    /// The path of the whole disk, even if the file system goes on a partition.
     disk: String,
     location: Location,
     wanted: Signature,
@@ -23,7 +23,7 @@ pub struct FileSystem {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Location {
-    /// The disk without partitions.
+    /// Directly on the disk, without a partition table.
     WholeDisk,
     Partition(u32),
     /// The first unused partition, unless a file system of this type exists. With `by_label`, the
@@ -52,7 +52,7 @@ impl FileSystem {
         let mkfs = Mkfs::read(fields, &wanted);
         let overwrite = fields.flag("overwrite").unwrap_or(false);
         let replace = match fields.node("replace_fs") {
-            Some(node) if node.word().as_deref() == Some("False") => None,
+            Some(node) if node.scalar_text().as_deref() == Some("False") => None,
             _ => fields.text("replace_fs"),
         };
         let disk = devices::disk_path(&name?, aliases, fields)?;
@@ -101,8 +101,8 @@ impl FileSystem {
         self.overwrite || is_table_replaced || is_kind_allowed
     }
 
-    /// Searches for an unused device like cloud-init. The result has the same meaning as that of
-    /// [`Self::target`].
+    /// Searches for an unused device like cloud-init. Returns the device, `None` if the wanted file
+    /// system exists, or the reason why there is no suitable device.
     fn find_free_device(&self, all: Vec<Device>, by_label: bool) -> Result<Option<Device>, String> {
         let mut is_used = false;
         let mut disk = None;
@@ -165,14 +165,14 @@ fn location(fields: &mut Fields<'_>) -> Option<Location> {
     let Some(node) = fields.node_or_null("partition") else {
         return Some(Location::FreePartition { by_label: false });
     };
-    let word = node.word().map(|word| word.to_lowercase());
+    let word = node.scalar_text().map(|word| word.to_lowercase());
     match (word.as_deref(), word.as_deref().map(str::parse)) {
         (Some("any"), _) => Some(Location::FreePartition { by_label: false }),
         (Some("auto"), _) => Some(Location::FreePartition { by_label: true }),
         (Some("none" | ""), _) => Some(Location::WholeDisk),
         (_, Some(Ok(number))) => Some(Location::of(number)),
         _ => {
-            wrong_type(fields.errors, node, &fields.at("partition"), "auto, any, none or a number");
+            wrong_type(fields.errors, node, &fields.location_of("partition"), "auto, any, none or a number");
             None
         }
     }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Grows partitions to fill their disks. cloud-init does this by default; this implementation only
-/// if the document requests it.
+/// Grows partitions to fill their disks. cloud-init does this by default; this implementation does
+/// so only if the document requests it.
 struct Growpart {
     /// If set, a missing `growpart` program is an error instead of a note.
     is_required: bool,
@@ -22,7 +22,7 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
     let node = fields.node("growpart")?;
     let mut section = Fields::of(node, "growpart", fields.errors)?;
     let mode = section.node("mode");
-    let word = mode.and_then(|node| node.word()).unwrap_or_else(|| "auto".to_owned());
+    let word = mode.and_then(|node| node.scalar_text()).unwrap_or_else(|| "auto".to_owned());
     let devices = section.texts("devices").unwrap_or_else(|| vec!["/".to_owned()]);
     let ignore_disabled = section.flag("ignore_growroot_disabled").unwrap_or(false);
     section.finish();

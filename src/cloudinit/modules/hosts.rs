@@ -23,7 +23,7 @@ struct UpdateEtcHosts {
 
 pub fn read(fields: &mut Fields<'_>, names: &Names) -> Option<Box<dyn Module>> {
     let node = fields.node("manage_etc_hosts")?;
-    let word = node.word().unwrap_or_default().to_lowercase();
+    let word = node.scalar_text().unwrap_or_default().to_lowercase();
     let manage = match word.as_str() {
         "true" | "1" | "on" | "yes" | "template" => ManagedPart::Whole,
         "localhost" => ManagedPart::Line,

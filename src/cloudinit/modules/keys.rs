@@ -67,7 +67,7 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<String> {
     for (number, key) in keys.iter().enumerate() {
         if Key::parse(key).is_none() || key.trim().contains('\n') {
             let cause =
-                format!("{}[{number}] is not a public key", fields.at("ssh_authorized_keys"));
+                format!("{}[{number}] is not a public key", fields.location_of("ssh_authorized_keys"));
             fields.errors.add(
                 node.line,
                 cause,
@@ -79,7 +79,7 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<String> {
 }
 
 /// Adds keys for a user. `options` replaces the options of the added keys, for example to forbid
-/// logins. Existing keys then stay as they are, so that they remain usable.
+/// logins. With `options`, keys that the file already has stay unchanged, so they remain usable.
 ///
 /// # Errors
 /// The state of the host cannot be read.
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn existing_root_keys_are_kept() {
+    fn options_are_added_only_to_new_keys() {
         let keys = ["ssh-rsa AAAA x".to_owned(), "ssh-rsa BBBB y".to_owned()];
         let text = merged("ssh-rsa AAAA x\n", &keys, Some("no-pty"));
         assert_eq!(text, "ssh-rsa AAAA x\nno-pty ssh-rsa BBBB y\n");

@@ -40,7 +40,7 @@ impl Layout {
     /// Returns `None` if the disk must not be changed.
     pub fn read(fields: &mut Fields<'_>, table: TableKind) -> Option<Self> {
         let node = fields.node("layout")?;
-        let location = fields.at("layout");
+        let location = fields.location_of("layout");
         match &node.value {
             Value::Bool(create) => return create.then_some(Self::Single),
             Value::Text(word) if word.to_lowercase() == "remove" => return Some(Self::Removed),
@@ -150,7 +150,7 @@ impl fmt::Display for Layout {
 /// Reads a percentage, or a pair of a percentage and a type.
 fn read_partition(item: &Node, location: &str, fields: &Fields<'_>) -> Option<Partition> {
     let (percent, kind) = match &item.value {
-        Value::List(pair) if pair.len() == 2 => (&pair[0], pair[1].word()),
+        Value::List(pair) if pair.len() == 2 => (&pair[0], pair[1].scalar_text()),
         _ => (item, None),
     };
     let percent = match percent.value {

@@ -23,7 +23,7 @@ impl Mkfs {
         let options = fields.node("extra_opts").and_then(|node| match &node.value {
             // Given a string instead of a list, cloud-init would pass each character as an argument.
             Value::Text(text) => Some(text.split_whitespace().map(str::to_owned).collect()),
-            _ => texts(node, &fields.at("extra_opts"), fields.errors),
+            _ => texts(node, &fields.location_of("extra_opts"), fields.errors),
         });
         let options = options.unwrap_or_default();
         let cmd = fields.text("cmd");

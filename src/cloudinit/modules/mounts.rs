@@ -68,7 +68,7 @@ fn read_line(node: &Node, location: &str, errors: &ErrorCollector) -> FstabField
     for item in items(node, location, errors) {
         let word = match item.value {
             Value::Null => None,
-            _ => item.word(),
+            _ => item.scalar_text(),
         };
         let is_invalid =
             word.as_ref().is_some_and(|w| w.is_empty() || w.contains(char::is_whitespace));
@@ -161,7 +161,7 @@ impl Mounts {
             for (number, default) in defaults.iter().enumerate().skip(1) {
                 complete.push(line.get(number).cloned().flatten().or_else(|| default.clone()));
             }
-            // A device without a folder removes earlier lines for this device.
+            // An entry without a mount point removes earlier entries for the same device.
             if complete[1].is_none() {
                 lines.retain(|before| before[0] != complete[0]);
                 continue;
@@ -188,7 +188,7 @@ impl Mounts {
             ("swap", ["none", "swap", "sw", "0", "0"]),
         ];
         let lines = default_entries.map(|(name, rest)| {
-            // Only an alias tells which disk the cloud provider means.
+            // Without a cloud provider's metadata, only `device_aliases` maps these names to disks.
             self.aliases.get(name)?;
             let device = devices::device_path(reader, name, &self.aliases)?;
             let rest = rest.iter().map(|field| Some((*field).to_owned()));

@@ -76,7 +76,7 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
 fn hosts(fields: &mut Fields<'_>, key: &'static str) -> Vec<String> {
     let hosts = fields.texts(key).unwrap_or_default();
     for host in hosts.iter().filter(|host| host.is_empty() || host.contains(char::is_whitespace)) {
-        let cause = format!("{}: {host:?} is not a valid host name", fields.at(key));
+        let cause = format!("{}: {host:?} is not a valid host name", fields.location_of(key));
         fields.errors.add(fields.line, cause, "correct it");
     }
     hosts
@@ -102,6 +102,7 @@ impl Config {
         config
     }
 
+    /// Whether the document sets all settings, as is required for an unknown client.
     fn is_complete(&self) -> bool {
         let texts = [&self.confpath, &self.check_exe, &self.service, &self.template];
         texts.iter().all(|text| text.is_some()) && self.packages.is_some()

@@ -25,7 +25,7 @@ impl Table {
             None | Some("mbr") => TableKind::Mbr,
             Some("gpt") => TableKind::Gpt,
             Some(other) => {
-                let cause = format!("{} {other:?} is unknown", fields.at("table_type"));
+                let cause = format!("{} {other:?} is unknown", fields.location_of("table_type"));
                 fields.errors.add(fields.line, cause, "use mbr or gpt");
                 TableKind::Gpt
             }

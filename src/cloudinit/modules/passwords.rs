@@ -66,7 +66,7 @@ pub fn read(fields: &mut Fields<'_>, accounts: &RequestedAccounts) -> Option<Box
 
 /// Reads `ssh_pwauth`: true, false or `unchanged`.
 fn accepts_passwords(fields: &mut Fields<'_>) -> Option<bool> {
-    let word = fields.node("ssh_pwauth")?.word().unwrap_or_default();
+    let word = fields.node("ssh_pwauth")?.scalar_text().unwrap_or_default();
     if word.eq_ignore_ascii_case("unchanged") { None } else { fields.flag("ssh_pwauth") }
 }
 
@@ -138,14 +138,14 @@ impl NewPassword {
             _ => fields.required("password"),
         };
         if !["hash", "text", "RANDOM"].contains(&kind.as_str()) {
-            let cause = format!("{} {kind:?} is unknown", fields.at("type"));
+            let cause = format!("{} {kind:?} is unknown", fields.location_of("type"));
             errors.add(fields.line, cause, "use hash or text");
         }
         if user.as_ref().is_some_and(|user| !is_valid_name(user)) {
-            let cause = format!("{} is not a valid user name", fields.at("name"));
+            let cause = format!("{} is not a valid user name", fields.location_of("name"));
             errors.add(fields.line, cause, VALID_NAMES);
         }
-        let (line, at) = (fields.line, fields.at("password"));
+        let (line, at) = (fields.line, fields.location_of("password"));
         fields.finish();
         let (user, password) = (user?, password?);
         check_password(&password, line, &at, errors);

@@ -5,7 +5,7 @@ use crate::host::HostReader;
 use crate::yaml::Value;
 use crate::{Action, Result};
 
-/// Switches the host off or restarts it at the end.
+/// Switches the host off or restarts it after all other modules.
 struct PowerState(Shutdown);
 
 pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
@@ -22,7 +22,7 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
     let timeout = section.node("timeout").map_or(Some(30), |node| match &node.value {
         Value::Int(seconds, _) => u32::try_from(*seconds).ok(),
         Value::Float(seconds) if (0.0..86_400.0).contains(seconds) => Some(seconds.ceil() as u32),
-        _ => node.word().and_then(|word| word.trim().parse().ok()),
+        _ => node.scalar_text().and_then(|word| word.trim().parse().ok()),
     });
     if timeout.is_none() {
         section.errors.add(
@@ -37,11 +37,11 @@ pub fn read(fields: &mut Fields<'_>) -> Option<Box<dyn Module>> {
     is_enabled.then(|| Box::new(PowerState(shutdown)) as Box<dyn Module>)
 }
 
-/// Returns the minutes, or `Some(None)` for immediately. `None`: the value is wrong, which is
-/// reported.
+/// Returns the delay in minutes, or `Some(None)` for no delay. If the value is invalid, reports an
+/// error and returns `None`.
 fn delay(fields: &mut Fields<'_>) -> Option<Option<u32>> {
     let Some(node) = fields.node("delay") else { return Some(None) };
-    let word = node.word().unwrap_or_default();
+    let word = node.scalar_text().unwrap_or_default();
     let minutes = word.trim().trim_start_matches('+').parse::<u32>();
     match (word.as_str(), minutes) {
         ("now", _) => Some(None),
@@ -60,7 +60,7 @@ fn condition(fields: &mut Fields<'_>) -> (bool, Option<String>) {
         Value::Bool(is_enabled) => (*is_enabled, None),
         Value::Text(command) => (true, Some(command.clone())),
         Value::List(args) => {
-            let quoted = args.iter().filter_map(|word| word.word());
+            let quoted = args.iter().filter_map(|word| word.scalar_text());
             let quoted = quoted.map(|word| format!("'{}'", word.replace('\'', r"'\''")));
             (true, Some(quoted.collect::<Vec<_>>().join(" ")))
         }

@@ -8,7 +8,7 @@ use std::path::Path;
 const REBOOT_REQUIRED_FILES: [&str; 2] = ["/run/reboot-required", "/var/run/reboot-required"];
 
 /// Restarts the host if a package requests it. cloud-init restarts immediately and continues after
-/// the boot. Here nothing continues after a boot, so the restart comes last.
+/// the boot. This implementation cannot continue after a boot, so this module runs last.
 pub struct RebootIfRequired;
 
 impl Module for RebootIfRequired {

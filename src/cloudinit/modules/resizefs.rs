@@ -20,7 +20,7 @@ pub fn read(fields: &mut Fields<'_>, partitions_grow: bool) -> Option<Box<dyn Mo
     let wanted = match fields.node("resize_rootfs") {
         None => partitions_grow,
         // `noblock` also runs in the foreground, so that failures are reported.
-        Some(node) => match node.word().unwrap_or_default().to_lowercase().as_str() {
+        Some(node) => match node.scalar_text().unwrap_or_default().to_lowercase().as_str() {
             "true" | "1" | "on" | "yes" | "noblock" => true,
             "false" | "0" | "off" | "no" => false,
             _ => {
@@ -42,7 +42,7 @@ impl Module for Resizefs {
         let output = reader.query("findmnt", &columns).unwrap_or_default();
         let mut fields = output.split_whitespace();
         let (source, kind) = (fields.next().unwrap_or_default(), fields.next().unwrap_or_default());
-        // The root of a container has no partition.
+        // In a container, the root file system has no partition.
         let Some(device) =
             reader.canonicalize(Path::new(source)).filter(|path| path.starts_with("/dev"))
         else {
@@ -61,7 +61,7 @@ impl Module for Resizefs {
             }
         };
         let is_partition_larger =
-            || size(reader, kind, &device).is_none_or(|size| size < disk::bytes(reader, &device));
+            || max_filled_size(reader, kind, &device).is_none_or(|size| size < disk::bytes(reader, &device));
         let will_partition_grow = self.partitions_grow && growpart::can_grow(reader, "/");
         if !will_partition_grow && !is_partition_larger() {
             return Ok(Vec::new());
@@ -72,8 +72,9 @@ impl Module for Resizefs {
     }
 }
 
-/// Size of a file system in bytes, or `None` if it cannot be read without an attempt to resize.
-fn size(reader: &dyn HostReader, kind: &str, device: &str) -> Option<u64> {
+/// The size in bytes of the largest partition that the file system already fills. `None` if the
+/// file system's size cannot be read.
+fn max_filled_size(reader: &dyn HostReader, kind: &str, device: &str) -> Option<u64> {
     let (block, blocks) = match kind {
         "xfs" => {
             let output = reader.query("xfs_info", &["/"])?;
@@ -91,6 +92,6 @@ fn size(reader: &dyn HostReader, kind: &str, device: &str) -> Option<u64> {
             (value("Block size:")?, value("Block count:")?)
         }
     };
-    // The file system may leave less than one block unused.
+    // A file system cannot use a remainder of the partition that is smaller than one block.
     Some(blocks.checked_add(1)?.checked_mul(block)?.saturating_sub(1))
 }

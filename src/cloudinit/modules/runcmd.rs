@@ -53,7 +53,7 @@ impl Module for ScriptsUser {
 
     fn actions(&self, _: &dyn HostReader) -> Result<Vec<Action>> {
         let command = Command::new(ChangeKind::Run, ResourceKind::Command, "runcmd")
-            .with_reason(script::length(&self.script))
+            .with_reason(script::describe_length(&self.script))
             .program::<&str>(&path().display().to_string(), &[])
             .with_env("PATH", &cloud_init_per::search_path(&self.script))
             .with_timeout(TIMEOUT);

@@ -24,7 +24,7 @@ fn line(item: &Node, location: &str, errors: &ErrorCollector) -> Option<String> 
         Value::Null => None,
         Value::Text(text) => Some(text.clone()),
         Value::List(args) => {
-            let quoted = args.iter().map(|word| match word.word() {
+            let quoted = args.iter().map(|word| match word.scalar_text() {
                 Some(word) => format!("'{}'", word.replace('\'', r"'\''")),
                 None => {
                     wrong_type(errors, word, location, "a list of words");
@@ -47,7 +47,7 @@ fn line(item: &Node, location: &str, errors: &ErrorCollector) -> Option<String> 
 }
 
 /// The length of a script without its first line, for messages: `2 lines`.
-pub fn length(script: &str) -> String {
+pub fn describe_length(script: &str) -> String {
     match script.lines().skip(1).filter(|line| !line.trim().is_empty()).count() {
         1 => "1 line".to_owned(),
         lines => format!("{lines} lines"),

@@ -11,7 +11,7 @@ pub struct Shutdown {
     pub message: Option<String>,
     /// Seconds to wait for the calling process to report its result and exit.
     pub timeout: u32,
-    /// A shell command that must succeed.
+    /// A shell command. The shutdown happens only if it succeeds.
     pub condition: Option<String>,
 }
 
@@ -67,7 +67,8 @@ impl Shutdown {
         let command = Command::new(ChangeKind::Run, ResourceKind::Command, self.mode.as_str())
             .with_reason(reason);
         if distro.has_systemd {
-            // The calling process ends at once, and systemd would kill its child processes.
+            // Use a transient unit: the calling process ends soon, and systemd would then kill its
+            // child processes.
             let systemd_run_args =
                 ["--no-block", "--collect", "--quiet", "--", "/bin/sh"].map(str::to_owned);
             // Prevents systemd from expanding `${…}`.

@@ -13,7 +13,7 @@ const LOGIN_DISABLED: &str = "no-port-forwarding,no-agent-forwarding,no-X11-forw
 struct Ssh {
     keys: Vec<String>,
     accounts: RequestedAccounts,
-    /// Options for root's keys.
+    /// The `authorized_keys` options for root's keys; `None` if root may log in.
     options: Option<String>,
 }
 

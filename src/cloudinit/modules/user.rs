@@ -72,10 +72,10 @@ impl User {
         user.create_groups = fields.flag("create_groups").unwrap_or(true);
         let without_home = fields.flag("no_create_home").unwrap_or(false);
         user.no_home = without_home || user.flags.contains(&"--system");
-        let mut secret = |key, refused: &[char], names: &str| {
+        let mut secret = |key, refused: &[char], description: &str| {
             let text = fields.text(key).filter(|text| !text.is_empty())?;
             if text.contains(refused) {
-                let cause = format!("{} contains {names}", fields.at(key));
+                let cause = format!("{} contains {description}", fields.location_of(key));
                 fields.errors.add(fields.line, cause, "remove it");
             }
             Some(Secret::new(text))
@@ -140,7 +140,7 @@ pub fn is_valid_name(name: &str) -> bool {
 fn check_name(name: &str, fields: &Fields<'_>) -> bool {
     let is_valid = is_valid_name(name);
     if !is_valid {
-        let cause = format!("{} {name:?} is not a valid user name", fields.at("name"));
+        let cause = format!("{} {name:?} is not a valid user name", fields.location_of("name"));
         fields.errors.add(fields.line, cause, VALID_NAMES);
     }
     is_valid
@@ -151,7 +151,7 @@ pub fn groups(node: &Node, fields: &Fields<'_>) -> Vec<String> {
     let names: Vec<String> = match &node.value {
         Value::Null => Vec::new(),
         Value::Map(entries) => entries.iter().map(|entry| entry.key.clone()).collect(),
-        _ => texts(node, &fields.at("groups"), fields.errors).unwrap_or_default(),
+        _ => texts(node, &fields.location_of("groups"), fields.errors).unwrap_or_default(),
     };
     let split = names.iter().flat_map(|name| name.split(','));
     split.map(|name| name.trim().to_owned()).filter(|name| !name.is_empty()).collect()
@@ -163,10 +163,10 @@ fn rules(node: &Node, fields: &Fields<'_>) -> Vec<String> {
     match &node.value {
         Value::Null | Value::Bool(false) => Vec::new(),
         _ => {
-            let mut rules = texts(node, &fields.at("sudo"), fields.errors).unwrap_or_default();
+            let mut rules = texts(node, &fields.location_of("sudo"), fields.errors).unwrap_or_default();
             rules.retain(|rule| !rule.trim().is_empty());
             for _ in rules.iter().filter(|rule| rule.contains('\n')) {
-                let cause = format!("{} contains a rule with several lines", fields.at("sudo"));
+                let cause = format!("{} contains a rule with several lines", fields.location_of("sudo"));
                 fields.errors.add(node.line, cause, "write a list of rules");
             }
             rules

@@ -14,7 +14,7 @@ use std::path::{Component, Path};
 /// Maximum total size in bytes of all decompressed contents, to guard against decompression bombs.
 const MAX_UNPACKED: u64 = 64 * 1024 * 1024;
 
-/// Files for one stage.
+/// The files of one of the modules `write_files` and `write_files_deferred`.
 struct WriteFiles {
     name: &'static str,
     files: Vec<FileAction>,
@@ -50,7 +50,8 @@ pub fn read(fields: &mut Fields<'_>) -> WriteFilesModules {
 struct ReadState {
     /// Remaining bytes for unpacked contents.
     bytes_left: u64,
-    /// How often the same content is appended to the same file.
+    /// How often the document has appended the same content to the same file so far, by path and
+    /// content hash.
     append_counts: BTreeMap<String, usize>,
 }
 
@@ -75,12 +76,12 @@ fn read_file(
     let path = fields.required("path").and_then(|path| absolute(path, &fields));
     let encoding = fields.text("encoding").unwrap_or_default();
     let content = match fields.node("content") {
-        Some(node) => read_content(node, &fields.at("content"), &encoding, state, errors),
+        Some(node) => read_content(node, &fields.location_of("content"), &encoding, state, errors),
         None => Some(Vec::new()),
     };
     let owner = fields.text("owner").map_or_else(Owner::root, |owner| parse_owner(&owner));
     let mode = match fields.node("permissions") {
-        Some(node) => read_mode(node, &fields.at("permissions"), errors),
+        Some(node) => read_mode(node, &fields.location_of("permissions"), errors),
         None => Some(0o644),
     };
     let append = fields.flag("append").unwrap_or(false);
@@ -107,7 +108,7 @@ fn absolute(path: String, fields: &Fields<'_>) -> Option<String> {
     if path.starts_with('/') && is_file && Path::new(&path).components().all(is_normal) {
         return Some(path);
     }
-    let cause = format!("{} {path:?} is not an absolute path", fields.at("path"));
+    let cause = format!("{} {path:?} is not an absolute path", fields.location_of("path"));
     fields.errors.add(fields.line, cause, "use an absolute path without ..");
     None
 }

@@ -77,14 +77,14 @@ fn root_file_system_is_resized() {
     host.set_output("findmnt --noheadings --nofsroot --output SOURCE,FSTYPE /", "/dev/vda1 ext4\n");
     host.put("/dev/vda1", "");
     host.put("/sys/class/block/vda1/size", "16001\n");
-    let blocks = |count: u32| {
+    let set_block_count = |count: u32| {
         let output = format!("Block count:   {count}\nBlock size:    4096\n");
         host.set_output("dumpe2fs -h /dev/vda1", &output);
     };
-    blocks(2000);
+    set_block_count(2000);
     let text = "#cloud-config\nresize_rootfs: noblock\n";
     assert_eq!(host.apply(text).0, [""; 0], "less than a block is free");
-    blocks(1999);
+    set_block_count(1999);
     let text = "#cloud-config\nresize_rootfs: true\n";
     assert_eq!(host.apply(text).0, ["update file-system / (fills its partition)"]);
     assert_eq!(host.take_commands(), ["resize2fs /dev/vda1"]);

@@ -184,7 +184,7 @@ fn failed_password_is_set_in_next_run() {
     host.apply(&format!("{text}locale: C\n"));
     assert!(
         !host.take_commands().iter().any(|line| line.starts_with("chpasswd")),
-        "the user is new only once"
+        "`passwd` is not applied to a user that is completely set up"
     );
 }
 

@@ -43,7 +43,7 @@ impl Node {
     }
 
     /// A scalar as Python's `str` formats it.
-    pub fn word(&self) -> Option<String> {
+    pub fn scalar_text(&self) -> Option<String> {
         Some(match &self.value {
             Value::Null => "None".to_owned(),
             Value::Bool(true) => "True".to_owned(),

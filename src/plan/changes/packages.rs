@@ -23,7 +23,7 @@ impl ExpectedState<'_> {
             return if has_alternative {
                 Vec::new()
             } else {
-                // Report a change with Debian's names. Applying it then fails.
+                // Report a change with Debian's package names. Applying the change then fails.
                 vec![install(&names.apt).with_reasons(vec![reason])]
             };
         };

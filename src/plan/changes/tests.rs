@@ -275,7 +275,7 @@ fn certificate_renewal_has_reasons() {
 }
 
 #[test]
-fn readable_key_gets_correct_mode() {
+fn world_readable_key_gets_mode_0600() {
     let ca = Authority::create("prod").unwrap();
     let wanted = certificate_plan(&ca, "node1");
     let mut host = host_with_certificate(&ca, &wanted);
@@ -311,7 +311,8 @@ fn versions_plan(current: &str) -> Plan {
 #[test]
 fn unused_versions_beyond_two_are_removed() {
     let all = [("a", 1), ("b", 2), ("c", 3), ("d", 4), ("e", 5), ("f", 6), ("g", 6)];
-    // g is new, b is linked by a service, c runs a task; f and e are the newest of the others.
+    // The plan links to g, a service links to b, and c has a running process. Of the other
+    // versions, f and e are the two newest.
     let host = with_versions(&all, &["c", "f"], "b");
     let removed = |host: &Host, plan: &Plan| -> Vec<String> {
         texts(&host.changes(plan))

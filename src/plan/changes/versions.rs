@@ -30,12 +30,12 @@ impl ExpectedState<'_> {
 
     /// The versions that symlinks point to after the steps so far.
     fn linked_versions(&self, dir: &Path) -> BTreeSet<String> {
-        let wanted = self.host.paths.values().filter(|state| state.kind == FileKind::Link);
-        let wanted = wanted.filter_map(|state| state.target.as_ref());
+        let planned = self.host.paths.values().filter(|state| state.kind == FileKind::Link);
+        let planned = planned.filter_map(|state| state.target.as_ref());
         let links = self.host.versions.links.iter();
         let unplanned = links.filter(|(link, _)| !self.host.paths.contains_key(*link));
         let others = unplanned.map(|(_, target)| target);
-        wanted.chain(others).filter_map(|target| version(dir, target)).collect()
+        planned.chain(others).filter_map(|target| version(dir, target)).collect()
     }
 }
 

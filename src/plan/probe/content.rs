@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 /// Size limit in bytes. Longer content is ignored.
 const MAX_TEXT: usize = 64 * 1024;
 
-/// The encoding that the tools of the host support.
+/// How the script encodes the contents of files. It depends on the tools that the host has.
 #[derive(Debug, Clone, Copy, Default)]
 pub enum Encoding {
     #[default]

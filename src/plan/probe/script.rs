@@ -17,9 +17,9 @@ pub fn probe_script(query: &StateQuery) -> String {
     let mut script = String::from(FUNCTIONS);
     let paths: Vec<(&Path, &PathDetail)> =
         query.paths.iter().map(|(path, detail)| (path.as_path(), detail)).collect();
-    script.push_str(&detailed(&paths));
-    script.push_str(&wanted(&paths));
-    script.push_str(&unchanged(&paths, &query.checksums));
+    script.push_str(&detailed_function(&paths));
+    script.push_str(&wanted_function(&paths));
+    script.push_str(&unchanged_function(&paths, &query.checksums));
     let paths: Vec<&str> = paths.iter().filter_map(|(path, _)| path.to_str()).collect();
     script.push_str("probe() {\necho '@mesoform-probe 1'\necho \"@enc $encoding\"\n");
     script.push_str("system\nresources\nlisteners\nmesoform_state\n");
@@ -38,7 +38,7 @@ pub fn probe_script(query: &StateQuery) -> String {
     script
 }
 
-/// Queries the host's package manager.
+/// The shell commands that detect the host's package manager and query it for `names`.
 fn packages(names: &PackageNames) -> String {
     let mut script = String::new();
     for (number, manager) in PackageManager::ALL.into_iter().enumerate() {
@@ -56,7 +56,7 @@ fn packages(names: &PackageNames) -> String {
 }
 
 /// The shell function `detailed INDEX`, which succeeds for paths that need a hash.
-fn detailed(paths: &[(&Path, &PathDetail)]) -> String {
+fn detailed_function(paths: &[(&Path, &PathDetail)]) -> String {
     let hashed = paths.iter().enumerate().filter(|(_, (_, detail))| **detail != PathDetail::Stat);
     let cases: String = hashed.map(|(id, _)| format!("{id}) return 0 ;;\n")).collect();
     format!("detailed() {{\ncase $1 in\n{cases}*) return 1 ;;\nesac\n}}\n")
@@ -65,7 +65,7 @@ fn detailed(paths: &[(&Path, &PathDetail)]) -> String {
 /// The shell function `wanted INDEX`, which sets `wanted` to the hash of the file in the plan.
 /// If the file on the host has a different hash, the script prints its content. `*` matches no
 /// hash, so the content is always printed.
-fn wanted(paths: &[(&Path, &PathDetail)]) -> String {
+fn wanted_function(paths: &[(&Path, &PathDetail)]) -> String {
     let hash = |detail: &PathDetail| match detail {
         PathDetail::Stat | PathDetail::Hash => None,
         PathDetail::Text { wanted } if !wanted.is_empty() => Some(quote(wanted)),
@@ -81,7 +81,7 @@ fn wanted(paths: &[(&Path, &PathDetail)]) -> String {
 
 /// The shell function `unchanged INDEX PATH`, which succeeds if the file's `cksum` CRC and size
 /// match the known ones, and sets `sum` to the known SHA-256. Other files need `sha256sum`.
-fn unchanged(paths: &[(&Path, &PathDetail)], checksums: &BTreeMap<PathBuf, Checksum>) -> String {
+fn unchanged_function(paths: &[(&Path, &PathDetail)], checksums: &BTreeMap<PathBuf, Checksum>) -> String {
     let hashed = paths.iter().enumerate().filter(|(_, (_, detail))| **detail == PathDetail::Hash);
     let cases: String = hashed
         .filter_map(|(id, (path, _))| Some((id, checksums.get(*path)?)))

@@ -101,8 +101,8 @@ fn assignment(line: &str) -> Option<(String, String)> {
     Some((name.trim().to_owned(), unquoted.to_owned()))
 }
 
-/// The fourth column of `df -Pk`, counted from the percentage, since the first column may contain
-/// spaces.
+/// Reads the available space from a line of `df -Pk`. Takes the column before the percentage, since
+/// the first column may contain spaces.
 fn available_mib(line: &str) -> Option<u64> {
     let fields: Vec<&str> = line.split_whitespace().collect();
     let percent = fields.iter().position(|word| word.ends_with('%') && word.len() > 1)?;

@@ -12,7 +12,7 @@ fn messages_of_a_deposed_master_are_refused() {
     );
     let effects = agent.receive_from(next, MasterMessageKind::Ping);
     assert!(
-        matches!(effects[..], [Effect::StoreNewestLeader(kept), Effect::Pong(_)] if kept == next),
+        matches!(effects[..], [Effect::StoreNewestLeader(token), Effect::Pong(_)] if token == next),
         "{effects:?}"
     );
     assert_eq!(
@@ -21,6 +21,7 @@ fn messages_of_a_deposed_master_are_refused() {
     );
 }
 
+/// The quorum is the key-value store in which the masters elect their leader.
 #[test]
 fn messages_of_another_quorum_are_refused_at_any_revision() {
     let mut agent = Agent::registered();

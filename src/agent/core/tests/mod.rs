@@ -15,6 +15,7 @@ struct Agent {
     now: Now,
 }
 
+/// The id of the quorum (the key-value store) in which the masters elect their leader.
 const QUORUM: QuorumId = QuorumId(7);
 /// The election revision of the leading master.
 const REVISION: i64 = 5;

@@ -2,7 +2,7 @@ use super::*;
 use mesoform_mesos::reason;
 
 #[test]
-fn the_next_update_waits_for_the_acknowledgement_of_the_last() {
+fn the_next_update_waits_for_the_acknowledgement_of_the_previous_one() {
     let mut agent = Agent::registered();
     let starting = sent(&agent.launch()).remove(0);
     assert_eq!(states(&agent.executor_event(running(7))), []);

@@ -40,7 +40,7 @@ pub trait Runtime {
     /// Cleans up after the task's main process has ended.
     fn clean_up(&mut self);
 
-    /// Whether everything is removed.
+    /// Whether the runtime has removed everything that it created for the task.
     fn is_clean(&self) -> bool {
         true
     }

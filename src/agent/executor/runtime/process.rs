@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 
-/// Time limit for killed processes to end. After that, the exit is recorded without them.
+/// Time limit for killed processes to end. After that, the exit is recorded even if some remain.
 const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs a task as a child of the executor.
@@ -57,7 +57,7 @@ impl Runtime for Process {
         tree::kill_descendants();
     }
 
-    /// Processes may fork while they are killed, so this repeats until there are none.
+    /// Processes may fork while they are killed, so this repeats until no descendant is left.
     fn clean_up(&mut self) {
         let deadline = Instant::now() + KILL_TIMEOUT;
         while tree::kill_descendants() > 0 && Instant::now() < deadline {
@@ -110,7 +110,7 @@ fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
         mount_volumes(volumes, &task.sandbox)?;
     }
     let mut command = command(&task.program);
-    set_context(&mut command, task, account);
+    configure_command(&mut command, task, account);
     command.stdout(to_stdout).stderr(to_stderr);
     let child = command.spawn().map_err(|e| explain(&e, task))?;
     let pid = i32::try_from(child.id()).map(Pid::from_raw).map_err(|e| e.to_string())?;
@@ -122,7 +122,7 @@ fn start(task: &TaskFile) -> Result<(Pid, Vec<Output>), String> {
 fn spawn_for_task(task: &TaskFile, execute: &Execute) -> Result<Pid, String> {
     let (program, arguments) = execute.command.split_first().ok_or("the command is empty")?;
     let mut command = Command::new(program);
-    set_context(&mut command, task, account(task)?);
+    configure_command(&mut command, task, account(task)?);
     command
         .args(arguments)
         .envs(execute.environment.iter().map(|(name, value)| (name, value)))
@@ -138,7 +138,7 @@ fn account(task: &TaskFile) -> Result<Option<Account>, String> {
 }
 
 /// Sets the task's environment, working directory and user.
-fn set_context(command: &mut Command, task: &TaskFile, account: Option<Account>) {
+fn configure_command(command: &mut Command, task: &TaskFile, account: Option<Account>) {
     command.env_clear().envs(&task.environment).current_dir(&task.sandbox).stdin(Stdio::null());
     let executor = nix::unistd::getpid();
     // SAFETY: the closure only makes system calls with values that it owns.

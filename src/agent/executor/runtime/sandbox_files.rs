@@ -1,8 +1,9 @@
 //! Changes the owner and the permissions of a task's files.
 //!
 //! The sandbox belongs to the task's user as soon as files are fetched. Another process of this user could then replace
-//! a file or a folder with a symlink to a key of the host, which the executor would chown as root. So each file is
-//! opened with `openat` and `O_NOFOLLOW`, and changed through its file descriptor.
+//! a file or a folder with a symlink to a private key on the host, which the executor would chown
+//! as root. So each file is opened with `openat` and `O_NOFOLLOW`, and changed through its file
+//! descriptor.
 
 use crate::path_handle::{path_handle, path_of};
 use nix::fcntl::{AtFlags, OFlag, openat};

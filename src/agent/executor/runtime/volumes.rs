@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 /// Mounts `volumes` for this thread and all processes that it starts later. The host does not see the mounts.
 ///
 /// # Errors
-/// A path must not be mounted, or cannot be. The message is for users.
+/// A path is forbidden, or the mount fails. The message is for users.
 pub fn mount_volumes(volumes: &CommandVolumes, sandbox: &Path) -> Result<(), String> {
     if volumes.mounts.is_empty() {
         return Ok(());
@@ -39,7 +39,7 @@ pub fn mount_volumes(volumes: &CommandVolumes, sandbox: &Path) -> Result<(), Str
 
 fn enter_new_namespace() -> io::Result<()> {
     unshare(CloneFlags::CLONE_NEWNS)?;
-    // The host's later mounts appear here, but not the other way round.
+    // Later mounts on the host appear in the new namespace, but not the other way round.
     let flags = MsFlags::MS_SLAVE | MsFlags::MS_REC;
     Ok(mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)?)
 }
@@ -97,8 +97,8 @@ fn bind(source: &Path, target: &Path) -> io::Result<()> {
     Ok(mount(Some(source), target, None::<&str>, flags, None::<&str>)?)
 }
 
-/// A bind mount needs a remount by path to become read-only. So it is first mounted at `staging`, which tasks
-/// cannot change.
+/// A bind mount needs a remount by path to become read-only. So `source` is first mounted at
+/// `staging`, a path that tasks cannot change.
 fn bind_read_only(source: &Path, target: &Path, staging: &Path, is_folder: bool) -> io::Result<()> {
     if is_folder {
         fs::create_dir(staging)?;

@@ -135,7 +135,7 @@ async fn clients_can_build_the_path_of_a_sandbox_from_ids() {
     assert_eq!(states(&agent.json("/state").await), ["TASK_STARTING", "TASK_RUNNING"]);
 }
 
-/// With the names that mesos_exporter, collectd and Datadog read.
+/// mesos_exporter, collectd and Datadog read these names.
 #[tokio::test(flavor = "multi_thread")]
 async fn metrics_and_statistics_have_the_names_of_mesos() {
     let (_cluster, mut master, agent) = start_agent().await;

@@ -53,6 +53,7 @@ async fn a_deposed_master_stays_refused() {
     assert!(!agent.json("/mesoform/status").await["registered"].as_bool().unwrap());
 }
 
+/// The quorum is the key-value store in which the masters elect their leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_agent_stays_fenced_until_the_operator_accepts_the_new_quorum() {
     let (cluster, mut master, agent) = start_agent().await;

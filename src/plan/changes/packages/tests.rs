@@ -255,7 +255,7 @@ proptest! {
         let before = host.clone();
         let done = apply(&plan, &mut host);
         prop_assert_eq!(texts(&plan, &host), Vec::<String>::new());
-        // The host's settings stay, and it gets no second engine.
+        // The host keeps its settings, and gets no second engine.
         let engine_before = ContainerEngine::found(&before);
         prop_assert!(engine_before.is_none() || done.iter().all(|change| change.kind != ChangeKind::Install));
         let text = |host: &HostState| host.paths.get(Path::new(DAEMON)).and_then(|s| s.text.clone());

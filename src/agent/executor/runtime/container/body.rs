@@ -142,7 +142,8 @@ fn starts_init(request: &ContainerCreateBody, image: &ImageConfig) -> bool {
     name.is_some_and(|name| INIT_PROGRAMS.contains(&name))
 }
 
-/// Removes an optional setting that the engine or the image does not support, and returns its description.
+/// If `error` shows that the engine or the image does not support an optional setting, removes this
+/// setting from `request`, and returns its description for the log.
 /// See [`Container`] for `fallback_user`.
 pub fn drop_unsupported(
     error: &EngineError,
@@ -242,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_without_a_number_are_those_that_the_image_exposes() {
+    fn container_port_0_maps_to_the_next_port_that_the_image_exposes() {
         let ports = [
             port(31000, 0, "tcp"),
             port(31001, 53, "udp"),
@@ -254,7 +255,7 @@ mod tests {
     }
 
     #[test]
-    fn ports_without_a_number_are_free_and_have_the_same_protocol() {
+    fn container_port_0_maps_to_an_unused_port_with_the_same_protocol() {
         let ports = [
             port(31000, 0, "tcp"),
             port(31001, 80, "tcp"),

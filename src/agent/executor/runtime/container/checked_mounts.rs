@@ -45,7 +45,7 @@ pub fn are_needed(container: &Container) -> bool {
 /// Checks the replaceable volumes of `container` and bind-mounts them, if that is needed.
 ///
 /// # Errors
-/// A path must not be mounted, or cannot be. The message is for users.
+/// A path is forbidden, or the mount fails. The message is for users.
 pub async fn create(
     container: &Container,
     sandbox: &Path,
@@ -122,7 +122,7 @@ impl CheckedMounts {
         // An engine with user namespaces mounts as an unprivileged user, who must be able to traverse the folder. Its
         // entries have random names, so that other users cannot guess them.
         DirBuilder::new().mode(0o711).create(folder)?;
-        // Mounts in the folder do not propagate if it is a private mount itself.
+        // Make the folder a private mount, so that mounts in it do not propagate.
         bind(folder, folder)?;
         let options = Some("mode=0711,size=1m");
         Ok(mount(Some("mesoform"), folder, Some("tmpfs"), MsFlags::empty(), options)?)

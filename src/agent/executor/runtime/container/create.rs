@@ -60,7 +60,7 @@ pub async fn take_or_create(
             Err(_) => {}
         }
         match create(engine, name, request.clone()).await {
-            // The engine is still creating the container for the agent, and does not show it yet.
+            // The engine is still creating the container for the agent, so `inspect` has missed it.
             Err(EngineError::Conflict { .. }) if Instant::now() < deadline => {
                 tokio::time::sleep(backoff).await;
                 backoff = RETRY_PAUSE.min(backoff * 2);

@@ -83,9 +83,10 @@ pub async fn wait_for_exit(
     ContainerExit::Exited { code, out_of_memory, during_outage }
 }
 
-/// Waits for the exit status. None: the connection ended, or the engine, which may be stopping, returned an error.
+/// Waits for the exit status. Returns `None` if the connection has ended, or if the engine has
+/// returned an error, for example because it is stopping.
 async fn wait(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> Option<i32> {
-    // An engine that does not answer may be a Podman that restarts, so ask again later.
+    // If the version request fails, the engine may be a restarting Podman, so the caller retries.
     if engine.is_podman().await.ok()? && !poll_podman_exit(engine, name, output).await {
         return None;
     }
@@ -142,7 +143,8 @@ async fn resume(engine: &Engine, name: &str, mut output: JoinHandle<Sinks>) -> J
     let Ok(ended) = tokio::time::timeout(OUTPUT_END_DELAY, &mut output).await else {
         return output;
     };
-    // If reading the output has panicked, the rest of the output is lost. The new handle counts as an open output.
+    // If the task that forwards the output has panicked, the rest of the output is lost. Return a
+    // handle that never finishes, so that callers treat the output as still open.
     let Ok(sinks) = ended else { return tokio::spawn(std::future::pending()) };
     tokio::spawn(sinks.resume(engine.clone(), name.to_owned()))
 }
@@ -161,8 +163,8 @@ async fn ran_out_of_memory(engine: &Engine, name: &str, code: i32) -> bool {
     }
 }
 
-/// Ends the whole container when one of its processes runs out of memory: the others may not work without it. `limit`:
-/// the container's memory limit in bytes.
+/// Ends the whole container when one of its processes runs out of memory, since the other processes
+/// may not work without that process. `limit`: the container's memory limit in bytes.
 pub async fn watch_memory(engine: Engine, name: String, limit: Option<u64>, events: EventSender) {
     let filters = HashMap::from([("container", vec![name.as_str()]), ("event", vec!["oom"])]);
     let mut options = EventsOptionsBuilder::default().filters(&filters);

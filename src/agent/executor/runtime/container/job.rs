@@ -110,8 +110,9 @@ impl Job {
         }
     }
 
-    /// Finds the image, or pulls it. A kill ends only the pull: if the engine has the image, the agent may be creating
-    /// the container, which must exist before it can be removed.
+    /// Finds the image, or pulls it. A kill cancels only the pull. If the engine already has the
+    /// image, the agent may be creating the container, and the executor can only remove that
+    /// container after its creation has finished.
     async fn ensure_image(&self, engine: &Engine) -> Result<image::Image, StartError> {
         let container = &*self.container;
         let found = image::find(engine, &container.image).await?;
@@ -217,7 +218,8 @@ impl Job {
         match end {
             ContainerExit::Exited { code, out_of_memory: false, during_outage } => {
                 let outcome = Outcome::Code(code);
-                // If the command does not exist, the container's init has the same exit status as a shell.
+                // If the command does not exist, the container's init exits with the same status as
+                // a shell would.
                 let mut message = outcome.describe_shell();
                 if during_outage {
                     message.push_str(" while the container engine did not respond");

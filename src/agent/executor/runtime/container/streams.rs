@@ -87,8 +87,8 @@ impl Sinks {
     /// Reconnects after the connection has ended, and first forwards what the engine logged in between.
     pub async fn resume(mut self, engine: Engine, name: String) -> Self {
         let reconnected_at = Timestamp::now();
-        // Connect before reading the log. Nothing reads this connection yet, so a task that writes much blocks, and the
-        // log does not delete entries that are still to be read.
+        // Connect before reading the log. The executor does not read from this connection yet, so a
+        // task with much output blocks, and the engine does not rotate away unread log entries.
         let output: OutputStream = match attach(&engine, &name).await {
             Ok(output) => output,
             // The container has ended.

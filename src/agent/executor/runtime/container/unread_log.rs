@@ -2,7 +2,8 @@
 //!
 //! An attached connection delivers bytes without timestamps; the engine's log has lines with timestamps. [`LogSearch`]
 //! finds the end of the received output in the log. If the text occurs there several times, because the task repeats a
-//! line, the timestamps decide. [`BufferedLog`] finds where the log and the output of a new connection overlap.
+//! line, the entry with the closest timestamp is used. [`BufferedLog`] finds where the log and the
+//! output of a new connection overlap.
 
 use jiff::{SignedDuration, Timestamp};
 use std::collections::VecDeque;
@@ -112,7 +113,8 @@ impl LogSearch {
 
     /// Ends the search after the last entry of the log.
     pub fn finish(self) -> ReceivedEntries {
-        // Without a match, because the log lost the text or has it in another form, only the time decides.
+        // There is no match if the log has lost the text or has it in another form. In that case,
+        // the entries up to the time of the last output count as received.
         let last_by_time = EntryId { time: self.time, number: usize::MAX };
         let last = self.best.map_or(last_by_time, |found| found.entry);
         ReceivedEntries { last: Some(last), count: 0 }
@@ -134,8 +136,8 @@ impl LogSearch {
         lost_line.then_some(MatchKind::WithoutUnfinishedLine)
     }
 
-    /// Whether the log that was read so far ends with `text`, followed by `suffix`. If older entries were deleted,
-    /// only the rest is compared.
+    /// Whether the log that was read so far ends with `text`, followed by `suffix`. If the engine
+    /// has deleted older entries, only the part that the log still has is compared.
     fn ends_with(&self, text: &[u8], suffix: &[u8]) -> bool {
         let length = text.len() + suffix.len();
         // If the tail is the whole output, the log cannot have text before it.

@@ -107,7 +107,7 @@ impl FakeEngine {
         engine
     }
 
-    /// Closes all connections and the socket until the engine is available again. Containers
+    /// Closes all connections and the socket until [`Self::listen`] is called. Containers
     /// continue to run.
     pub fn stop_listening(&self) {
         self.stop.cancel();
