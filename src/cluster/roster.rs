@@ -1,19 +1,19 @@
-//! The Raft members of the quorum, as a voter lists them.
+//! The Raft members of the quorum, as one of its servers lists them.
 
 use serde::{Deserialize, Serialize};
 
-/// The Raft members that one voter (a server of the key-value store) knows, and which of them it
-/// can reach. This is the output of `mesoform voter members`.
+/// The Raft members that one server of the key-value store knows, and which of them it can reach.
+/// This is the output of `mesoform voter members`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Roster {
-    pub members: Vec<RosterMember>,
+pub struct MemberList {
+    pub members: Vec<RaftMember>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub struct RosterMember {
-    /// Raft id. A voter whose data was deleted joins again with a new id.
+pub struct RaftMember {
+    /// Raft id. A server whose data was deleted joins again with a new id.
     pub id: u64,
     /// Name of the host in the inventory.
     pub name: String,

@@ -32,7 +32,7 @@ impl RunError {
         let summary = [
             count_hosts(unreachable, "could not be reached", "could not be reached"),
             count_hosts(failed, "failed", "failed"),
-            count_hosts(refused, "is not ready for this", "are not ready for this"),
+            count_hosts(refused, "is not ready for this command", "are not ready for this command"),
         ];
         let summary =
             format!("{} (see above)", summary.into_iter().flatten().collect::<Vec<_>>().join(", "));
@@ -103,9 +103,9 @@ mod tests {
             (RunError::Failed(String::new()), RunError::Unreachable(String::new()));
         let end = |errors: &[&RunError]| RunError::of_hosts(errors.iter().copied());
         assert_eq!(end(&[]), None);
-        let one = "nothing was changed: one host is not ready for this (see above)";
+        let one = "nothing was changed: one host is not ready for this command (see above)";
         assert_eq!(end(&[&refused]), Some(RunError::Refused(one.into())));
-        let some = "one host failed, 2 hosts are not ready for this (see above)";
+        let some = "one host failed, 2 hosts are not ready for this command (see above)";
         assert_eq!(end(&[&refused, &failed, &refused]), Some(RunError::Failed(some.into())));
         let both = "one host could not be reached, 2 hosts failed (see above)";
         assert_eq!(end(&[&failed, &lost, &failed]), Some(RunError::Unreachable(both.into())));

@@ -183,7 +183,7 @@ impl BootConfig {
         let unit = File { path: variables.unit_file, ownership: Ownership::root(0o644), content };
         let (token, endpoints) = (join.token.clone(), join.endpoints.clone());
         let config = JoinConfig::new(plan, join.servers_send_settings, token, endpoints);
-        // The servers send these files.
+        // Leave out the settings files that the servers send when the host joins.
         self.files.retain(|file| !config.missing_settings.contains(&file.path));
         let (ownership, content) = (Ownership::root(0o600), config.to_json()?);
         self.files.push(File { path: JOIN_FILE.into(), ownership, content });

@@ -48,7 +48,7 @@ impl Engine {
         let manager = context.package_manager;
         let packages = names.of(manager).to_vec();
         let engine = ContainerEngine::from_packages(Some(manager));
-        // Only Docker's snap has no unit, and these packages do not install it.
+        // Every engine has a unit except Docker's snap, which these packages do not install.
         let unit = engine.unit().unwrap_or_default();
         let (name, value) = PackageManager::ENVIRONMENT;
         let variables = Context {

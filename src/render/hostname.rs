@@ -21,7 +21,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn domains_and_addresses_are_no_host_names() {
+    fn domain_is_removed_and_addresses_are_rejected() {
         assert_eq!(hostname("M1.example.org").as_deref(), Some("m1"));
         assert_eq!(hostname("h1").as_deref(), Some("h1"));
         for none in ["10.0.0.1", "fe80::1", "a_b", "-a", "", ".org"] {

@@ -1,7 +1,7 @@
 use std::fmt;
 use std::ops::AddAssign;
 
-/// Numbers of the parts of the plan that the document (the user data) does not contain.
+/// Counts the parts of the plan that the document (the user data) does not contain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MissingParts {
     /// 1 if there is no download URL for the binary. A sum for several hosts may be higher.

@@ -48,8 +48,8 @@ pub enum ContainerPermission {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct ContainerSettings {
-    /// Sockets of Docker or Podman to try, in order; empty: no containers. None: `DOCKER_HOST`, then the usual
-    /// paths.
+    /// Sockets of Docker or Podman to try, in order. An empty list disables containers. With
+    /// `None`, the agent tries `DOCKER_HOST`, then the usual paths.
     pub sockets: Option<Vec<PathBuf>>,
     /// Docker's `config.json` with the credentials for registries.
     pub registry_config: Option<PathBuf>,
@@ -64,7 +64,7 @@ pub struct AgentSettings {
     pub cluster: String,
     /// This host's name with its domain, also for constraints on `hostname`.
     pub hostname: String,
-    /// The address of tasks on this host.
+    /// The address at which tasks on this host are reached.
     pub address: String,
     /// The agent's own HTTP API (5051).
     pub http: HttpSettings,

@@ -32,7 +32,7 @@ impl PkiPaths {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct QuorumClientSettings {
-    /// `host:port` of each voter's client port.
+    /// `host:port` of the client port of each server of the key-value store.
     pub endpoints: Vec<String>,
     /// Set if an external etcd replaces the cluster's own quorum. Otherwise the endpoints are the cluster's
     /// voters, always with TLS and the service's own certificate.
@@ -108,6 +108,7 @@ pub struct HttpSettings {
     /// `host:port` of this API for other hosts.
     pub advertise: String,
     pub scheme: Scheme,
-    /// The file with the credentials for Basic authentication (see `mesoform-http`); none: no authentication.
+    /// The file with the credentials for Basic authentication (see `mesoform-http`). `None`
+    /// disables authentication.
     pub credentials: Option<PathBuf>,
 }

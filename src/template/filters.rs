@@ -1,4 +1,4 @@
-//! Filters of Ansible that Jinja2 lacks, and one for unit files.
+//! Filters of Ansible that Jinja2 lacks, and one filter for systemd unit files.
 
 use minijinja::value::{Value, ValueKind};
 use minijinja::{Environment, Error, ErrorKind};

@@ -79,7 +79,8 @@ fn environment() -> Environment<'static> {
     let mut environment = Environment::new();
     environment.set_syntax(syntax());
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
-    // By default, minijinja writes each value in a `.yml` template as JSON. The templates use `tojson` where needed.
+    // By default, minijinja writes each value in a `.yml` template as JSON. The templates use
+    // `tojson` where needed.
     environment.set_auto_escape_callback(|_| minijinja::AutoEscape::None);
     environment.set_unknown_method_callback(minijinja_contrib::pycompat::unknown_method_callback);
     // Adds the names of missing variables to errors, at no cost for valid templates.

@@ -42,6 +42,7 @@ fn folder(files: &[(&str, &str)]) -> tempfile::TempDir {
 fn custom_template_overrides_embedded_one() {
     let dir = folder(&[("units/mesoform-agent.service", "mine {{ cluster }}\n"), (".git/x", "")]);
     let templates = Templates::with_folder(dir.path()).unwrap();
+    // The template variable `places` holds the installation paths on the host.
     let render = |name| templates.render(name, json!({"cluster": "demo", "places": {"bin": "/b"}}));
     assert_eq!(render("units/mesoform-agent.service").unwrap(), "mine demo\n");
     assert!(render("units/mesoform-certificates.timer").unwrap().contains("cluster demo"));

@@ -131,7 +131,7 @@ fn unsuitable_host_is_refused() {
         .expect_output("h1: failed: /opt has 8 MiB free, but ")
         .expect_output("h2: failed: /var/lib has 64 MiB free, but 512 MiB are required")
         .expect_output("free some space there")
-        .expect_output("nothing was changed: 2 hosts are not ready for this");
+        .expect_output("nothing was changed: 2 hosts are not ready for this command");
     h1.run("umount /opt").expect_success();
     h2.run("umount /var/lib").expect_success();
 

@@ -106,7 +106,7 @@ fn majority_lost_for_good() {
     cluster
         .run(&[&force_args[..], &["--yes"]].concat())
         .expect_refused()
-        .expect_output("has consensus");
+        .expect_output("reports that the quorum has a leader");
 
     let not_a_voter = cluster.run(&["restart", "quorum", "--force-new-cluster", "h4", "--yes"]);
     not_a_voter
@@ -285,7 +285,7 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     println!("{}", cluster.run(&restart).expect_success());
     run_suggested_commands(cluster, hosts, Run::success);
     assert_eq!(saved(cluster, h3), "yes");
-    let kept = cluster.status().expect_output("old data from before the current quorum exists");
+    let kept = cluster.status().expect_output("found data of a previous key-value store");
     kept.expect_output("h2: /var/lib/mesoform/quorum/.replaced-");
     rig.log("one copy of the old data is left");
 }

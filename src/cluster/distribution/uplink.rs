@@ -49,7 +49,7 @@ impl Uplink {
         }
     }
 
-    /// Ends the upload to a host that has the binary. Returns whether there was one.
+    /// Ends the upload to a host that has the binary. Returns whether such an upload was running.
     pub fn binary_arrived(&mut self, host: &str, now: Duration) -> bool {
         let Some(upload) = self.uploads.remove(host) else { return false };
         // The binary was too small to measure the speed during the upload.
@@ -61,7 +61,7 @@ impl Uplink {
         true
     }
 
-    /// Forgets the upload to a host that failed. Returns whether there was one.
+    /// Forgets the upload to a host that failed. Returns whether such an upload was running.
     pub fn host_failed(&mut self, host: &str) -> bool {
         self.uploads.remove(host).is_some()
     }

@@ -13,8 +13,8 @@ const CA_WARNING_PERIOD: Duration = Duration::from_secs(365 * 24 * 3600);
 /// renewal failed.
 const WARNING_PERIOD: Duration = Duration::from_secs(20 * 24 * 3600);
 
-/// When a master's CA has less time left than this, the certificates that it signs expire with it,
-/// before their usual lifetime.
+/// When a master's CA has less time left than this, the certificates that it signs expire together
+/// with the CA, before their usual lifetime.
 const ISSUER_WARNING_PERIOD: Duration = LIFETIME;
 
 const SEE_RENEWAL_LOGS: &str = "see `journalctl -u mesoform-certificates` there; `mesoform up` renews expiring certificates \
@@ -110,7 +110,7 @@ impl Health {
 
     fn check_renewal(&mut self, host: &str, renewal: Option<&RenewalView>) {
         let Some(since) = renewal.and_then(|renewal| renewal.failing_since) else { return };
-        let errors = renewal.map(|renewal| renewal.trouble.join("; ")).unwrap_or_default();
+        let errors = renewal.map(|renewal| renewal.errors.join("; ")).unwrap_or_default();
         let since = since.strftime("%Y-%m-%d");
         let message = format!("its certificates have not been renewed since {since}: {errors}");
         self.warnings.push(HealthProblem::new(message, SEE_RENEWAL_LOGS).on_host(host));

@@ -25,7 +25,7 @@ impl Health {
 
     pub(super) fn check_full_voter_disks(&mut self, views: &Views) {
         let full_voters: BTreeSet<u64> =
-            views.quorum.iter().flat_map(|(_, view)| &view.full).copied().collect();
+            views.quorum.iter().flat_map(|(_, view)| &view.full_disk_voters).copied().collect();
         for id in full_voters {
             self.report_full_voter_disk(id, views);
         }
@@ -34,19 +34,20 @@ impl Health {
     /// Reports the full disk of the voter `id`, which may be known only from other voters.
     fn report_full_voter_disk(&mut self, id: u64, views: &Views) {
         let view_of_voter = views.quorum.iter().find(|(_, view)| view.member_id == id);
-        let mut rosters = views.quorum.iter().flat_map(|(_, view)| &view.roster);
+        let mut members = views.quorum.iter().flat_map(|(_, view)| &view.raft_members);
         let (host, folder) = match view_of_voter {
             Some((host, view)) => (Some((*host).to_owned()), view.data_dir.as_ref()),
-            None => (rosters.find(|member| member.id == id).map(|m| m.name.clone()), None),
+            None => (members.find(|member| member.id == id).map(|m| m.name.clone()), None),
         };
         let disk = match &host {
             Some(_) => "the disk with its voter's data".to_owned(),
             None => format!("the disk with the data of the voter {id:x}"),
         };
-        // A voter is paused if only it refuses writes. It then reports its own full disk, but the
-        // voters that still accept writes do not list it as full.
+        // A voter is paused if it refuses writes while other voters accept them. The paused voter
+        // reports its own full disk, but the voters that still accept writes do not list it as
+        // full.
         let continues =
-            |(_, view): &(&str, &QuorumView)| view.leader_id != 0 && !view.full.contains(&id);
+            |(_, view): &(&str, &QuorumView)| view.leader_id != 0 && !view.full_disk_voters.contains(&id);
         let is_paused = view_of_voter.is_some() && views.quorum.iter().any(continues);
         let location =
             folder.map_or_else(|| "there".to_owned(), |path| format!("in {}", path.display()));

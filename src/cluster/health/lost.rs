@@ -31,11 +31,11 @@ impl fmt::Display for AllVoterDataLost {
 /// nor a restart fixes this.
 pub(super) fn lost_majority(views: &Views) -> Option<HealthProblem> {
     let has_data =
-        |(_, view): &&(&str, &QuorumView)| view.cluster_id != 0 && !view.roster.is_empty();
+        |(_, view): &&(&str, &QuorumView)| view.cluster_id != 0 && !view.raft_members.is_empty();
     let (newest_host, newest) =
         views.quorum.iter().filter(has_data).max_by_key(|(_, view)| view.raft_index)?;
     let answering: BTreeSet<u64> = views.quorum.iter().map(|(_, view)| view.member_id).collect();
-    let voters: Vec<_> = newest.roster.iter().filter(|member| !member.learner).collect();
+    let voters: Vec<_> = newest.raft_members.iter().filter(|member| !member.learner).collect();
     // A voter is lost if one with another id answers on its host: a voter whose data was deleted
     // starts with a new id. Voters on unreachable hosts may still have their data.
     let is_lost = |name: &str, id: u64| {
@@ -96,18 +96,18 @@ pub(super) fn unreachable_majority(spec: &ClusterSpec, views: &Views) -> Option<
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::membership::RosterMember;
+    use crate::membership::RaftMember;
 
     /// A voter of the quorum of h1, h2 and h3.
     fn voter_with_data(member_id: u64, raft_index: u64) -> QuorumView {
-        let member = |id: u64, name: &str| RosterMember {
+        let member = |id: u64, name: &str| RaftMember {
             id,
             name: name.into(),
             learner: false,
             alive: true,
         };
-        let roster = vec![member(1, "h1"), member(2, "h2"), member(3, "h3")];
-        QuorumView { member_id, cluster_id: 7, raft_index, roster, ..QuorumView::default() }
+        let raft_members = vec![member(1, "h1"), member(2, "h2"), member(3, "h3")];
+        QuorumView { member_id, cluster_id: 7, raft_index, raft_members, ..QuorumView::default() }
     }
 
     fn empty_voter(member_id: u64) -> QuorumView {

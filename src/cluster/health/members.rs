@@ -12,7 +12,7 @@ impl Health {
         if competing_quorums(&views.quorum).is_some() {
             return;
         }
-        let knows_members = |view: &&QuorumView| view.leader_id != 0 && !view.roster.is_empty();
+        let knows_members = |view: &&QuorumView| view.leader_id != 0 && !view.raft_members.is_empty();
         let voters = views.quorum.iter().map(|(_, view)| *view);
         let Some(newest) = voters.filter(knows_members).max_by_key(|view| view.raft_index) else {
             return;
@@ -21,7 +21,7 @@ impl Health {
             let Some((_, view)) = views.quorum.iter().find(|(name, _)| *name == host.name) else {
                 continue;
             };
-            match newest.roster.iter().find(|member| member.id == view.member_id) {
+            match newest.raft_members.iter().find(|member| member.id == view.member_id) {
                 Some(member) if member.learner => {
                     let message = "its voter has the quorum's data, but no vote";
                     let remedy = "`mesoform up` makes it a voting member";
@@ -46,7 +46,7 @@ impl Health {
                 }
             }
         }
-        for member in &newest.roster {
+        for member in &newest.raft_members {
             if !spec.hosts_with(Service::Quorum).any(|host| host.name == member.name) {
                 let message = format!(
                     "{} is a member of the quorum, but not a voter in the inventory",

@@ -36,7 +36,8 @@ fn remove_packages_unit() -> Vec<Step> {
 /// software may use them.
 pub(super) fn remove_mesoform_files() -> Vec<Step> {
     let mut steps = remove_packages_unit();
-    // Removes only Podman's settings file. Docker's may hold settings that mesoform did not write.
+    // Removes only Podman's settings file. Docker's file may hold settings that mesoform did not
+    // write.
     let settings = ContainerEngine::Podman.settings_file().map(Path::to_owned);
     steps.extend(settings.map(|path| Step::Absent { path, recursive: false }));
     steps

@@ -6,10 +6,10 @@ mod change;
 mod next;
 mod quorum_state;
 
-pub use crate::roster::{Roster, RosterMember};
+pub use crate::roster::{MemberList, RaftMember};
 pub use change::{MembershipChange, membership_changes, voters_outside_inventory};
 pub use next::{MemberStep, NextStep, next_step, no_common_voter};
-pub use quorum_state::{QuorumState, RunningVoter};
+pub use quorum_state::{QuorumState, RunningServer};
 
 #[cfg(test)]
 mod tests;

@@ -1,10 +1,10 @@
-use super::{QuorumState, RunningVoter};
-use crate::membership::RosterMember;
+use super::{QuorumState, RunningServer};
+use crate::membership::RaftMember;
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// One change of the Raft members of the quorum (the key-value store). A voter is a server of the
-/// store, even while it is a learner or not a member.
+/// One change of the Raft members of the quorum (the key-value store). A server of the store is a
+/// voter (a voting member), a learner, or not a member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberStep {
     /// Promotes a learner that has caught up. It replaces any voter of the same name.
@@ -16,8 +16,9 @@ pub enum MemberStep {
         id: u64,
         name: String,
     },
-    /// A voter that has data but is not a member moves this data aside, and joins as a new learner.
-    Renew {
+    /// A server that has data but is not a member moves this data aside, and joins as a new
+    /// learner.
+    ResetAndRejoin {
         name: String,
     },
 }
@@ -26,21 +27,21 @@ impl fmt::Display for MemberStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Promote { id, name } => {
-                write!(f, "the voter of {name} ({id:x}) becomes a voting member")
+                write!(f, "the learner on {name} ({id:x}) is promoted to a voter")
             }
-            Self::Remove { id, name } => write!(f, "the voter of {name} ({id:x}) is removed"),
-            Self::Renew { name } => {
-                write!(f, "the voter of {name} starts with an empty data directory")
+            Self::Remove { id, name } => write!(f, "the member on {name} ({id:x}) is removed"),
+            Self::ResetAndRejoin { name } => {
+                write!(f, "the quorum server on {name} starts with an empty data directory")
             }
         }
     }
 }
 
 impl MemberStep {
-    /// The host of the voter.
+    /// The host of the server.
     pub fn host(&self) -> &str {
         match self {
-            Self::Promote { name, .. } | Self::Remove { name, .. } | Self::Renew { name } => name,
+            Self::Promote { name, .. } | Self::Remove { name, .. } | Self::ResetAndRejoin { name } => name,
         }
     }
 }
@@ -48,7 +49,7 @@ impl MemberStep {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NextStep {
     Do(MemberStep),
-    /// Check again, because these voters are about to join.
+    /// Check again, because the servers on these hosts are about to join.
     Wait(BTreeSet<String>),
     /// The step would lose the majority, or create a second quorum.
     Refuse(String),
@@ -67,7 +68,7 @@ pub fn next_step(wanted: &BTreeSet<String>, prune: bool, quorum: &QuorumState) -
         return check_majority(step, quorum);
     }
     if let Some(name) = wanted.iter().find(|name| has_foreign_data(quorum, name)) {
-        return NextStep::Do(MemberStep::Renew { name: name.clone() });
+        return NextStep::Do(MemberStep::ResetAndRejoin { name: name.clone() });
     }
     let joining: BTreeSet<String> =
         wanted.iter().filter(|name| is_joining(quorum, name)).cloned().collect();
@@ -102,61 +103,61 @@ pub fn no_common_voter(wanted: &BTreeSet<String>, quorum: &QuorumState) -> Optio
 /// The next learner to promote. Learners that replace a voter come first.
 fn promotion(wanted: &BTreeSet<String>, quorum: &QuorumState) -> Option<MemberStep> {
     let ready =
-        |member: &&RosterMember| member.learner && member.alive && wanted.contains(&member.name);
-    let mut ready: Vec<&RosterMember> = quorum.members.iter().filter(ready).collect();
+        |member: &&RaftMember| member.learner && member.alive && wanted.contains(&member.name);
+    let mut ready: Vec<&RaftMember> = quorum.members.iter().filter(ready).collect();
     ready.sort_by_key(|member| (quorum.voter(&member.name).is_none(), &member.name, member.id));
     let first = ready.first()?;
     Some(MemberStep::Promote { id: first.id, name: first.name.clone() })
 }
 
-fn running_non_member(quorum: &QuorumState, name: &str) -> Option<RunningVoter> {
+fn running_non_member(quorum: &QuorumState, name: &str) -> Option<RunningServer> {
     let running = *quorum.running.get(name)?;
     let is_member = quorum.members.iter().any(|member| member.id == running.id);
     (!is_member).then_some(running)
 }
 
-/// Whether the voter has the data of a quorum but is not a member of it. A voter that knows a
+/// Whether the server has the data of a quorum but is not a member of it. A server that knows a
 /// leader is joining instead.
 fn has_foreign_data(quorum: &QuorumState, name: &str) -> bool {
     running_non_member(quorum, name).is_some_and(|running| running.has_data && !running.has_leader)
 }
 
-/// Whether the voter is about to become a learner, or has just become one.
+/// Whether the server is about to become a learner, or has just become one.
 fn is_joining(quorum: &QuorumState, name: &str) -> bool {
     let is_learner = |id| quorum.members.iter().any(|member| member.id == id && member.learner);
     running_non_member(quorum, name).is_some()
         || quorum.running.get(name).is_some_and(|running| is_learner(running.id))
 }
 
-/// Finds a dead learner whose host runs a new voter with another id.
+/// Finds a dead learner whose host runs a new server with another id.
 fn stale_learner<'s>(
     wanted: &BTreeSet<String>,
     quorum: &'s QuorumState,
-) -> Option<&'s RosterMember> {
+) -> Option<&'s RaftMember> {
     quorum.members.iter().find(|member| {
         let running = quorum.running.get(&member.name);
-        let has_new_voter = running.is_some_and(|running| running.id != member.id);
-        member.learner && !member.alive && wanted.contains(&member.name) && has_new_voter
+        let has_new_server = running.is_some_and(|running| running.id != member.id);
+        member.learner && !member.alive && wanted.contains(&member.name) && has_new_server
     })
 }
 
-/// The next member to remove: learners first, then dead voters. Live voters stay until all wanted
-/// voters are voting members.
+/// The next member to remove: learners first, then dead voters. Live voters stay until every host
+/// in `wanted` has a voter.
 fn next_removal<'s>(
     wanted: &BTreeSet<String>,
     quorum: &'s QuorumState,
-) -> Option<&'s RosterMember> {
+) -> Option<&'s RaftMember> {
     let all_wanted_vote = wanted.iter().all(|name| quorum.voter(name).is_some());
-    let can_be_removed = |member: &&RosterMember| {
+    let can_be_removed = |member: &&RaftMember| {
         let is_unlisted = !wanted.contains(&member.name);
         is_unlisted && (all_wanted_vote || member.learner || !member.alive)
     };
-    let mut leaving: Vec<&RosterMember> = quorum.members.iter().filter(can_be_removed).collect();
+    let mut leaving: Vec<&RaftMember> = quorum.members.iter().filter(can_be_removed).collect();
     leaving.sort_by_key(|member| (!member.learner, member.alive, &member.name, member.id));
     leaving.first().copied()
 }
 
-fn remove(member: &RosterMember) -> MemberStep {
+fn remove(member: &RaftMember) -> MemberStep {
     MemberStep::Remove { id: member.id, name: member.name.clone() }
 }
 
@@ -193,7 +194,7 @@ pub(super) fn voters_after(step: &MemberStep, quorum: &QuorumState) -> BTreeSet<
         MemberStep::Remove { id, .. } => {
             ids.remove(id);
         }
-        MemberStep::Renew { .. } => {}
+        MemberStep::ResetAndRejoin { .. } => {}
     }
     ids
 }

@@ -25,9 +25,9 @@ fn quorum(members: &str) -> QuorumState {
         let name = word.trim_matches(['(', ')', '!']);
         let id: u64 = name.trim_start_matches('h').parse().unwrap();
         let (learner, alive) = (word.starts_with('('), !word.contains('!'));
-        found.members.push(RosterMember { id, name: name.to_owned(), learner, alive });
+        found.members.push(RaftMember { id, name: name.to_owned(), learner, alive });
         if alive {
-            let running = RunningVoter { id, has_data: true, has_leader: true };
+            let running = RunningServer { id, has_data: true, has_leader: true };
             found.running.insert(name.to_owned(), running);
         }
     }
@@ -52,7 +52,7 @@ fn voters_are_added_one_at_a_time() {
     assert_eq!(next("h1 h2 (h3)"), promote(3, "h3"));
     assert_eq!(next("h1 h2 h3"), NextStep::Done);
     let mut started = quorum("h1");
-    started.running.insert("h2".into(), RunningVoter { id: 2, has_data: false, has_leader: false });
+    started.running.insert("h2".into(), RunningServer { id: 2, has_data: false, has_leader: false });
     assert_eq!(next_step(&wanted, KEEP_UNLISTED, &started), NextStep::Wait(names("h2")));
 }
 
@@ -86,19 +86,19 @@ fn changes_that_lose_the_majority_are_refused() {
 fn voter_that_lost_its_data_joins_with_a_new_id() {
     let wanted = names("h1 h2 h3");
     let mut wiped = quorum("h1 h2 h3!");
-    wiped.running.insert("h3".into(), RunningVoter { id: 33, has_data: false, has_leader: false });
+    wiped.running.insert("h3".into(), RunningServer { id: 33, has_data: false, has_leader: false });
     assert_eq!(
         membership_changes(&wanted, KEEP_UNLISTED, &wiped),
         [MembershipChange::AddVoter("h3".into())]
     );
     assert_eq!(next_step(&wanted, KEEP_UNLISTED, &wiped), NextStep::Wait(names("h3")));
-    let new = RosterMember { id: 33, name: "h3".into(), learner: true, alive: true };
+    let new = RaftMember { id: 33, name: "h3".into(), learner: true, alive: true };
     wiped.members.push(new);
     assert_eq!(next_step(&wanted, KEEP_UNLISTED, &wiped), promote(33, "h3"));
     // The host lost its data again, so its old learner is removed.
     wiped.members[3].alive = false;
-    wiped.members[2] = RosterMember { id: 34, name: "h3".into(), learner: false, alive: true };
-    wiped.running.insert("h3".into(), RunningVoter { id: 34, has_data: true, has_leader: true });
+    wiped.members[2] = RaftMember { id: 34, name: "h3".into(), learner: false, alive: true };
+    wiped.running.insert("h3".into(), RunningServer { id: 34, has_data: true, has_leader: true });
     assert_eq!(next_step(&wanted, KEEP_UNLISTED, &wiped), remove_voter(33, "h3"));
 }
 
@@ -106,18 +106,19 @@ fn voter_that_lost_its_data_joins_with_a_new_id() {
 fn data_of_other_quorum_is_moved_aside() {
     let wanted = names("h1 h2 h3");
     let mut found = quorum("h1");
-    found.running.insert("h2".into(), RunningVoter { id: 2, has_data: true, has_leader: false });
+    found.running.insert("h2".into(), RunningServer { id: 2, has_data: true, has_leader: false });
     assert_eq!(
         next_step(&wanted, KEEP_UNLISTED, &found),
-        NextStep::Do(MemberStep::Renew { name: "h2".into() })
+        NextStep::Do(MemberStep::ResetAndRejoin { name: "h2".into() })
     );
 }
 
-/// Simulates how the members and the running voters change when a step is applied or a voter joins.
+/// Simulates how the members and the running servers change when a step is applied or a server
+/// joins.
 #[derive(Debug, Clone)]
 struct Simulation {
     quorum: QuorumState,
-    /// Id of the latest voter that has started with new data.
+    /// Id of the latest server that has started with new data.
     last_id: u64,
 }
 
@@ -131,10 +132,10 @@ impl Simulation {
                     .retain(|m| m.name != *name || m.learner || voters.contains(&m.id));
             }
             MemberStep::Remove { id, .. } => self.quorum.members.retain(|member| member.id != *id),
-            MemberStep::Renew { name } => {
+            MemberStep::ResetAndRejoin { name } => {
                 self.last_id += 1;
                 let restarted =
-                    RunningVoter { id: self.last_id, has_data: false, has_leader: false };
+                    RunningServer { id: self.last_id, has_data: false, has_leader: false };
                 self.quorum.running.insert(name.clone(), restarted);
             }
         }
@@ -143,21 +144,21 @@ impl Simulation {
         }
     }
 
-    /// Running voters that are not members become learners.
+    /// Running servers that are not members become learners.
     fn wait(&mut self) {
         let known: BTreeSet<u64> = self.quorum.members.iter().map(|member| member.id).collect();
         for (name, running) in &mut self.quorum.running {
             if !known.contains(&running.id) && !running.has_data {
-                *running = RunningVoter { has_data: true, has_leader: true, ..*running };
+                *running = RunningServer { has_data: true, has_leader: true, ..*running };
                 let (id, name) = (running.id, name.clone());
-                self.quorum.members.push(RosterMember { id, name, learner: true, alive: true });
+                self.quorum.members.push(RaftMember { id, name, learner: true, alive: true });
             }
         }
     }
 }
 
 fn simulations() -> impl Strategy<Value = (Simulation, BTreeSet<String>)> {
-    // Up to nine hosts: the state of the voter, and whether it is in the inventory.
+    // Up to nine hosts: the state of the server, and whether it is in the inventory.
     let host = (0u8..7, any::<bool>());
     proptest::collection::vec(host, 1..10).prop_map(|hosts| {
         let mut quorum = QuorumState { members: Vec::new(), running: BTreeMap::new() };
@@ -165,9 +166,9 @@ fn simulations() -> impl Strategy<Value = (Simulation, BTreeSet<String>)> {
         for (index, (state, is_wanted)) in hosts.into_iter().enumerate() {
             let (name, id) = (format!("h{index}"), index as u64 + 1);
             let mut member = |learner, alive| {
-                quorum.members.push(RosterMember { id, name: name.clone(), learner, alive });
+                quorum.members.push(RaftMember { id, name: name.clone(), learner, alive });
             };
-            let run = |id, has_data, has_leader| RunningVoter { id, has_data, has_leader };
+            let run = |id, has_data, has_leader| RunningServer { id, has_data, has_leader };
             let running = match state {
                 // Stopped, and not a member.
                 0 => None,
@@ -206,8 +207,8 @@ fn simulations() -> impl Strategy<Value = (Simulation, BTreeSet<String>)> {
 }
 
 proptest! {
-    /// From any state, every step keeps a majority alive, the steps terminate, and then either all wanted
-    /// voters vote or there is an error.
+    /// From any state, every step keeps a majority alive, the steps terminate, and then either all
+    /// wanted hosts have a voter or there is an error.
     #[test]
     fn membership_changes_end_and_keep_majority((simulation, wanted) in simulations(), prune: bool) {
         let mut simulation = simulation;

@@ -53,7 +53,7 @@ pub(super) async fn open_sessions(run: &mut Run) -> Result<(), RunError> {
 /// Plans the delivery of binaries after the hosts were compared with their plans.
 pub(super) fn plan_distribution(run: &Run) -> Arc<Distribution> {
     let observer = Arc::clone(&run.observer);
-    Arc::new(match run.spec.options.pass_on {
+    Arc::new(match run.spec.options.peer_distribution {
         true => Distribution::for_hosts(&run.hosts, observer),
         false => Distribution::direct(observer),
     })

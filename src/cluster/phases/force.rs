@@ -163,9 +163,9 @@ async fn preview(run: &mut Run, host: &str) -> Result<NewClusterPreview, RunErro
         && let Some(voter_with_leader) = voter_with_leader(&reports, &voters)
     {
         return Err(RunError::Refused(format!(
-            "the quorum has consensus (see {voter_with_leader}), so there is nothing to force; `mesoform up` \
-             adds missing voters, and `mesoform restart agent --accept-quorum` is for agents \
-             that refuse the new masters"
+            "{voter_with_leader} reports that the quorum has a leader, so there is nothing to \
+             force; `mesoform up` adds missing voters, and \
+             `mesoform restart agent --accept-quorum` is for agents that refuse the new masters"
         )));
     }
     if !run.is_reachable(host) {

@@ -5,7 +5,7 @@ use super::voter::replace_data;
 use super::{host_reports, remove_services, role_moves, units, unselected_hosts, voter};
 use crate::health::{CompetingQuorums, competing_quorums};
 use crate::membership::{
-    MemberStep, MembershipChange, NextStep, QuorumState, Roster, membership_changes, next_step,
+    MemberStep, MembershipChange, NextStep, QuorumState, MemberList, membership_changes, next_step,
     no_common_voter, voters_outside_inventory,
 };
 use crate::report::{QuorumView, quorum_views};
@@ -71,12 +71,12 @@ fn refuse_competing_quorums(reports: &Reports) -> Result<(), RunError> {
     })
 }
 
-/// Refuses a downgrade to a binary that cannot read the quorum's data. A level is a version of the on-disk format,
-/// and `newest` is the highest one that the new binary supports.
+/// Refuses a downgrade to a binary that cannot read the quorum's data. A format level is a version
+/// of the on-disk format, and `newest` is the highest one that the new binary supports.
 fn check_format_level(newest: Option<u32>, reports: &Reports) -> Result<(), RunError> {
     let voters = reports.values().flatten().filter_map(|report| {
         let view = report.quorum()?;
-        Some((view.level, report.version.as_str()))
+        Some((view.format_level, report.version.as_str()))
     });
     match (voters.max(), newest) {
         (Some((level, version)), Some(newest)) if level > newest => {
@@ -224,7 +224,7 @@ async fn query_members(run: &mut Run) -> QuorumState {
         Some(host) => {
             serde_json::from_slice(&voter::run_command(host, "members").await.unwrap_or_default())
         }
-        None => Ok(Roster::default()),
+        None => Ok(MemberList::default()),
     };
     QuorumState::new(members.unwrap_or_default(), state.running)
 }
@@ -248,10 +248,10 @@ async fn make_step(
     let args = match step {
         MemberStep::Promote { id, .. } => format!("promote {id}"),
         MemberStep::Remove { id, .. } => format!("remove {id}"),
-        MemberStep::Renew { .. } if attempts.is_confirmed(step) => {
+        MemberStep::ResetAndRejoin { .. } if attempts.is_confirmed(step) => {
             return replace_voter_data(run, &host).await.map_err(StepError::Fatal);
         }
-        MemberStep::Renew { .. } => {
+        MemberStep::ResetAndRejoin { .. } => {
             return Err(StepError::Temporary("the quorum may still add this voter".into()));
         }
     };
@@ -321,7 +321,7 @@ mod tests {
 
     #[test]
     fn version_that_cannot_read_the_data_is_refused() {
-        let view = View::Quorum(QuorumView { level: 4, ..QuorumView::default() });
+        let view = View::Quorum(QuorumView { format_level: 4, ..QuorumView::default() });
         let quorum = ServiceReport { view: Some(view), ..ServiceReport::default() };
         let report = HostReport {
             version: "9.1.0".into(),

@@ -172,7 +172,7 @@ fn restart_messages(started: &[(String, Result<(), RunError>)]) -> Vec<String> {
     });
     let others = started.iter().filter_map(|(host, result)| {
         let error = result.as_ref().err()?.to_string();
-        // Keep only the first line of the error. The others quote the unit's journal.
+        // Keep only the first line of the error. The other lines quote the unit's journal.
         let cause = error.lines().next().unwrap_or_default();
         Some(format!("{host}: its voter did not become ready with its old data: {cause}"))
     });

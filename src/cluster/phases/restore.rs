@@ -33,8 +33,8 @@ pub struct RestoreOptions {
 }
 
 /// Sets up the cluster with the data of the backup in `file`. Existing data of voters may only be
-/// moved aside with `allowed.overwrite`, and unreachable voters that are a majority must be in
-/// `allowed.without`. `confirm` receives the details, and may refuse.
+/// moved aside with `options.overwrite`, and unreachable voters that are a majority must be in
+/// `options.without`. `confirm` receives the details, and may refuse.
 ///
 /// # Errors
 /// Same as `up`; also if --limit excludes voters, voters have data, too many voters may still run,
@@ -42,7 +42,7 @@ pub struct RestoreOptions {
 pub async fn restore(
     run: &mut Run,
     file: &Path,
-    allowed: &RestoreOptions,
+    options: &RestoreOptions,
     confirm: impl AsyncFnOnce(&RestorePreview) -> bool,
 ) -> Result<RunSummary, RunError> {
     run.spec.require_bundled_quorum("use `etcdctl snapshot restore` there")?;
@@ -51,8 +51,8 @@ pub async fn restore(
     operator_folder::reload_if_created_by_another_run(run)?;
     run.phase("preflight", "Check requirements", preflight::check).await?;
     run.phase("plan", "Compare with the inventory", apply::compare).await?;
-    check_old_quorum_can_be_stopped(run, &allowed.without).await?;
-    let overwrite = allowed.overwrite;
+    check_old_quorum_can_be_stopped(run, &options.without).await?;
+    let overwrite = options.overwrite;
     let found = check_existing_data(voter_data::read_all(run).await?, overwrite)?;
     let preview = preview(run, found)?;
     if !confirm(&preview).await {

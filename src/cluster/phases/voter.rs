@@ -82,11 +82,13 @@ pub(super) fn reachable_host<'r>(
 pub(super) async fn replace_data(run: &mut Run, name: &str, args: &str) -> Result<(), RunError> {
     #[derive(Deserialize)]
     struct ReplacedData {
-        aside: Option<String>,
+        /// The folder to which the old data was moved. `aside` is the name in JSON.
+        #[serde(rename = "aside")]
+        old_data_dir: Option<String>,
     }
     let output = run_command(reachable_host(run, name)?, args).await;
     let output = output.map_err(|message| RunError::Failed(message).on_host(name))?;
-    if let Ok(ReplacedData { aside: Some(path) }) = serde_json::from_slice(&output) {
+    if let Ok(ReplacedData { old_data_dir: Some(path) }) = serde_json::from_slice(&output) {
         let message = format!(
             "{name}: the old data of its voter is in {path}; delete it when you are sure that you \
              do not need it"

@@ -13,7 +13,7 @@ pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
 pub use renewal::RenewalView;
 
-use crate::roster::RosterMember;
+use crate::roster::RaftMember;
 use crate::{RunError, Service};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -38,8 +38,9 @@ pub struct HostReport {
     /// Result of the last automatic renewal of certificates.
     pub renewal: Option<RenewalView>,
     /// Folders with old voter data, from before a new quorum started. Only the operator deletes
-    /// them.
-    pub kept: Vec<PathBuf>,
+    /// them. `kept` is the name in JSON.
+    #[serde(rename = "kept")]
+    pub old_data_dirs: Vec<PathBuf>,
     /// The host's voter ran before, is stopped, and has lost its data.
     pub voter_lost: bool,
 }
@@ -134,20 +135,25 @@ pub struct QuorumView {
     pub db_size_in_use: i64,
     /// Names of all members.
     pub members: Vec<String>,
-    /// Ids and states of all members.
-    pub roster: Vec<RosterMember>,
+    /// Ids and states of all members. `roster` is the name in JSON.
+    #[serde(rename = "roster")]
+    pub raft_members: Vec<RaftMember>,
     /// Replicates the data without voting.
     pub learner: bool,
     /// Index of the last applied log entry.
     pub applied: u64,
     /// 0 if the voter does not belong to a quorum yet.
     pub cluster_id: u64,
-    /// The on-disk format version ("level") that all voters support; 0 if the voter's version does not report it.
-    pub level: u32,
-    /// The newest level that this voter supports.
-    pub newest_level: u32,
+    /// The version of the on-disk format that all voters support; 0 if the voter's version does not
+    /// report it.
+    #[serde(rename = "level")]
+    pub format_level: u32,
+    /// The newest format level that this voter supports.
+    #[serde(rename = "newest_level")]
+    pub newest_format_level: u32,
     /// Ids of voters whose disks are nearly full, as far as known.
-    pub full: Vec<u64>,
+    #[serde(rename = "full")]
+    pub full_disk_voters: Vec<u64>,
     /// Data folder of the voter.
     pub data_dir: Option<PathBuf>,
 }
@@ -227,7 +233,7 @@ pub struct SchedulerView {
     pub leader: Option<Leader>,
     pub framework_id: Option<String>,
     pub connected_master: Option<String>,
-    /// Why the leading scheduler accepts no changes at the moment.
+    /// The reason why the leading scheduler currently refuses changes.
     pub refused: Option<String>,
     /// Set by the leading scheduler.
     pub apps: Option<usize>,
@@ -256,8 +262,9 @@ pub struct AgentView {
     pub agent_id: Option<String>,
     pub registered: bool,
     pub master: Option<String>,
-    /// The reason why the agent is not registered.
-    pub trouble: Option<String>,
+    /// The reason why the agent is not registered. `trouble` is the name in JSON.
+    #[serde(rename = "trouble")]
+    pub registration_error: Option<String>,
     /// The agent refuses the messages of the leading master.
     pub fenced: bool,
     /// The Raft cluster id, if known, of the highest fencing token that the agent has accepted.

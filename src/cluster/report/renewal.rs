@@ -10,8 +10,9 @@ pub struct RenewalView {
     pub at: Option<Timestamp>,
     /// Time of the first failure since the last success.
     pub failing_since: Option<Timestamp>,
-    /// Errors of the last attempt.
-    pub trouble: Vec<String>,
+    /// Errors of the last attempt. `trouble` is the stored name.
+    #[serde(rename = "trouble")]
+    pub errors: Vec<String>,
 }
 
 impl RenewalView {
@@ -20,11 +21,12 @@ impl RenewalView {
         serde_json::from_str(&std::fs::read_to_string(path).ok()?).ok()
     }
 
-    /// Builds the result of a new attempt with the errors in `trouble`. Carries over `failing_since` from `previous`.
-    pub fn after(previous: Option<Self>, at: Timestamp, trouble: Vec<String>) -> Self {
+    /// Builds the result of a new attempt that ended with `errors`. Carries over `failing_since`
+    /// from `previous`.
+    pub fn after(previous: Option<Self>, at: Timestamp, errors: Vec<String>) -> Self {
         let since = previous.and_then(|previous| previous.failing_since).unwrap_or(at);
-        let failing_since = (!trouble.is_empty()).then_some(since);
-        Self { at: Some(at), failing_since, trouble }
+        let failing_since = (!errors.is_empty()).then_some(since);
+        Self { at: Some(at), failing_since, errors }
     }
 }
 
@@ -36,9 +38,9 @@ mod tests {
     fn time_of_the_first_failure_is_kept_until_a_success() {
         let [one, two, three]: [Timestamp; 3] =
             [1, 2, 3].map(|n| Timestamp::from_second(n).unwrap());
-        let trouble = || vec!["agent: connection refused".to_owned()];
-        let first = RenewalView::after(None, one, trouble());
-        let second = RenewalView::after(Some(first), two, trouble());
+        let errors = || vec!["agent: connection refused".to_owned()];
+        let first = RenewalView::after(None, one, errors());
+        let second = RenewalView::after(Some(first), two, errors());
         assert_eq!((second.at, second.failing_since), (Some(two), Some(one)));
         let success = RenewalView::after(Some(second), three, Vec::new());
         assert_eq!(success, RenewalView { at: Some(three), ..RenewalView::default() });

@@ -23,7 +23,8 @@ pub struct Options {
     /// (`mesoform_join_url`).
     pub join_url: Option<JoinUrl>,
     /// Whether hosts serve the binary to other hosts during `up` (`mesoform_pass_on=yes|no`).
-    pub pass_on: bool,
+    #[serde(rename = "pass_on")]
+    pub peer_distribution: bool,
     pub containers: ContainerOptions,
 }
 
@@ -130,7 +131,7 @@ impl Default for Options {
             task_log_mib: 10,
             artifact_url: None,
             join_url: None,
-            pass_on: true,
+            peer_distribution: true,
             containers: ContainerOptions::default(),
         }
     }

@@ -88,7 +88,7 @@ pub(super) struct Roles {
 
 impl Roles {
     pub fn of(inventory: &Inventory, spec_errors: &mut SpecErrors) -> Self {
-        let roles = Self::without(&[], inventory);
+        let roles = Self::ignoring_groups(&[], inventory);
         if !roles.is_host_list && !MASTERS.iter().any(|name| group_has_hosts(inventory, name)) {
             spec_errors.add(
                 &origin_of(inventory),
@@ -99,9 +99,9 @@ impl Roles {
         roles
     }
 
-    /// Determines the roles as if groups with the names in `ignored` had none. The first release
-    /// ignored [`GROUPS_ADDED_AFTER_FIRST_RELEASE`].
-    fn without(ignored: &'static [&'static str], inventory: &Inventory) -> Self {
+    /// Determines the roles as if the groups in `ignored` had no hosts. The first release ignored
+    /// [`GROUPS_ADDED_AFTER_FIRST_RELEASE`].
+    fn ignoring_groups(ignored: &'static [&'static str], inventory: &Inventory) -> Self {
         let has_hosts = |name: &&str| !ignored.contains(name) && group_has_hosts(inventory, name);
         // Mesoform's own group name takes precedence over the names that other playbooks use.
         let groups_of_role = |names: &'static [&'static str]| match names.iter().position(has_hosts)
@@ -184,7 +184,7 @@ impl FormerRoles {
             voters: roles.hosts_with(Service::Quorum, inventory),
             schedulers: roles.hosts_with(Service::Scheduler, inventory),
         };
-        let mut former = Roles::without(GROUPS_ADDED_AFTER_FIRST_RELEASE, inventory);
+        let mut former = Roles::ignoring_groups(GROUPS_ADDED_AFTER_FIRST_RELEASE, inventory);
         former.without_voters = roles.without_voters;
         Some(from_roles(&former)).filter(|former| *former != from_roles(roles))
     }

@@ -65,6 +65,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "metal_url",
     "network",
     "package_manager",
+    // Whether hosts serve the binary to other hosts.
     "pass_on",
     "ports",
     "provider",
@@ -82,6 +83,7 @@ const KNOWN_VARIABLES: &[&str] = &[
     "task_log_size",
     "task_user",
     "templates",
+    // Additional dependencies of units (`Wants=` and `After=`).
     "unit_needs",
 ];
 
@@ -124,7 +126,7 @@ pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options 
     reader.word("mesoform_auth", &auth, &mut options.auth);
     reader.user("mesoform_task_user", &mut options.task_user);
     reader.number("mesoform_task_log_size", 1..=1_000_000, &mut options.task_log_mib);
-    reader.flag("mesoform_pass_on", &mut options.pass_on);
+    reader.flag("mesoform_pass_on", &mut options.peer_distribution);
     options.artifact_url = reader.artifact_url("mesoform_artifact_url");
     options.join_url = reader.join_url("mesoform_join_url");
     options.containers = containers::options(&mut reader);

@@ -38,8 +38,8 @@ pub struct RestoreArgs {
     /// Accept a backup of the cluster NAME. Default: only backups of this cluster
     #[arg(long, value_name = "NAME")]
     pub from_cluster: Option<String>,
-    /// Continue without these voters, which are unreachable and a majority. They must be off or
-    /// lost; otherwise the old quorum continues to run on them
+    /// Unreachable voters to skip; required if a majority of the voters is unreachable. Make sure
+    /// that they are powered off or destroyed; otherwise the old quorum continues to run on them
     #[arg(long, value_name = "HOST,…", value_delimiter = ',')]
     pub without: Vec<String>,
     /// Do not ask for confirmation

@@ -1,5 +1,5 @@
-//! `mesoform pass-on`: serves this binary to other hosts, which know its hash, while `up` keeps the
-//! connection open.
+//! `mesoform pass-on`: serves this binary to other hosts while `up` keeps the connection open.
+//! Those hosts know the hash of the binary.
 
 use super::run_async;
 use crate::cli::PassOnArgs;

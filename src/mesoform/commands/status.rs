@@ -120,20 +120,20 @@ fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style)
 /// operator can decide to delete this data.
 fn old_voter_data(health: &Health, reports: &Reports) -> Option<String> {
     let line = |(host, report): (&String, &Result<HostReport, RunError>)| {
-        let kept = &report.as_ref().ok()?.kept;
-        let paths: Vec<String> = kept.iter().map(|path| path.display().to_string()).collect();
-        (!kept.is_empty()).then(|| format!("{host}: {}", paths.join(" ")))
+        let dirs = &report.as_ref().ok()?.old_data_dirs;
+        let paths: Vec<String> = dirs.iter().map(|path| path.display().to_string()).collect();
+        (!dirs.is_empty()).then(|| format!("{host}: {}", paths.join(" ")))
     };
     let all: Vec<String> = reports.iter().filter_map(line).collect();
     if all.is_empty() {
         return None;
     }
     let advice = match health.is_healthy() {
-        true => "all is well without it, so it can be deleted if nobody needs it",
+        true => "the cluster is healthy and does not use it, so you can delete it",
         false => "keep it until the cluster is healthy",
     };
     let all = printable(&all.join("; "));
-    Some(format!("old data from before the current quorum exists; {advice} ({all})"))
+    Some(format!("found data of a previous key-value store; {advice} ({all})"))
 }
 
 /// Describes what still runs on a drained host.
@@ -228,13 +228,13 @@ fn add_rows(
 
 /// A member of an external etcd, which is usually not on a host of the cluster.
 fn etcd_row(member: &EtcdMember) -> Vec<String> {
-    let state = if member.error.is_none() { "answers" } else { "silent" };
+    let state = if member.error.is_none() { "reachable" } else { "unreachable" };
     let status = match (&member.error, member.leader_id) {
         (Some(error), _) => error.clone(),
-        (None, _) if member.leads() => format!("leads, {}", etcd_status(member)),
+        (None, _) if member.leads() => format!("leader, {}", etcd_status(member)),
         (None, 0) => format!("no leader, {}", etcd_status(member)),
-        (None, _) if member.learner => format!("learns, {}", etcd_status(member)),
-        (None, _) => format!("follows, {}", etcd_status(member)),
+        (None, _) if member.learner => format!("learner, {}", etcd_status(member)),
+        (None, _) => format!("follower, {}", etcd_status(member)),
     };
     vec![member.endpoint.clone(), "-".into(), "etcd".into(), state.into(), status]
 }
@@ -269,9 +269,9 @@ fn service_status(report: Option<&ServiceReport>, leader_log_index: Option<u64>)
 fn voter_status(view: &QuorumView, leader_log_index: Option<u64>) -> String {
     let role = match view.leader_id {
         0 => "no leader",
-        id if id == view.member_id => "leads",
-        _ if view.learner => "learns",
-        _ => "follows",
+        id if id == view.member_id => "leader",
+        _ if view.learner => "learner",
+        _ => "follower",
     };
     let behind = leader_log_index.map_or(0, |end| end.saturating_sub(view.applied));
     let lag = if behind == 0 { String::new() } else { format!(", {behind} behind") };
@@ -296,13 +296,13 @@ fn size(view: &QuorumView) -> String {
     }
 }
 
-/// Shows the level (version of the data format) of the quorum if this voter supports a newer level.
-/// The quorum upgrades once all voters support the newer level.
+/// Shows the format level (version of the data format) of the quorum if this voter supports a newer
+/// level. The quorum upgrades once all voters support the newer level.
 fn format_level(view: &QuorumView) -> String {
-    match view.level {
+    match view.format_level {
         0 => String::new(),
-        level if level == view.newest_level => String::new(),
-        level => format!(", level {level} (knows {})", view.newest_level),
+        level if level == view.newest_format_level => String::new(),
+        level => format!(", format level {level} (supports up to {})", view.newest_format_level),
     }
 }
 
@@ -340,12 +340,12 @@ mod tests {
     #[test]
     fn old_data_is_reported() {
         let path = "/var/lib/mesoform/quorum/.replaced-1".into();
-        let report = HostReport { kept: vec![path], ..HostReport::default() };
+        let report = HostReport { old_data_dirs: vec![path], ..HostReport::default() };
         let reports = Reports::from([
             ("h1".to_owned(), Ok(report)),
             ("h2".to_owned(), Ok(HostReport::default())),
         ]);
-        insta::assert_snapshot!(old_voter_data(&Health::default(), &reports).unwrap(), @"old data from before the current quorum exists; all is well without it, so it can be deleted if nobody needs it (h1: /var/lib/mesoform/quorum/.replaced-1)");
+        insta::assert_snapshot!(old_voter_data(&Health::default(), &reports).unwrap(), @"found data of a previous key-value store; the cluster is healthy and does not use it, so you can delete it (h1: /var/lib/mesoform/quorum/.replaced-1)");
         assert_eq!(old_voter_data(&Health::default(), &Reports::new()), None);
     }
 
@@ -416,11 +416,11 @@ mod tests {
     }
 
     #[test]
-    fn quorum_level_is_shown_during_upgrades() {
-        let status_line = |level, newest_level| {
-            voter_status(&QuorumView { level, newest_level, ..QuorumView::default() }, None)
+    fn format_level_is_shown_during_upgrades() {
+        let status_line = |format_level, newest_format_level| {
+            voter_status(&QuorumView { format_level, newest_format_level, ..QuorumView::default() }, None)
         };
-        let expected = "no leader, term 0, revision 0, 0 members, 0 KiB, level 1 (knows 2)";
+        let expected = "no leader, term 0, revision 0, 0 members, 0 KiB, format level 1 (supports up to 2)";
         assert_eq!(status_line(1, 2), expected);
         // Nothing is shown if the quorum uses the newest level, or if the voter is too old to
         // report levels.

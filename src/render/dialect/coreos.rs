@@ -1,4 +1,4 @@
-//! Writes cloud-config documents for CoreOS Container Linux, which have no commands.
+//! Writes cloud-config documents for CoreOS Container Linux. This dialect cannot run commands.
 
 use super::cloud_config::write_file;
 use super::header_comments;

@@ -93,8 +93,8 @@ fn failed_renewal_is_a_warning() {
     let now: Timestamp = "2026-11-20T12:00:00Z".parse().unwrap();
     let mut reports = healthy_reports();
     let Some(Ok(report)) = reports.get_mut("m1") else { panic!() };
-    let trouble = vec!["agent: connection refused".to_owned()];
-    report.renewal = Some(RenewalView::after(None, now, trouble));
+    let errors = vec!["agent: connection refused".to_owned()];
+    report.renewal = Some(RenewalView::after(None, now, errors));
     let health = Health::of(&spec(), &reports).with_certificates(&reports, &[], now);
     assert!(health.is_healthy(), "{health:?}");
     assert_eq!(

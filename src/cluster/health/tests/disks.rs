@@ -5,7 +5,7 @@ fn full_voter_is_paused_if_the_others_continue() {
     let view = |member_id, leader_id, full: &[u64]| QuorumView {
         member_id,
         leader_id,
-        full: full.to_vec(),
+        full_disk_voters: full.to_vec(),
         ..QuorumView::default()
     };
     let messages = |other: QuorumView| {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub async fn find(
     spec: &ClusterSpec,
     hosts: &[&HostSpec],
-    named: &ExplicitBinaries,
+    explicit_binaries: &ExplicitBinaries,
     format: Format,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<BTreeMap<String, BinaryRef>> {
@@ -22,7 +22,7 @@ pub async fn find(
     let is_needed = url.is_some() || format == Format::Plan;
     let mut binaries = BTreeMap::new();
     for arch in hosts.iter().map(|host| &host.arch).collect::<BTreeSet<_>>() {
-        match find_artifact(arch, named, url, SearchScope::Fetch, observer).await {
+        match find_artifact(arch, explicit_binaries, url, SearchScope::Fetch, observer).await {
             Ok(found) => {
                 let (sha256, size) = (found.binary.sha256().to_owned(), found.binary.size());
                 binaries.insert(arch.clone(), BinaryRef { sha256, size });

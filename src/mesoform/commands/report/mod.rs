@@ -91,7 +91,7 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
         certificates: certificates(&etc.join("pki"), &installed),
         etcd,
         renewal: renewal(&etc.join("certificates.yml")),
-        kept: replaced_data(&etc.join("quorum.yml")),
+        old_data_dirs: replaced_data(&etc.join("quorum.yml")),
         voter_lost,
     }
 }

@@ -1,5 +1,5 @@
 use anyhow::Context as _;
-use mesoform_cluster::membership::RosterMember;
+use mesoform_cluster::membership::RaftMember;
 use mesoform_cluster::report::QuorumView;
 use mesoform_coordination::dial;
 use mesoform_etcd::client::{ClusterClient, MaintenanceClient};
@@ -34,21 +34,21 @@ pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
         db_size: status.db_size,
         db_size_in_use: status.db_size_in_use,
         members: members.iter().map(|member| member.name.clone()).collect(),
-        roster: members.into_iter().map(roster_member).collect(),
+        raft_members: members.into_iter().map(raft_member).collect(),
         learner: status.is_learner,
         applied: status.raft_applied_index,
         cluster_id: header.cluster_id,
-        // A level is a version of the format of the stored data and messages. These fields are an
-        // extension of etcd's API.
-        level: status.level,
-        newest_level: status.newest_level,
+        // A format level is a version of the format of the stored data and messages. These fields
+        // are an extension of etcd's API.
+        format_level: status.level,
+        newest_format_level: status.newest_level,
         // The store raises alarms only for full disks.
-        full: alarms.unwrap_or_default().iter().map(|alarm| alarm.member_id).collect(),
+        full_disk_voters: alarms.unwrap_or_default().iter().map(|alarm| alarm.member_id).collect(),
         data_dir: Some(settings.data_dir),
     })
 }
 
 /// Converts a member. Whether it is alive is not known here.
-fn roster_member(member: Member) -> RosterMember {
-    RosterMember { id: member.id, name: member.name, learner: member.is_learner, alive: false }
+fn raft_member(member: Member) -> RaftMember {
+    RaftMember { id: member.id, name: member.name, learner: member.is_learner, alive: false }
 }

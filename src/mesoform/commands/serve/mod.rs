@@ -41,14 +41,14 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<Exit> {
     log::start();
     let observer = render::observer(OutputOptions::DEFAULT);
     let (source, vars) = (&args.inventory, &args.extra_vars);
-    let named_binaries = args.binary.load().await?;
+    let explicit_binaries = args.binary.load().await?;
     let new_hosts = |inventory: &Inventory| Ok(missing_masters(inventory));
     let (spec, lines) = cluster_with(source, vars, &*observer, new_hosts).await?;
     let operator_dir = operator_dir(&spec, &*observer)?;
     if let Some(host) = &args.forget {
         return forget(&operator_dir.context("no host has joined with this server")?, host);
     }
-    let (mut router, list) = binaries(&spec, &named_binaries, &*observer).await?;
+    let (mut router, list) = binaries(&spec, &explicit_binaries, &*observer).await?;
     // From here on, signals must not end the process at once: the certificate's key would stay on the disk.
     let shutdown = service::shutdown()?;
     let certificate = |operator_dir| Certificate::create(operator_dir, &spec, args.listen);
@@ -88,13 +88,13 @@ pub async fn run(args: ServeArgs) -> anyhow::Result<Exit> {
 /// Routes for the binaries of the inventory's hosts, and the list of their hashes and names.
 async fn binaries(
     spec: &ClusterSpec,
-    named: &ExplicitBinaries,
+    explicit_binaries: &ExplicitBinaries,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<(Router, String)> {
     let archs: BTreeSet<&str> = spec.hosts.iter().map(|host| host.arch.as_str()).collect();
     let (mut router, mut list) = (Router::new(), String::new());
     for arch in archs {
-        let binary = Binary::read(arch, named, observer).await?;
+        let binary = Binary::read(arch, explicit_binaries, observer).await?;
         list.push_str(&format!("  {} {}\n", binary.sha256, binary.name));
         // `mesoform_artifact_url` can contain either path.
         for path in [format!("/{}", binary.name), format!("/{arch}")] {
@@ -164,13 +164,13 @@ struct Binary {
 impl Binary {
     async fn read(
         arch: &str,
-        named: &ExplicitBinaries,
+        explicit_binaries: &ExplicitBinaries,
         observer: &dyn RunObserver,
     ) -> anyhow::Result<Self> {
         // Do not download the binary: `mesoform_artifact_url` is the URL of this server itself.
         let url = None;
         let binary_file =
-            find_artifact(arch, named, url, SearchScope::Build, observer).await?.binary;
+            find_artifact(arch, explicit_binaries, url, SearchScope::Build, observer).await?.binary;
         let path = binary_file.path();
         let content = tokio::fs::read(path).await;
         let content = content.with_context(|| format!("cannot read {}", path.display()))?;

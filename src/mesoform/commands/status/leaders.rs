@@ -84,7 +84,7 @@ fn leader_reported_by_followers(
     };
     let known_leader = |view: &View| match view {
         View::Quorum(view) => {
-            let leader = view.roster.iter().find(|member| member.id == view.leader_id)?;
+            let leader = view.raft_members.iter().find(|member| member.id == view.leader_id)?;
             Some(leader.name.clone())
         }
         View::Master(view) => view.leader.as_ref().map(|leader| by_hostname(&leader.host)),
@@ -109,7 +109,7 @@ fn agents_without_master(reports: &Reports) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mesoform_cluster::membership::RosterMember;
+    use mesoform_cluster::membership::RaftMember;
     use mesoform_cluster::report::{
         AgentView, EtcdView, Leader, MasterView, QuorumView, SchedulerView,
     };
@@ -147,9 +147,9 @@ mod tests {
     /// A host whose services do not lead, and name m2 as the leader.
     fn standby() -> HostReport {
         let leader = Some(Leader { host: "m2".into(), http: "m2:1".into() });
-        let roster = vec![RosterMember { id: 2, name: "m2".into(), ..RosterMember::default() }];
+        let raft_members = vec![RaftMember { id: 2, name: "m2".into(), ..RaftMember::default() }];
         report(vec![
-            View::Quorum(QuorumView { member_id: 1, leader_id: 2, roster, ..Default::default() }),
+            View::Quorum(QuorumView { member_id: 1, leader_id: 2, raft_members, ..Default::default() }),
             View::Master(MasterView { leader: leader.clone(), ..MasterView::default() }),
             View::Scheduler(SchedulerView { leader, ..SchedulerView::default() }),
             View::Agent(AgentView { registered: true, ..AgentView::default() }),

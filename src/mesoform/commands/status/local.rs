@@ -93,7 +93,7 @@ fn status_of(view: &View) -> String {
             format!("registered{}", tasks.collect::<String>())
         }
         View::Agent(view) => {
-            view.trouble.clone().unwrap_or_else(|| "waiting for a master".to_owned())
+            view.registration_error.clone().unwrap_or_else(|| "waiting for a master".to_owned())
         }
     }
 }

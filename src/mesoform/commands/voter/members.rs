@@ -1,7 +1,7 @@
 use super::connection::{VoterConnection, await_response};
 use crate::exit::Exit;
 use crate::render;
-use mesoform_cluster::membership::{Roster, RosterMember};
+use mesoform_cluster::membership::{MemberList, RaftMember};
 use mesoform_coordination::dial;
 use mesoform_etcd::client::MaintenanceClient;
 use mesoform_etcd::pb::{
@@ -34,10 +34,10 @@ pub async fn remove(connection: &VoterConnection, id: u64) -> anyhow::Result<Exi
 async fn print_members(connection: &VoterConnection, members: Vec<Member>) -> anyhow::Result<Exit> {
     let queries = members.into_iter().map(|member| async move {
         let alive = is_alive(connection, &member).await;
-        RosterMember { id: member.id, name: member.name, learner: member.is_learner, alive }
+        RaftMember { id: member.id, name: member.name, learner: member.is_learner, alive }
     });
     let members = futures::future::join_all(queries).await;
-    render::json_line(&Roster { members });
+    render::json_line(&MemberList { members });
     Ok(Exit::Success)
 }
 

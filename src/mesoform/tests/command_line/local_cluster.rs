@@ -158,7 +158,7 @@ fn status_without_inventory_shows_local_cluster() {
     let status = |options: &str| cluster.folder.call(&format!("status --data-dir data {options}"));
     let CommandOutput { stdout, .. } = status("").expect_code(0);
     for expected in [
-        "quorum     active  leads, term ",
+        "quorum     active  leader, term ",
         "master     active  leads, 1 agent",
         "scheduler  active  leads, 0 apps",
         "agent      active  registered",
