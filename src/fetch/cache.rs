@@ -18,7 +18,7 @@ use std::time::{Duration, SystemTime};
 
 /// Interval between attempts to acquire the lock of a download.
 const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// A download that was not written to for this long is considered dead.
+/// A download that was not written to for this long is considered abandoned.
 const ABANDONED_AFTER: Duration = Duration::from_secs(60 * 60);
 
 /// A cache folder. After each download, the least recently used files are removed until the folder
@@ -128,7 +128,7 @@ impl CacheFiles {
         Self { content, version, part, lock }
     }
 
-    /// The cached content and its version, if they match.
+    /// The cached content and its version, if the content has the size that the version records.
     fn cached(&self) -> Option<(File, Version)> {
         let version: Version = serde_json::from_slice(&std::fs::read(&self.version).ok()?).ok()?;
         let content = File::open(&self.content).ok()?;

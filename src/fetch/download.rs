@@ -179,7 +179,7 @@ impl Downloader {
         Ok(Fetched::New(Version { size: Some(transfer.received), ..version }))
     }
 
-    /// Converts an error of the HTTP client.
+    /// Classifies an error of the HTTP client as permanent or temporary.
     fn failure(&self, error: reqwest::Error) -> Failure {
         let cause = root_cause(&error);
         if is_certificate_error(&error) {
@@ -232,8 +232,8 @@ impl Version {
         }
     }
 
-    /// Whether the file has not changed, for servers that ignore conditional requests. If they send
-    /// neither `ETag` nor `Last-Modified`, this is unknown: another file can have the same size.
+    /// Whether the file is known to be unchanged, for servers that ignore conditional requests.
+    /// False without `ETag` and `Last-Modified`, since a changed file can have the same size.
     fn is_same(&self, other: &Self) -> bool {
         self == other && (self.etag.is_some() || self.modified.is_some())
     }
@@ -252,7 +252,7 @@ impl<'a> Progress<'a> {
         Self { report, name, last: Mutex::new(None) }
     }
 
-    /// Reports `text`, unless the last report was a few seconds ago.
+    /// Reports `text`, unless less than `PROGRESS_INTERVAL` has passed since the last report.
     pub fn report_throttled(&self, text: impl FnOnce() -> String) {
         // Poisoning is harmless: the lock only protects a timestamp.
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
@@ -263,7 +263,7 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// Retries only help against server errors and rate limits.
+/// Classifies an error status. Only server errors, timeouts and rate limits are retried.
 fn status_failure(status: StatusCode, headers: &HeaderMap) -> Failure {
     let is_temporary = status.is_server_error()
         || matches!(
@@ -315,7 +315,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_connection_that_is_not_established_in_time_is_reported_as_such() {
+    async fn a_connect_timeout_is_reported_as_a_connection_failure() {
         let limits = Limits::default();
         let mut downloader = Downloader::new(&Proxies::default(), limits).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());

@@ -34,7 +34,7 @@ impl Default for Limits {
     }
 }
 
-/// The part of the limits that a task has used.
+/// Counts the bytes and entries that were unpacked for a task, and enforces the limits on them.
 #[derive(Debug)]
 pub struct Budget {
     limits: Limits,

@@ -199,7 +199,7 @@ fn replace<T>(
     }
 }
 
-/// Removes setuid, setgid and sticky.
+/// Clears the setuid, setgid and sticky bits.
 fn permissions(mode: u32) -> Mode {
     Mode::from_bits_truncate(mode & 0o777)
 }

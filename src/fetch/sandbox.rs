@@ -24,11 +24,11 @@ impl Owner {
         (owner != current).then_some(owner)
     }
 
-    /// Sets the fsuid and fsgid of the current thread, and clears its supplementary groups. Threads that it spawns
-    /// inherit them.
+    /// Sets the fsuid and fsgid of the current thread, and clears its supplementary groups.
+    /// Threads that it spawns inherit these credentials.
     fn apply_to_this_thread(self) -> io::Result<()> {
-        // SAFETY: for an empty list, the system call reads no memory. libc's function would change
-        // all threads.
+        // SAFETY: for an empty list, the system call reads no memory. The raw system call is used
+        // because libc's `setgroups` would change all threads.
         if unsafe { libc::syscall(libc::SYS_setgroups, 0, std::ptr::null::<libc::gid_t>()) } != 0 {
             return Err(io::Error::last_os_error());
         }
@@ -105,7 +105,7 @@ mod tests {
     use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 
     #[tokio::test]
-    async fn only_the_work_in_the_sandbox_runs_as_the_owner() {
+    async fn only_the_sandbox_thread_runs_as_the_owner() {
         if !nix::unistd::geteuid().is_root() {
             return; // Only root can change the owner of files.
         }

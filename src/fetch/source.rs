@@ -15,7 +15,7 @@ pub enum Source {
 }
 
 impl Source {
-    /// The error is a message for users, which contains nothing of the URI except its scheme.
+    /// The error is a message for users. It contains no part of the URI except the scheme.
     pub fn parse(uri: &str) -> Result<Self, String> {
         let Some((scheme, rest)) = uri.split_once("://") else {
             return if uri.starts_with('/') {

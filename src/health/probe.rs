@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 
-/// Prevents an overflow of the deadline.
+/// Longer timeouts are reduced to this one, so that computing the deadline cannot overflow.
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// The default of curl, which Mesos uses for its HTTP checks.
 const MAX_REDIRECTS: usize = 50;
@@ -15,12 +15,12 @@ const MAX_REDIRECTS: usize = 50;
 pub enum Probe {
     /// A `GET` request. A status from 200 to 399 is healthy.
     Http {
-        /// HTTPS. Certificates are not verified, as in Marathon and Mesos.
+        /// Use HTTPS. Certificates are not verified, as in Marathon and Mesos.
         tls: bool,
         address: SocketAddr,
         /// The name for the `Host` header and TLS (SNI), without a port.
         host: String,
-        /// Includes the query.
+        /// The request path, including the query.
         path: String,
         /// Ignore responses with a status from 100 to 199 instead of counting them as failures.
         ignore_1xx: bool,

@@ -12,9 +12,9 @@ pub struct ResolvedUrl {
     pub tls: bool,
     /// All addresses of the host, with the port. The first that accepts a connection is used.
     pub addresses: Vec<SocketAddr>,
-    /// Without a port.
+    /// The host name or IP address, without a port.
     pub host: String,
-    /// Includes the query.
+    /// The request path, including the query.
     pub path: String,
 }
 

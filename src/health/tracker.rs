@@ -3,15 +3,15 @@ use std::time::Duration;
 /// Minimum time between the end of a probe and the start of the next one.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 
-/// When checks run and what failures mean.
+/// The schedule of a health check, and the number of failures that it tolerates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
-    /// From the start of the task to the first probe.
+    /// The time from the start of the task to the first probe.
     pub delay: Duration,
     /// The grace period after the start of the task. Until the first success, failures during this
     /// period do not count.
     pub grace: Duration,
-    /// From the start of one probe to the start of the next. Probes never overlap.
+    /// The time from the start of one probe to the start of the next. Probes never overlap.
     pub interval: Duration,
     /// How long a probe may take.
     pub timeout: Duration,

@@ -23,7 +23,7 @@ pub struct Argument {
     pub is_required: bool,
     /// Whether `name` is a prefix that matches several arguments: `HEADER_` matches `HEADER_Accept`.
     pub is_prefix: bool,
-    /// Whether `null` is a value. If not, `null` counts as unset.
+    /// Whether `null` is passed to the module as a value. If not, `null` counts as unset.
     pub is_nullable: bool,
     /// The default value. For flags, `yes` means true.
     pub default: Option<&'static str>,

@@ -22,7 +22,7 @@ pub fn results_file(home: &str, id: &str) -> Result<PathBuf> {
     }
 }
 
-/// The id of a new job.
+/// Generates the id of a new job.
 pub fn new_id() -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     format!("j{}.{}", now.as_nanos() % 1_000_000_000_000, std::process::id())

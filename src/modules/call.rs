@@ -14,10 +14,11 @@ pub struct Call {
     pub diff: bool,
     pub environment: Vec<(String, String)>,
     pub attachments: Vec<Attachment>,
+    /// In check mode: the files as earlier tasks would have left them.
     pub predicted: PredictedFiles,
     /// Time limit for all commands and requests of the module together, in seconds.
     pub limit: Option<u64>,
-    /// The user that a child process, started as root, switches to before it runs the module.
+    /// The user to run the module as. A child process starts as root and switches to this user.
     pub user: Option<String>,
     /// `async`: the result includes the job status fields.
     #[serde(default)]

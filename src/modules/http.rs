@@ -34,7 +34,7 @@ pub const REQUEST_ARGUMENTS: &[Argument] = &[
     Argument::path("client_key"),
     Argument::flag("use_proxy").default("yes"),
     Argument::flag("force").aliases(&["thirsty"]),
-    // Ignored: they change how Ansible sends the request, but not the result.
+    // These arguments are ignored: they change how Ansible sends the request, but not the result.
     Argument::any("ciphers"),
     Argument::flag("decompress").default("yes"),
     Argument::flag("force_basic_auth"),
@@ -90,7 +90,8 @@ pub struct Proxies {
 }
 
 impl Proxies {
-    /// The task's `environment` has priority over that of this process. An empty value in the task means no proxy.
+    /// The task's `environment` overrides the environment of this process. An empty value in the
+    /// task disables the proxy.
     fn new(environment: &[(String, String)]) -> Self {
         let value = |name: &str| {
             let from_task =

@@ -1,7 +1,7 @@
 //! Ansible's modules in Rust. A module changes this machine as the task's arguments describe, and returns a result with
 //! the same fields as in Ansible.
 //!
-//! - `module`: the trait [`Module`]. Its header says how to add a module.
+//! - `module`: the trait [`Module`]. Its documentation says how to add a module.
 //! - `registry`: the table of all modules.
 //! - `modules/`: one file per module, or per group of related modules.
 //! - `system`: reads and changes the machine for the modules. In check mode it changes nothing, and later modules see

@@ -4,10 +4,11 @@ use serde_json::{Map, Value};
 
 /// One of Ansible's modules.
 ///
-/// To add one:
-/// 1. a file in `modules/` with a unit struct that implements this trait; related modules share a file;
-/// 2. a line in `ALL` in `registry.rs`;
-/// 3. a row in the table of `docs/playbooks.md`, which a test compares with `ALL`.
+/// To add a module:
+/// 1. Create a file in `modules/` with a unit struct that implements this trait. Related modules
+///    share a file.
+/// 2. Add the struct to `ALL` in `registry.rs`.
+/// 3. Add a row to the table of `docs/playbooks.md`, which a test compares with `ALL`.
 ///
 /// Modules need no code for check mode: they change the machine through [`System`], which then only records the changes.
 /// If the result cannot be predicted, return [`Outcome::skipped`] when `system.check` is set.
@@ -31,7 +32,7 @@ pub trait Module: Sync {
     /// Brings the machine into the state that the arguments describe.
     ///
     /// # Errors
-    /// The module has failed. The text is the `msg` of the result.
+    /// The module has failed. The error's message becomes the `msg` of the result.
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome>;
 }
 

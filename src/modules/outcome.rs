@@ -52,7 +52,8 @@ impl Outcome {
         self
     }
 
-    /// The result of a module that does nothing: because of `creates`, or since check mode cannot predict its changes.
+    /// The result of a skipped module. A module is skipped because of `creates`, or because check
+    /// mode cannot predict its changes.
     pub fn skipped(message: &str) -> Self {
         Self::new(false).with("skipped", true).with("msg", message)
     }

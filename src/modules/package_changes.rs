@@ -61,8 +61,9 @@ impl PackageChanges {
         let package =
             names.find(|name| self.before.contains_key(*name) || after.contains_key(*name));
         let Some(package) = package else {
-            // The name is a package that is not installed, a group, a pattern, a file or a virtual package. Installing
-            // counts as a change. Removing counts only for groups and patterns.
+            // No installed package has this name, so it is a missing package, a group, a pattern, a
+            // file or a virtual package. Installing it counts as a change. Removing it counts as a
+            // change only if it is a group or a pattern.
             return !is_removal || name.starts_with('@') || name.contains(['*', '?', '[']);
         };
         if !is_check {
@@ -90,7 +91,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn only_some_packages_of_a_call_have_changed() {
+    fn each_package_of_a_call_is_reported_as_changed_or_unchanged() {
         let packages = |packages: &[(&str, &str)]| -> Packages {
             packages.iter().map(|(name, version)| ((*name).to_owned(), json!(version))).collect()
         };

@@ -8,7 +8,7 @@ const SALT_LENGTH: usize = 16;
 /// With this number of rounds, the hash omits the `rounds=` field.
 const IMPLICIT_ROUNDS: u64 = 5_000;
 
-/// A hash of the kind `sha512` or `sha256`. The default number of rounds is Ansible's.
+/// Hashes a password. `kind` is `sha512` or `sha256`. `rounds` has the same default as in Ansible.
 ///
 /// # Errors
 /// The kind is not supported, or the salt has characters that a hash cannot contain.
@@ -112,7 +112,7 @@ mod tests {
 
     /// The test vectors of the specification. A number of rounds below 1000 is raised to 1000.
     #[test]
-    fn hashes_are_those_of_the_specification() {
+    fn hashes_match_the_test_vectors_of_the_specification() {
         for (password, kind, salt, rounds, wanted) in [
             (
                 "Hello world!",
@@ -163,7 +163,7 @@ mod tests {
 
     /// The expected hashes were created by ansible-core with passlib.
     #[test]
-    fn hashes_are_those_of_ansible() {
+    fn hashes_match_the_output_of_ansible() {
         let long =
             "sécret a much longer password than usual 0123456789012345678901234567890123456789";
         for (password, kind, salt, rounds, wanted) in [

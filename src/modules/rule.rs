@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Arguments, ModuleError};
 
-/// A condition on several arguments of a module. Its messages are Ansible's.
+/// A condition on several arguments of a module. The error messages are the same as in Ansible.
 #[derive(Debug, Clone, Copy)]
 pub enum Rule {
     /// At most one of the arguments is set.

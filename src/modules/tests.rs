@@ -30,7 +30,7 @@ fn run(module: &str, arguments: Value) -> Map<String, Value> {
     Worker::default().run(call(module, arguments), None).0
 }
 
-/// A call of a module that differs from the default only in its arguments.
+/// A call of `module` with `arguments`. All other fields have their defaults.
 fn call(module: &str, arguments: Value) -> Call {
     let Value::Object(arguments) = arguments else { panic!("no arguments") };
     Call { module: module.to_owned(), arguments, ..Call::default() }
@@ -112,7 +112,7 @@ fn command_and_shell_return_the_same_fields_as_in_ansible() {
 }
 
 #[test]
-fn results_of_all_modules_have_the_lines_of_their_outputs() {
+fn stdout_lines_is_added_to_any_result_with_stdout() {
     let result = run("uri", json!({"url": "http://localhost/", "creates": "/"}));
     assert_eq!(result["stdout_lines"], json!(["skipped, since '/' exists"]));
     let arguments = json!({"argv": ["printf", "a\\r\\nb\\rc\\n\\n"], "strip_empty_ends": false});
@@ -192,7 +192,7 @@ fn background_tasks_need_the_path_of_the_program() {
 
 /// If `start` returned before the task runs, closing the SSH session could kill the task.
 #[test]
-fn a_background_task_has_begun_when_its_start_is_reported() {
+fn start_returns_only_after_the_background_task_has_begun() {
     let home = tempfile::tempdir().unwrap();
     let program = home.path().join("program");
     let start = |script: &str| {
@@ -209,8 +209,8 @@ fn a_background_task_has_begun_when_its_start_is_reported() {
     assert!(fs::read_to_string(home.path().join("program.call")).unwrap().contains("ping"));
 }
 
-/// Without this check, the kernel would refuse the name only after the module has written it to
-/// `/etc/hostname`.
+/// If the module did not check the length, the kernel would refuse the name only after the module
+/// has written it to `/etc/hostname`.
 #[test]
 fn a_host_name_that_is_too_long_is_refused() {
     let mut predicted = PredictedFiles::default();

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-/// Files of several calls that are flushed to the disk together, which is much faster than one by one.
+/// Files that module calls have written but not yet synced to disk. Flushing them together is much
+/// faster than flushing them one by one.
 #[derive(Debug, Default)]
 pub struct UnflushedFiles {
     paths: Mutex<BTreeSet<PathBuf>>,
@@ -27,7 +28,7 @@ impl UnflushedFiles {
         if error.is_none() {
             let mut paths = self.paths.lock().unwrap_or_else(PoisonError::into_inner);
             let taken = std::mem::take(&mut *paths);
-            // Further calls can add files meanwhile.
+            // Release the lock, so that other module calls can add files during the flush.
             drop(paths);
             let flushed = RootFs::of_this_machine().and_then(|tree| tree.flush(&taken));
             *error = flushed.err().map(|error| error.to_string());

@@ -14,7 +14,7 @@ use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What the other process returns for a call.
+/// The reply of a child process that has run a call as another user.
 #[derive(Debug, Serialize, Deserialize)]
 struct Reply {
     result: Map<String, Value>,
@@ -82,8 +82,8 @@ const FILE_MODULES: &[&str] =
 pub struct Worker {
     /// The path of this program, which also runs calls as other users. `None`: tasks for other users fail.
     pub program: Option<PathBuf>,
-    /// The files of modules such as `copy`, which the caller flushes before it reports their results. `None`: each call
-    /// flushes its own files.
+    /// Collects the files that modules such as `copy` write. The caller must flush them before it
+    /// reports the results of these modules. `None`: each call flushes its own files.
     pub unflushed: Option<UnflushedFiles>,
 }
 
@@ -294,7 +294,7 @@ fn file_fields(path: &Value, system: &System) -> Option<Map<String, Value>> {
 pub fn serve(mut from: impl Read, mut to: impl Write) -> Result<(), ModuleError> {
     let mut bytes = Vec::new();
     from.read_to_end(&mut bytes).map_err(ModuleError::io("cannot read", "standard input"))?;
-    // The call is the last line. If sudo needs no password, the password line is still before it.
+    // The call is the last line. A password may precede it, if sudo did not need to read it.
     let line = bytes.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
     let mut call: Call =
         serde_json::from_slice(line).map_err(|e| ModuleError::new(format!("invalid call: {e}")))?;

@@ -10,7 +10,8 @@ use serde_saphyr::granit_parser::{
 };
 use std::collections::{HashMap, HashSet};
 
-/// Limits for the values and the bytes of text that anchors and aliases copy. Nested aliases grow exponentially.
+/// Limits on the number of nodes and bytes of text that are copied for anchors and aliases. Nested
+/// aliases can make a document grow exponentially.
 const MAX_COPIED_NODES: usize = 2_000_000;
 const MAX_COPIED_BYTES: usize = 64 << 20;
 /// Limit for nested values, including those of aliases, since the code that processes values is
@@ -79,7 +80,7 @@ fn compose(text: &str, read_tag: ReadTag) -> Result<Option<Document>, YamlError>
 struct Composer<'a> {
     parser: Parser<'a, StrInput<'a>>,
     read_tag: ReadTag,
-    /// The end of the text, if its last line is not blank and has no line break.
+    /// The byte offset of the text's end, if its last line is not blank and has no line break.
     unterminated_end: Option<usize>,
     anchors: HashMap<usize, Node>,
     duplicates: Vec<Duplicate>,
@@ -89,7 +90,7 @@ struct Composer<'a> {
 }
 
 impl<'a> Composer<'a> {
-    /// The next relevant event, or `None` at the end.
+    /// The next event that is a node or ends a collection. `None` at the end of the text.
     fn next(&mut self) -> Result<Option<(Event<'a>, Span)>, YamlError> {
         loop {
             match self.parser.next_event().transpose().map_err(|e| syntax_error(&e))? {
@@ -284,7 +285,7 @@ impl<'a> Composer<'a> {
     /// Applies the tag of a string, a list or a mapping, if it has one.
     fn with_tag(&self, data: Data, tag: Option<&Tag>, span: &Span) -> Result<Data, YamlError> {
         let Some(tag) = tag else { return Ok(data) };
-        // The value may begin in another line.
+        // Report the position of the tag, since the value may begin on a later line.
         let at = position(&span.tag_start().unwrap_or(span.start));
         tagged(tag, data, self.read_tag).map_err(|cause| YamlError { at, cause })
     }
@@ -329,7 +330,7 @@ fn error(span: &Span, cause: &str) -> YamlError {
 
 fn syntax_error(error: &ScanError) -> YamlError {
     let mut cause = error.info();
-    // The usual reason is a colon within a string.
+    // This error is usually caused by a colon in an unquoted string.
     if cause.contains("mapping values") {
         cause.push_str("; put quotes around the whole value");
     }

@@ -11,7 +11,7 @@ pub struct Position {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
     pub data: Data,
-    /// The source text of an unquoted scalar: `data` may be a number or a boolean.
+    /// The source text of an unquoted scalar, whose `data` may be a number or a boolean.
     pub source_text: Option<Box<str>>,
     pub at: Position,
 }
@@ -21,11 +21,11 @@ pub enum Data {
     /// A string, number, boolean or null, or an object for a tag such as `!vault`.
     Plain(Value),
     List(Vec<Node>),
-    /// With distinct keys, in the order of Python: merged entries (`<<`) come first.
+    /// The keys are distinct and in the same order as in PyYAML: merged entries (`<<`) come first.
     Map(Vec<Entry>),
 }
 
-/// A key of a mapping with its position.
+/// An entry of a mapping: the key, the position of the key, and the value.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
     pub key: String,

@@ -42,9 +42,9 @@ fn first_error(text: &str) -> Option<ScanError> {
 fn without_error(text: &str, error: &ScanError) -> Option<String> {
     let (before, after) = text.split_at_checked(error.marker().byte_offset()?)?;
     match error.kind() {
-        // `"text"# comment`
+        // Insert a space before the `#` in `"text"# comment`.
         ErrorKind::CommentNotSeparated => Some(format!("{before} {after}")),
-        // `{tags:[a]}`
+        // Insert a space after the colon in `{tags:[a]}`.
         ErrorKind::FlowMappingValueAdjacentCollection => {
             Some(format!("{before}: {}", after.strip_prefix(':')?))
         }
@@ -68,7 +68,8 @@ fn without_error(text: &str, error: &ScanError) -> Option<String> {
     }
 }
 
-/// Indents all lines of the quoted text at `begin` like its quote. Leading whitespace is not part of the value.
+/// Indents the continuation lines of the quoted scalar at `begin` to the column of its opening
+/// quote. The value does not change, since YAML ignores the leading whitespace of these lines.
 fn with_indented_quote(text: &str, begin: &Marker) -> Option<String> {
     let (before, rest) = text.split_at_checked(begin.byte_offset()?)?;
     let (quoted, after) = rest.split_at_checked(quoted_length(rest))?;

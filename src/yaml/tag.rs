@@ -4,8 +4,9 @@ use crate::{Data, Entry, Node, plain_scalar};
 use serde_json::{Number, Value};
 use serde_saphyr::granit_parser::Tag;
 
-/// Returns the value of a string, a list or a mapping with a tag such as `!vault`, or why the tag does not fit it.
-/// `None`: the tag is unknown.
+/// A callback that applies a custom tag such as `!vault` to a string, a list or a mapping. Returns
+/// the new value, or an error message if the value is invalid for the tag. Returns `None` if the
+/// tag is unknown.
 pub type ReadTag = fn(tag: &str, data: Data) -> Option<Result<Data, String>>;
 
 /// Applies a tag to a string, a list or a mapping. `read_tag` is for the tags that this function does not know.
@@ -65,12 +66,12 @@ fn core_scalar(core_type: &str, text: &str) -> Option<Value> {
     }
 }
 
-/// Unlike [`plain_scalar`], reads `0777` as decimal, and needs no dot.
+/// Parses a `!!float` value. Unlike [`plain_scalar`], reads `0777` as decimal, and needs no dot.
 fn float(text: &str) -> Option<Value> {
     if text.contains(':') {
         return plain_scalar(text).as_f64().map(Value::from);
     }
-    // Rust reads infinities without a dot.
+    // YAML writes `.inf` and `.nan`, but Rust's parser expects `inf` and `nan`.
     let digits = text.replace('_', "").to_lowercase().replace(".inf", "inf").replace(".nan", "nan");
     let number: f64 = digits.parse().ok()?;
     // As in `plain_scalar`, infinities remain strings.

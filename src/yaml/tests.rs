@@ -27,7 +27,7 @@ fn scalars_follow_yaml_1_1() {
 
 /// Each value is what PyYAML reads, except that infinities are strings, and sets and tuples are lists.
 #[test]
-fn tags_choose_types() {
+fn tags_determine_the_types_of_values() {
     let text = "{a: !!float 5, b: !!float '0777', c: !!float 1e3, d: !!float 1:30, e: !!float .inf, \
                 f: !!bool yEs, g: !!bool 'no', h: !!int '5', i: !!int 0b11, j: !!null x, k: !!str ~, \
                 l: ! '5', m: ! [1], n: !!seq [1], o: !!map {p: 1}, q: &q !!float 1_0, r: *q, \
@@ -98,7 +98,7 @@ fn errors_have_positions_and_causes() {
     }
 }
 
-/// The standard forbids these strings.
+/// The YAML standard forbids these documents.
 #[test]
 fn texts_that_pyyaml_accepts_are_read() {
     for (text, expected) in [

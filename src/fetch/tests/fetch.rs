@@ -33,7 +33,7 @@ async fn fetch(fixture: &TestDir, items: &[Item]) -> Result<(), String> {
     fetch_with(settings(), fixture, items).await
 }
 
-/// The error if the server sends these responses, without the URL.
+/// Fetches from a server that sends `responses`. Returns the error message, without the URL.
 async fn failure(settings: Settings, responses: Vec<MockResponse>) -> String {
     let (server, fixture) = (Server::start(responses).await, TestDir::new());
     let url = server.url("app.tgz");
@@ -83,7 +83,7 @@ async fn files_of_the_host_are_copied() {
 }
 
 #[tokio::test]
-async fn all_mistakes_are_reported_without_credentials() {
+async fn all_invalid_items_are_reported_without_credentials() {
     let server = Server::start(vec![MockResponse::ok("", "x")]).await;
     let fixture = TestDir::new();
     let items = [
@@ -105,7 +105,7 @@ async fn all_mistakes_are_reported_without_credentials() {
 }
 
 #[tokio::test]
-async fn credentials_are_sent_to_the_server_only() {
+async fn credentials_are_sent_to_the_server_but_not_shown_in_errors() {
     let server = Server::start(vec![MockResponse::with("404 Not Found", "", "")]).await;
     let url = format!("http://bob:secret@{}/x?token=secret", server.address);
     let error = fetch(&TestDir::new(), &[item(url)]).await.unwrap_err();
@@ -127,7 +127,7 @@ async fn a_busy_server_is_retried() {
 }
 
 #[tokio::test]
-async fn an_interrupted_download_continues() {
+async fn an_interrupted_download_is_resumed() {
     let head = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\nETag: \"1\"\r\n\r\n01234";
     let rest =
         MockResponse::with("206 Partial Content", "Content-Range: bytes 5-9/10\r\n", "56789");
@@ -141,7 +141,7 @@ async fn an_interrupted_download_continues() {
 #[tokio::test]
 async fn a_file_that_changed_is_downloaded_from_the_start() {
     let first = "HTTP/1.1 200 OK\r\nContent-Length: 10\r\nETag: \"1\"\r\n\r\nold old";
-    // The first server does not support ranges, and the second one sends another range.
+    // The first server does not support ranges, and the second one sends the wrong range.
     let whole = MockResponse::ok("ETag: \"2\"\r\n", "new");
     let server = Server::start(vec![MockResponse::Bytes(first.into()), whole.clone()]).await;
     let fixture = TestDir::new();
@@ -189,7 +189,7 @@ async fn files_above_the_size_limit_are_refused() {
     let items = [item(large.display().to_string())];
     let error = fetch_with(small, &fixture, &items).await.unwrap_err();
     assert!(error.ends_with(limit), "{error}");
-    assert_eq!(fixture.read("large"), "", "the disk's space is free again");
+    assert_eq!(fixture.read("large"), "", "the partial copy is truncated");
 }
 
 #[tokio::test]

@@ -15,8 +15,8 @@ const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
 /// Maximum window size, in bytes: more than `xz -9` and `zstd --ultra` use.
 const MAX_WINDOW: u64 = 512 * 1024 * 1024;
 
-/// Decompresses `file`, or returns it unchanged if it is not compressed. `memory` is the limit in
-/// bytes.
+/// Decompresses `file`, or returns it unchanged if it is not compressed. `memory` is the
+/// decoder's memory limit in bytes.
 pub fn decoder(file: &File, memory: u64) -> io::Result<Box<dyn Read>> {
     match decoder_with(file, memory)?.read(&mut [0]) {
         // The file declares a window above the memory limit, but the window may be larger than the

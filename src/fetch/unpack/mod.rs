@@ -27,7 +27,7 @@ const BUFFER_SIZE: usize = 128 * 1024;
 pub enum Kind {
     /// An archive with several files.
     Archive,
-    /// A compressed file, which becomes `name`.
+    /// A single compressed file, which is decompressed to `name`.
     Gzip { name: String },
 }
 
@@ -72,11 +72,11 @@ pub fn unpack(
     result
 }
 
-/// The destination of an archive's entries, within the budget.
+/// Writes the entries of an archive to `folder`, and counts them against `budget`.
 struct Extraction<'a> {
     folder: &'a mut RootDir,
     budget: &'a mut Budget,
-    /// New entries directly in `folder`.
+    /// The names that this archive has added directly in `folder`. They are removed on failure.
     created: BTreeSet<OsString>,
 }
 

@@ -19,7 +19,7 @@ fn timing() -> Timing {
 }
 
 /// Runs a probe for each character in `results`: `+` succeeds, `-` fails. Each probe takes one
-/// second. Returns the time of each result in seconds, with the change that it causes, or `-`.
+/// second. Returns the time of each result in seconds, with the change that it causes (`-`: none).
 fn run(tracker: &mut Tracker, results: &str) -> String {
     let mut changes = Vec::new();
     for result in results.chars() {

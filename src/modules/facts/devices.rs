@@ -119,10 +119,10 @@ fn is_partition(name: &str, entry_name: &str) -> bool {
 }
 
 fn links_of(name: &str, links: &[(&str, Links)]) -> Value {
-    let of_kind = |(kind, links): &(&str, Links)| {
+    let links_of_kind = |(kind, links): &(&str, Links)| {
         ((*kind).to_owned(), json!(links.get(name).cloned().unwrap_or_default()))
     };
-    Value::Object(links.iter().map(of_kind).collect())
+    Value::Object(links.iter().map(links_of_kind).collect())
 }
 
 /// Adds the size of a disk or partition, and the device-mapper volumes that use it.

@@ -137,7 +137,7 @@ fn mounts(table: &str, timeout: Duration, measure: fn(&str) -> nix::Result<Statv
         let point = point.replace("\\040", " ");
         let mount = json!({ "device": device, "mount": point, "fstype": kind, "options": options });
         let (send, size) = channel();
-        // If no thread can start, the mount has no size.
+        // If the thread cannot start, the size of the mount is omitted.
         let _ = Builder::new().spawn(move || send.send(measure(&point)));
         mounts.push((mount, size));
     }

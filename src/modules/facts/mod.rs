@@ -16,7 +16,7 @@ use std::time::Duration;
 
 pub type Facts = Map<String, Value>;
 
-/// Distribution family, package manager executable, and module name.
+/// Distribution family, package manager executable, and the name of its Ansible module.
 const PACKAGE_MANAGERS: &[(&str, &str, &str)] = &[
     ("Debian", "apt-get", "apt"),
     ("RedHat", "dnf", "dnf"),
@@ -61,8 +61,8 @@ pub fn package_manager(system: &System) -> &'static str {
 
 /// Prefers the package manager of the distribution, since others can be installed, too, such as `apt-get` on Fedora.
 fn package_manager_of(family: &str, is_installed: impl Fn(&str) -> bool) -> &'static str {
-    let of_family = PACKAGE_MANAGERS.iter().filter(|(known, _, _)| *known == family);
-    let mut all = of_family.chain(PACKAGE_MANAGERS);
+    let family_managers = PACKAGE_MANAGERS.iter().filter(|(known, _, _)| *known == family);
+    let mut all = family_managers.chain(PACKAGE_MANAGERS);
     all.find(|(_, program, _)| is_installed(program)).map_or("unknown", |(_, _, module)| module)
 }
 

@@ -114,7 +114,7 @@ struct Ipv6Entry {
     address: Ipv6Addr,
     prefix: u32,
     scope: &'static str,
-    /// Whether new connections use the address: it is not temporary, deprecated, or tentative.
+    /// Whether the address can be the default: it is not temporary, deprecated or tentative.
     is_usable: bool,
 }
 
@@ -222,7 +222,7 @@ fn default_ipv4(routes: &[Route], by_interface: &BTreeMap<String, Vec<Ipv4Entry>
 fn default_ipv6(routes: &str, by_interface: &BTreeMap<String, Vec<Ipv6Entry>>) -> Value {
     let routes = routes.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().collect();
-        // `00`: the prefix length.
+        // Only routes with the prefix length `00` can be default routes.
         let [network, "00", _, _, gateway, metric, _, _, _, interface] = fields[..] else {
             return None;
         };

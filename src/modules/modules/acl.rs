@@ -36,7 +36,8 @@ impl Module for Acl {
             Some(entry) => format!("{} is {}", entry.text, arguments.value("state")),
             None => "current acl".to_owned(),
         };
-        // In check mode, earlier tasks have not created the file or the user, and `setfacl` would fail.
+        // In check mode, a file or user that an earlier task would create does not exist, so
+        // `setfacl` would fail.
         let has_unknown_name = |entry: &Entry| !entry.entity_exists(system);
         if system.check && (file.is_predicted || entry.as_ref().is_some_and(has_unknown_name)) {
             return Ok(Outcome::new(entry.is_some()).with("msg", message));

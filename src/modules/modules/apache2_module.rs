@@ -60,7 +60,7 @@ fn identifier(name: &str) -> String {
     let exception = IDENTIFIERS.iter().find(|(part, _)| name.contains(part));
     match (exception, name.split_once('.')) {
         (Some((_, identifier)), _) => (*identifier).to_owned(),
-        // `php7.4`
+        // For example, `php7.4` has the identifier `php7_module`.
         (None, Some((php, _))) if php.starts_with("php") => format!("{php}_module"),
         _ => format!("{name}_module"),
     }

@@ -11,13 +11,13 @@ use serde_json::json;
 use std::path::Path;
 use std::time::Duration;
 
-/// Packages of Debian and Ubuntu.
+/// Manages packages on Debian and Ubuntu.
 pub struct Apt;
 
-/// For `upgrade: safe`, and for `name: '*'` with `state: latest`.
+/// The `apt-get` subcommand for `upgrade: safe`, and for `name: '*'` with `state: latest`.
 const UPGRADE: &[&str] = &["upgrade", "--with-new-pkgs"];
 
-/// For `upgrade: dist`: may also remove packages.
+/// The `apt-get` subcommand for `upgrade: dist`. It may also remove packages.
 const FULL_UPGRADE: &[&str] = &["dist-upgrade"];
 
 impl Module for Apt {
@@ -71,7 +71,7 @@ impl Module for Apt {
         let mut outcome = Outcome::new(false)
             .with("cache_updated", updated)
             .with("cache_update_time", cache_time().unwrap_or_default());
-        // Whether each call of `apt-get` has changed packages, and its output.
+        // For each call of `apt-get`: whether it has changed packages, and its output.
         let mut outputs = Vec::new();
         let mut names = arguments.list("name");
         let state = arguments.value("state");
@@ -97,13 +97,14 @@ impl Module for Apt {
                 let installed = installed(&names, system)?;
                 for name in &names {
                     let unversioned = without_version(name);
-                    // `jq=1.6` means only this version.
+                    // `jq=1.6` removes the package only if that version is installed.
                     if unversioned != name && !is_installed(name, &installed, system)? {
                         continue;
                     }
                     let found = removable(unversioned, purges, system)?;
                     match unversioned.contains(['*', '?', '[']) {
-                        // `apt-get` would read some patterns as regular expressions.
+                        // Pass the matching names, since `apt-get` would read some patterns as
+                        // regular expressions.
                         true => existing.extend(found),
                         false => {
                             existing.extend((!found.is_empty()).then(|| unversioned.to_owned()))
@@ -176,7 +177,8 @@ fn install(names: &[String], arguments: &Arguments, system: &System) -> Result<(
             already_installed.push(name.as_str());
             continue;
         }
-        // Always true without a minimum version: `apt-get` itself reports packages that it cannot install.
+        // This condition is always true if the name has no minimum version. `apt-get` itself
+        // reports packages that it cannot install.
         if is_minimum_available(name, arguments, system)? {
             to_install.push(name.clone());
             continue;
@@ -232,8 +234,8 @@ fn install_file(deb: &str, arguments: &Arguments, system: &mut System) -> Result
         file.display().to_string()
     };
     let fields = ["--showformat=${Package}:${Architecture} ${Version}", "--show", &path];
-    let shown = system.query(&Command::new("dpkg-deb").args(fields))?;
-    let text = shown.text();
+    let output = system.query(&Command::new("dpkg-deb").args(fields))?;
+    let text = output.text();
     let (name, version) = text.split_once(' ').unwrap_or((&text, ""));
     let wanted = format!("{name}={version}");
     if is_installed(&wanted, &installed(std::slice::from_ref(&wanted), system)?, system)? {

@@ -114,8 +114,8 @@ fn has_no_changes(text: &str) -> bool {
     text.lines().any(|line| line.starts_with("0 upgraded, 0 newly installed, 0 to remove"))
 }
 
-/// Whether apt does not know the package or its version. In check mode, earlier tasks have not added its repository
-/// or updated the package lists.
+/// Whether apt does not know the package or its version. This is expected in check mode, where
+/// earlier tasks have not added the package's repository or updated the package lists.
 fn is_not_found(stderr: &str) -> bool {
     ["Unable to locate package", "has no installation candidate", "' was not found"]
         .iter()
@@ -146,7 +146,7 @@ fn update_command(arguments: &Arguments) -> Command {
 /// were updated.
 pub fn update_cache(arguments: &Arguments, system: &System) -> Result<bool> {
     let max_age = arguments.integer("cache_valid_time").unwrap_or(0);
-    // As in Ansible, `cache_valid_time` updates the lists without `update_cache`, too.
+    // As in Ansible, `cache_valid_time` implies `update_cache`.
     if !arguments.flag("update_cache") && max_age <= 0 {
         return Ok(false);
     }

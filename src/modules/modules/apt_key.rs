@@ -7,8 +7,8 @@ use base64::engine::general_purpose::STANDARD;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A key that apt trusts. New versions of Debian have no `apt-key`, so this module writes the key to a file in
-/// `/etc/apt/trusted.gpg.d`.
+/// Adds or removes a key that apt trusts. New versions of Debian have no `apt-key`, so this module
+/// writes the key to a file in `/etc/apt/trusted.gpg.d`.
 pub struct AptKey;
 
 const FOLDER: &str = "/etc/apt/trusted.gpg.d";
@@ -75,7 +75,7 @@ impl Module for AptKey {
         let Some(first) = found.first() else {
             return Err(ModuleError::new("the key cannot be read"));
         };
-        // If the task has no `id`, only the key's fingerprint shows that it is installed already.
+        // A task without `id` could not look for the key above, so look for its fingerprint.
         if !find(first, system)?.is_empty() {
             return Ok(outcome);
         }
@@ -180,7 +180,7 @@ pub fn fingerprints(key: &[u8]) -> Vec<String> {
 struct PublicKey {
     /// Whether it is a primary key rather than a subkey.
     is_primary: bool,
-    /// In upper case.
+    /// Upper-case hex digits.
     fingerprint: String,
 }
 
@@ -223,7 +223,7 @@ fn dearmored(key: &[u8]) -> Option<Vec<u8>> {
 fn packet(bytes: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&first, rest) = bytes.split_first()?;
     let number = |bytes: &[u8]| bytes.iter().fold(0usize, |sum, b| (sum << 8) | usize::from(*b));
-    // The first byte has the tag. Its second bit says whether the header has the new or the old format.
+    // The first byte has the tag. Bit 0x40 is set if the header has the new format.
     let (tag, length, skip) = if first & 0x40 != 0 {
         let (length, skip) = match *rest.first()? {
             short @ 0..192 => (usize::from(short), 1),

@@ -5,7 +5,7 @@ use crate::error::Result;
 use crate::{Arguments, Command, System};
 use std::collections::BTreeMap;
 
-/// The name without version and release. It can have an architecture.
+/// The name without version and release. An architecture suffix such as `:i386` is kept.
 pub fn without_version(name: &str) -> &str {
     name.split(['=', '/', '>', '<']).next().unwrap_or(name).trim()
 }
@@ -21,8 +21,8 @@ pub fn is_automatic(package: &str, states: &str) -> bool {
     packages.any(|entry| entry.lines().any(|line| line.strip_prefix("Package: ") == Some(package)))
 }
 
-/// Whether the version that `apt-get` would install is at least the one in `jq>=1.6`. Always true without a
-/// minimum version: `apt-get` itself reports packages that it cannot install.
+/// Whether the version that `apt-get` would install satisfies a spec such as `jq>=1.6`. Always true
+/// for a spec without a minimum version: `apt-get` itself reports packages that it cannot install.
 pub fn is_minimum_available(name: &str, arguments: &Arguments, system: &System) -> Result<bool> {
     let Some((package, wanted)) = name.split_once(">=") else { return Ok(true) };
     let release = arguments.text("default_release");

@@ -271,9 +271,10 @@ mod tests {
         assert_eq!(file_name(line).unwrap(), "download_docker_com_linux_debian.list");
     }
 
-    /// If the change stayed, the next run would find nothing to change, and not update the lists.
+    /// If the new source file were kept, the next run would find nothing to change, and would not
+    /// update the package lists.
     #[test]
-    fn sources_stay_as_they_are_if_the_lists_cannot_be_updated() {
+    fn source_changes_are_undone_if_the_package_lists_cannot_be_updated() {
         let folder = tempfile::tempdir().unwrap();
         let (apt_get, sources_dir) =
             (folder.path().join("apt-get"), folder.path().join("sources.list.d"));

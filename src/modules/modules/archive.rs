@@ -211,7 +211,7 @@ impl Plan {
                 format => compress(format, temp_file.as_file(), |out| tar(out, &entries)),
             };
             packed.map_err(fail)?;
-            // As in Ansible, zip archives do not list folders.
+            // As in Ansible, the returned paths do not include folders if the format is zip.
             entries.retain(|entry| self.format != "zip" || !entry.path.is_dir());
             entries.iter().map(|entry| entry.path.display().to_string()).collect()
         } else {
@@ -331,7 +331,8 @@ fn tar(out: &mut dyn Write, entries: &[Entry]) -> io::Result<()> {
         let mut header = tar::Header::new_gnu();
         header.set_metadata(metadata);
         header.set_mode(metadata.mode() & 0o7777);
-        // Names that are too long for the header are left out: the archive also has the numeric ids.
+        // User and group names that are too long for the header are left out: the archive also has
+        // the numeric ids.
         if let Some(user) = user_name(metadata.uid()) {
             drop(header.set_username(&user));
         }

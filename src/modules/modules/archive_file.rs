@@ -25,7 +25,7 @@ pub struct Entry {
     pub content: Content,
 }
 
-/// A user or a group.
+/// The user or group that owns an entry.
 pub struct Owner {
     pub name: Option<String>,
     pub id: u64,
@@ -146,7 +146,7 @@ fn zip(archive: BufReader<Box<dyn Archive>>, limit: u64, visit: Visit<'_>) -> Re
         let name = file.name().map_err(|error| unpack_error(io::Error::other(error)))?;
         let path = PathBuf::from(name.into_owned());
         let is_folder = file.is_dir();
-        // As in unzip, without setuid and similar bits.
+        // Like unzip, clear the setuid, setgid and sticky bits.
         let mode = file.unix_mode().map(|mode| mode & 0o777).filter(|mode| *mode != 0);
         let mode = mode.unwrap_or(if is_folder { 0o755 } else { 0o644 });
         let is_link = file.is_symlink();

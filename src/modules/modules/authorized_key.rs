@@ -123,8 +123,9 @@ impl Key {
     fn parse(line: &str) -> Option<Self> {
         let begins_with_type =
             |rest: &str| KEY_TYPE_PREFIXES.iter().any(|kind| rest.starts_with(kind));
-        // Options can precede the type. Quoted values may contain spaces and escaped quotes. Without options, the
-        // comment may look like a key type: `ssh-key-2024-01-01`.
+        // Options can precede the type. Quoted values may contain spaces and escaped quotes. A line
+        // without options is not searched, since its comment may look like a key type:
+        // `ssh-key-2024-01-01`.
         let searched = if begins_with_type(line) { "" } else { line };
         let (mut start, mut is_quoted, mut is_escaped) = (0, false, false);
         for (at, c) in searched.char_indices() {

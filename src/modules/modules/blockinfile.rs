@@ -79,7 +79,7 @@ impl Module for BlockInFile {
     }
 }
 
-/// Removes the old block. Returns the index of the line before which the new one is inserted.
+/// Removes the old block. Returns the index of the line before which to insert the new block.
 fn remove_old_block(
     lines: &mut Vec<String>,
     begin: &str,

@@ -59,8 +59,8 @@ fn parse(text: &str) -> Flags {
     all
 }
 
-/// Returns the capabilities after a change such as `cap_net_raw+ep`. Without `is_present`, removes
-/// the named capabilities, and `change` needs no flags.
+/// Returns the capabilities after a change such as `cap_net_raw+ep`. If `is_present` is false,
+/// removes the named capabilities, and `change` needs no flags.
 fn apply(existing: &Flags, change: &str, is_present: bool) -> Result<Flags> {
     let mut wanted = existing.clone();
     let at = change.find(['=', '+', '-']);

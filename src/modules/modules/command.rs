@@ -32,7 +32,7 @@ const COMMON_ARGUMENTS: &[Argument] = &[
     Argument::flag("strip_empty_ends").default("yes"),
     // Only `command` uses `expand_argument_vars`.
     Argument::flag("expand_argument_vars").default("yes"),
-    // Ignored. Playbooks for Ansible 2.13 and before turn off warnings with it.
+    // Ignored. Playbooks for Ansible 2.13 and earlier use this argument to turn off warnings.
     Argument::flag("warn"),
 ];
 
@@ -199,7 +199,7 @@ pub fn no_command() -> ModuleError {
     ModuleError::new("no command given").with("rc", 256)
 }
 
-/// The folder of `chdir`.
+/// The folder that the argument `chdir` names. Fails if it does not exist.
 pub fn working_folder(arguments: &Arguments) -> Result<Option<PathBuf>> {
     match arguments.path("chdir") {
         Some(folder) if !folder.is_dir() => {

@@ -16,7 +16,7 @@ const STATES: [(&str, &str); 6] = [
 
 /// Selects the connections that must close for `wait_for` with `state: drained`.
 pub struct ConnectionFilter {
-    /// Addresses of this host. An unspecified one, such as `0.0.0.0`, matches all.
+    /// Addresses of this host. An unspecified address, such as `0.0.0.0`, matches any address.
     local: Vec<IpAddr>,
     /// Connections with these remote addresses are ignored.
     excluded: Vec<IpAddr>,

@@ -54,7 +54,7 @@ impl Module for Copy {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        // Unlike `dest`, this string keeps a trailing `/`, which denotes a folder.
+        // Unlike the path `dest`, this string keeps a trailing `/`, which denotes a folder.
         let dest_text = arguments.display_path("dest");
         let is_folder_wanted = dest_text.ends_with('/');
         let dest = arguments.required_path("dest")?;
@@ -290,7 +290,7 @@ fn copy_file(
     Ok(outcome.with("checksum", sha1_hex(content)).with("md5sum", md5_hex(content)))
 }
 
-/// The result if `force: no` keeps the destination.
+/// The result if the destination exists and `force: no` prevents overwriting it.
 fn already_exists(path: &Path, arguments: &Arguments) -> Outcome {
     let outcome = Outcome::new(false).with("msg", "file already exists");
     outcome.with("dest", path.display().to_string()).with("src", arguments.value("src"))
@@ -324,7 +324,8 @@ fn write_file(
     let old = system.read(&path)?;
     let is_link = matches!(system.lstat(&path)?, Some(FileState { kind: FileKind::Link(_), .. }));
     if is_link && old.as_deref() == Some(content) {
-        // As in Ansible, a regular file replaces the link. `write` does this itself, but only if the content differs.
+        // As in Ansible, a regular file replaces the link. `write_with_backup` below would
+        // replace it only if the content differed.
         system.write_file(&path, content, attributes)?;
         system.set_attributes(&path, attributes)?;
         return Ok(WriteResult { changed: true, ..WriteResult::default() });

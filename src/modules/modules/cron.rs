@@ -96,7 +96,7 @@ impl Module for Cron {
     }
 }
 
-/// Saves the old table in a temporary file, as Ansible does. Returns its path.
+/// Saves the old crontab in a temporary file, as Ansible does. Returns its path.
 fn back_up(text: &str) -> Result<PathBuf> {
     let fail = || ModuleError::io("cannot write", std::env::temp_dir());
     let mut file = tempfile::Builder::new().prefix("crontab").tempfile().map_err(fail())?;
@@ -117,7 +117,7 @@ impl Crontab {
         Self { user: arguments.text("user"), file }
     }
 
-    /// Builds a `crontab` command for this table's user.
+    /// Builds a `crontab` command for this crontab's user.
     fn command(&self, args: &[&str]) -> Command {
         let user = self.user.iter().flat_map(|user| ["-u", user]);
         Command::new("crontab").args(user).args(args)

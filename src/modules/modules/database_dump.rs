@@ -5,15 +5,16 @@ use crate::system::CHANGE_TIMEOUT;
 use crate::{Command, ModuleError, Output, System};
 use std::path::Path;
 
-/// Runs `"$@"` with its stdout redirected to a file through a filter. The exit code is that of the first program
-/// that fails: file descriptor 3 passes the code of `"$@"` around the pipe.
+/// Runs `"$@"` with its stdout redirected to a file through a filter. The exit code is that of the
+/// first program that fails: a pipeline would hide the exit code of `"$@"`, so it is written to
+/// file descriptor 3.
 const WRITE_SCRIPT: &str = r#"file=$1 filter=$2
 shift 2
 code=$({ { "$@"; echo $? >&3; } | $filter >"$file"; } 3>&1) || exit
 exit "$code""#;
 
-/// Runs `"$@"` with the content of a file as its input. File descriptor 3 passes the exit code of the filter around the
-/// pipe, and 4 is the standard output of the script.
+/// Runs `"$@"` with a file's content as its input. A pipeline would hide the exit code of the
+/// filter, so it is written to file descriptor 3. Descriptor 4 is the script's standard output.
 const READ_SCRIPT: &str = r#"file=$1 filter=$2
 shift 2
 exec 4>&1

@@ -6,7 +6,7 @@ use crate::{Argument, ArgumentKind, Arguments, Module, ModuleError, Outcome, Sys
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A package repository for apt, in a separate file in the deb822 format.
+/// Adds or removes an apt repository, which has its own file in the deb822 format.
 pub struct Deb822Repository;
 
 const FOLDER: &str = "/etc/apt/sources.list.d";

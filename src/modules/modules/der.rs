@@ -55,7 +55,7 @@ pub fn sequence(parts: &[&[u8]]) -> Vec<u8> {
 pub fn integer(number: &[u8]) -> Vec<u8> {
     let zeros = number.iter().take_while(|byte| **byte == 0).count();
     let digits = &number[zeros..];
-    // The highest bit is the sign.
+    // The highest bit is the sign, so prepend a zero byte if that bit is set.
     let is_sign_bit_clear = digits.first().is_some_and(|byte| *byte < 0x80);
     let sign: &[u8] = if is_sign_bit_clear { &[] } else { &[0] };
     value(INTEGER, &[sign, digits].concat())

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tempfile::TempDir;
 
-/// Packages of Fedora, RHEL and their derivatives.
+/// Manages packages on Fedora, RHEL and their derivatives.
 pub struct Dnf;
 
 impl Module for Dnf {
@@ -50,7 +50,7 @@ impl Module for Dnf {
             Argument::flag("cacheonly"),
             // Ignored: dnf and yum wait until other processes release the lock.
             Argument::integer("lock_timeout").default("30"),
-            // Ignored: this module needs neither Python nor a back end.
+            // Ignored: this module runs the `dnf` or `yum` program, and needs no Python library.
             Argument::text("use_backend").default("auto"),
             Argument::flag("install_repoquery").default("yes"),
             Argument::flag("auto_install_module_deps").default("yes"),
@@ -246,7 +246,8 @@ fn is_installed(name: &str, root: &str, system: &System) -> Result<bool> {
     Ok(system.query(&by_name)?.is_success() || system.query(&by_provided_name)?.is_success())
 }
 
-/// Whether a newer version is installed than the one in `nginx-1.20.1` or `nginx-1.20.1-2.el9`.
+/// Whether the installed version is newer than the version in `name`, such as `nginx-1.20.1` or
+/// `nginx-1.20.1-2.el9`.
 fn has_newer_version(name: &str, root: &str, system: &System) -> Result<bool> {
     let name = package_of(name);
     for (at, _) in name.match_indices('-') {

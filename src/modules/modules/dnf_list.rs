@@ -105,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_of_dnf_and_yum_are_read() {
+    fn package_and_repository_lists_are_parsed() {
         let text = "Installed Packages\n\
                     jq.x86_64               1.6-14.el9            @appstream\n\
                     Available Packages\n\

@@ -5,7 +5,8 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Module, Outcome, System};
 use serde_json::{Value, json};
 
-/// The container module of Ansible before 2.1. [`DockerContainer`] does the work.
+/// The container module of Ansible before 2.1. Translates its arguments and runs
+/// [`DockerContainer`].
 pub struct Docker;
 
 /// Arguments that have another name in [`DockerContainer`].

@@ -168,7 +168,7 @@ impl Project<'_> {
         let arguments = self.arguments;
         let mut command = words(&["up", "--detach", "--no-color", "--quiet-pull"]);
         let (build, pull) = (arguments.any("build"), arguments.any("pull"));
-        // A flag that is false leaves the decision to `docker compose`.
+        // True means `always`. False adds no option, so the default of `docker compose` applies.
         let is_set_to = |value: Option<&Value>, word: &str| {
             value.is_some_and(|value| match to_bool(value) {
                 Some(is_set) => is_set && word == "always",
@@ -221,7 +221,7 @@ impl Project<'_> {
     fn containers(&self) -> Result<Vec<Value>> {
         let list = self.docker.clone().args(["ps", "--all", "--format=json", "--no-trunc"]);
         let output = self.system.query(&list)?;
-        // Older versions print a list, and newer ones a line for each container.
+        // Older versions of Compose print a JSON array, and newer ones one object per line.
         let values = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
         let values = values.flatten().flat_map(|value| match value {
             Value::Array(containers) => containers,

@@ -19,7 +19,7 @@ struct Setting {
     field: &'static str,
     value: Value,
     compare: Compare,
-    /// Whether the container must not have values that neither the task nor its image sets.
+    /// Whether extra values, which neither the task nor the image sets, count as a difference.
     is_exact: bool,
 }
 
@@ -60,7 +60,7 @@ impl Config {
         self.0.push(Setting { argument, section, field, value, compare, is_exact: false });
     }
 
-    /// Command, environment and health check.
+    /// Adds the command, the environment and the health check.
     fn add_process(&mut self, arguments: &Arguments) -> Result<()> {
         if let Some(command) = arguments.any("command") {
             let words = match command {
@@ -97,7 +97,7 @@ impl Config {
         Ok(())
     }
 
-    /// Memory, CPU, restarts, logs and `ulimits`.
+    /// Adds the memory and CPU limits, the restart policy, the log driver and `ulimits`.
     fn add_limits_and_policies(&mut self, arguments: &Arguments) -> Result<()> {
         for (name, field) in [
             ("memory", "Memory"),
@@ -133,7 +133,7 @@ impl Config {
             self.add("log_driver", Section::HostConfig, "LogConfig", log, Compare::Contains);
         }
         let limits = arguments.list("ulimits").into_iter().map(|limit| {
-            // `nofile:1024:2048`
+            // The format is `name:soft:hard`, such as `nofile:1024:2048`.
             let parts: Vec<&str> = limit.split([':', '=']).collect();
             let number = |at: usize| parts.get(at).and_then(|text| text.parse::<i64>().ok());
             let bad = || ModuleError::new(format!("Error parsing ulimits value {limit}"));
@@ -148,7 +148,7 @@ impl Config {
         Ok(())
     }
 
-    /// Ports, entries of `/etc/hosts`, and links to other containers.
+    /// Adds ports, entries of `/etc/hosts`, and links to other containers.
     fn add_ports_and_hosts(&mut self, arguments: &Arguments) -> Result<()> {
         let mut exposed = Map::new();
         for port in arguments.list("exposed_ports") {
@@ -203,7 +203,7 @@ impl Config {
         Ok(())
     }
 
-    /// Volumes, mounts, temporary file systems and devices.
+    /// Adds volumes, mounts, temporary file systems and devices.
     fn add_storage(&mut self, arguments: &Arguments, engine: &Engine) -> Result<()> {
         if arguments.has("volumes") {
             let (binds, anonymous): (Vec<String>, Vec<String>) =
@@ -252,8 +252,9 @@ impl Config {
         Ok(())
     }
 
-    /// The IPC, network and PID namespace modes. The engine stores container references as ids, and the default
-    /// network as `bridge`.
+    /// Adds the IPC, network and PID namespace modes. The engine stores container references as
+    /// ids, so names are resolved here. It stores the network mode `default` as `bridge`, so that
+    /// mode is not compared.
     fn add_namespaces(&mut self, arguments: &Arguments, engine: &Engine) -> Result<()> {
         for (name, field) in
             [("ipc_mode", "IpcMode"), ("network_mode", "NetworkMode"), ("pid_mode", "PidMode")]
@@ -276,12 +277,12 @@ impl Config {
         self.add("network_mode", Section::HostConfig, "NetworkMode", name.into(), Compare::Same);
     }
 
-    /// Applies `comparisons`: `{env: strict, image: ignore, '*': ignore}`.
+    /// Applies the argument `comparisons`, such as `{env: strict, image: ignore, '*': ignore}`.
     fn apply_comparisons(&mut self, arguments: &Arguments) -> Result<()> {
         for setting in &mut self.0 {
             match comparison(arguments, setting.argument)?.as_deref() {
                 Some("ignore") => setting.compare = Compare::Ignored,
-                // `Compare::Same` is strict anyway, and `Compare::Ignored` stays.
+                // `Compare::Same` is already strict, and `strict` does not override `Ignored`.
                 Some("strict") => setting.is_exact = setting.compare == Compare::Contains,
                 Some("allow_more_present") => setting.compare = Compare::Contains,
                 _ => {}

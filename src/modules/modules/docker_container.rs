@@ -43,7 +43,7 @@ const CONTAINER_ARGUMENTS: &[Argument] = &[
     Argument::text("pull_check_mode_behavior").one_of(&["image_not_present", "always"]),
     Argument::new("removal_wait_timeout", ArgumentKind::Number).default("60"),
     Argument::new("healthy_wait_timeout", ArgumentKind::Number).default("300"),
-    // Ignored: `compatibility` restores the behavior of old versions.
+    // Ignored: in Ansible, `compatibility` restores the behavior of old versions of the module.
     Argument::text("container_default_behavior").one_of(&["compatibility", "no_defaults"]),
     Argument::text("command_handling").one_of(&["compatibility", "correct"]),
 ];
@@ -185,7 +185,8 @@ impl Task<'_> {
 
     fn create(&mut self, name: &str, body: &Value, networks: &[(String, Value)]) -> Result<()> {
         let mut body = body.clone();
-        // Older engines accept one network here. The others are connected afterwards.
+        // Older engines accept only one network in this request. The other networks are connected
+        // after the container is created.
         let first = networks.first().filter(|_| self.arguments.flag("networks_cli_compatible"));
         if let Some((network, endpoint)) = first {
             let endpoints = Map::from_iter([(network.clone(), endpoint.clone())]);
@@ -287,7 +288,8 @@ impl Task<'_> {
         self.changed = true;
         let volumes = !self.arguments.flag("keep_volumes");
         self.engine.remove(&format!("/containers/{id}?v={volumes}"))?;
-        // The engine removes the container in the background, and its name cannot be reused until then.
+        // The engine removes the container in the background. Its name cannot be reused until the
+        // removal has finished.
         let timeout = self.arguments.seconds("removal_wait_timeout");
         let is_gone = self.wait(&id, timeout, Option::is_none)?;
         if is_gone { Ok(()) } else { Err(ModuleError::new(format!("container {id} still exists"))) }
@@ -364,8 +366,8 @@ impl Task<'_> {
     /// For `detach: no`: waits for the container to exit. Its exit code is the result.
     fn wait_for_exit(mut self, container: &Value) -> Result<Outcome> {
         let id = text_of(&container["Id"]);
-        let ended = self.run_change("POST", &format!("/containers/{id}/wait"), None)?;
-        let status = ended["StatusCode"].as_i64().unwrap_or_default();
+        let wait_response = self.run_change("POST", &format!("/containers/{id}/wait"), None)?;
+        let status = wait_response["StatusCode"].as_i64().unwrap_or_default();
         let output = match self.arguments.flag("auto_remove") {
             true => "Cannot retrieve result as auto_remove is enabled".to_owned(),
             false => self.engine.logs(&id)?,

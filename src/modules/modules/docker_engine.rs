@@ -1,4 +1,4 @@
-//! The API of the Docker Engine, and of Podman.
+//! A client for the Docker Engine API, which Podman also implements.
 
 use crate::error::Result;
 use crate::http::{Proxies, Request};

@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
-/// A Docker image, which is pulled, built or loaded. Can also tag and push it.
+/// Pulls, builds or loads a Docker image. Can also tag, push or remove it.
 pub struct DockerImage;
 
 const IMAGE_ARGUMENTS: &[Argument] = &[
@@ -111,8 +111,8 @@ impl Module for DockerImage {
     }
 }
 
-/// Pulls, builds or loads an image. Returns a description of this action, and its output. `None` if `source: local`
-/// finds the image.
+/// Pulls, builds or loads an image. Returns a description of the action, and its output. Returns
+/// `None` if `source` is `local` and the image exists.
 fn fetch_image(
     name: &str,
     exists: bool,
@@ -227,7 +227,7 @@ fn build_options(name: &str, build: &Map<String, Value>, path: &Path) -> Vec<Str
     options
 }
 
-/// The name with its tag. Ids and digests have none.
+/// Appends `tag` to an image name, unless the name has a tag or digest already, or is an id.
 fn full_name(name: &str, tag: &str) -> String {
     let last = name.rsplit('/').next().unwrap_or(name);
     if last.contains([':', '@']) || tag.is_empty() {
@@ -240,7 +240,7 @@ fn id(image: &Option<Value>) -> Option<&Value> {
     image.as_ref().and_then(|image| image.get("Id"))
 }
 
-/// The credentials for an image registry, as `docker login` stores them.
+/// Stores or removes the credentials for an image registry, in the format of `docker login`.
 pub struct DockerLogin;
 
 const LOGIN_ARGUMENTS: &[Argument] = &[

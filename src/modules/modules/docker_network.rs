@@ -86,7 +86,8 @@ impl Module for DockerNetwork {
     }
 }
 
-/// The body of the request that creates a network. The engine's object of an existing network has the same fields.
+/// The body of the request that creates a network. The engine describes an existing network with
+/// the same fields, so the two can be compared.
 fn creation_body(name: &str, arguments: &Arguments) -> Value {
     let mut wanted = json!({ "Name": name, "Driver": arguments.value("driver") });
     for (argument, field) in [

@@ -89,7 +89,7 @@ pub fn parse_size(text: &str) -> Result<i64> {
         .ok_or_else(|| ModuleError::new(format!("Failed to convert {text} to bytes")))
 }
 
-/// `80` becomes `80/tcp`.
+/// Appends `/tcp` to a port without a protocol: `80` becomes `80/tcp`.
 pub fn with_protocol(port: &str) -> String {
     if port.contains('/') { port.to_owned() } else { format!("{port}/tcp") }
 }
@@ -126,7 +126,8 @@ pub fn port_bindings(text: &str, default_address: &str) -> Result<Vec<(String, V
     Ok(container_ports.iter().zip(&host_ports).map(binding).collect())
 }
 
-/// The field `Healthcheck`. Without a test, the container has no health check, not even that of its image.
+/// Converts the argument `healthcheck` to the API field `Healthcheck`. Without `test`, health
+/// checks are disabled, including the image's own.
 pub fn health_check(check: &Map<String, Value>) -> Result<Value> {
     let test = match check.get("test") {
         Some(Value::Array(words)) => words.iter().map(text_of).collect(),
@@ -174,8 +175,8 @@ const MOUNT_OPTIONS: &[(&str, &[&str])] = &[
     ("volume_options", &["VolumeOptions", "DriverConfig", "Options"]),
 ];
 
-/// Converts an item of the argument `mounts`, such as `{source: /data, target: /data, type: bind}`, to one of the field
-/// `Mounts`.
+/// Converts an item of the argument `mounts`, such as `{source: /data, target: /data, type: bind}`,
+/// to an item of the API field `Mounts`.
 pub fn mount_object(mount: &Value) -> Result<Value> {
     let text = |name: &str| mount.get(name).map(text_of).unwrap_or_default();
     if text("target").is_empty() {
@@ -200,7 +201,7 @@ pub fn mount_object(mount: &Value) -> Result<Value> {
                 let bad = |_| ModuleError::new(format!("mounts: '{name}' is not an octal number"));
                 mode.map_err(bad)?.into()
             }
-            // `[{uid: '1000'}, {noexec: null}]`
+            // For example, `[{uid: '1000'}, {noexec: null}]`
             "tmpfs_options" => {
                 let maps =
                     option_value.as_array().into_iter().flatten().filter_map(Value::as_object);
@@ -227,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ports_and_sizes_are_read() {
+    fn ports_and_sizes_are_parsed() {
         let bind = |text| port_bindings(text, "0.0.0.0").unwrap();
         let any = json!({ "HostIp": "0.0.0.0", "HostPort": "8080" });
         assert_eq!(bind("8080:80"), [("80/tcp".to_owned(), any)]);

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 /// Runs a program in a pseudo-terminal, and responds to its prompts.
 pub struct Expect;
 
-/// Some programs discard input that arrives after their prompt but before they disable echo.
+/// The pause before each answer. Some programs discard input that arrives after their prompt but
+/// before they disable echo.
 const ANSWER_DELAY: Duration = Duration::from_millis(50);
 /// Prompts are searched only in this many bytes at the end of the output.
 const SEARCHED_BYTES: usize = 8 * 1024;

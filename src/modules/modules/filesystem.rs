@@ -4,7 +4,7 @@ use crate::{
 };
 use std::path::Path;
 
-/// A file system on a device.
+/// Creates, grows or removes the file system on a device.
 pub struct Filesystem;
 
 /// The exit code of `blkid` for a device with signatures of more than one file system.
@@ -155,7 +155,7 @@ fn set_uuid_command(name: &str, uuid: &str, device: &str) -> Option<Command> {
 /// Grows a file system to the size of its device.
 fn grow(name: &str, path: &Path, system: &System) -> Result<Outcome> {
     let device = path.display().to_string();
-    // `unused` is the space that the file system may leave free, in bytes.
+    // The file system counts as filling the device if it is at most `unused` bytes smaller.
     let (command, size, unused) = match name {
         "ext2" | "ext3" | "ext4" | "ext4dev" => {
             let report = system.query(&Command::new("dumpe2fs").args(["-h", &device]))?.text();
@@ -234,7 +234,7 @@ mod tests {
     use super::xfs_size;
 
     #[test]
-    fn size_of_xfs_is_read() {
+    fn size_is_parsed_from_xfs_info() {
         let text = "meta-data=/dev/sdb isize=512 agcount=4\ndata     =        bsize=4096   blocks=2048, imaxpct=25\n";
         assert_eq!(xfs_size(text), Some(4096 * 2048));
     }

@@ -115,7 +115,8 @@ impl Module for Find {
     }
 }
 
-/// Whether a symlink points to a folder that is not one of its ancestors. Following one to an ancestor would loop.
+/// Whether a symlink points to a folder that is not one of its ancestors. Following a link to an
+/// ancestor would cause an endless loop.
 pub fn links_to_non_ancestor_folder(link: &Path) -> bool {
     let id = |path: &Path| {
         let found = fs::metadata(path).ok()?;
@@ -132,7 +133,8 @@ struct Conditions {
     excludes: Vec<Glob>,
     contains: Option<Pattern>,
     reads_whole_files: bool,
-    /// The mode, and whether it must be equal. Otherwise, one common permission is enough.
+    /// The mode, and whether a file's mode must equal it. If not, one shared permission bit is
+    /// enough.
     mode: Option<(Mode, bool)>,
     /// The minimum age in seconds or, if negative, the maximum.
     age: Option<i64>,
@@ -281,7 +283,7 @@ pub fn matching_paths(pattern: &Path, system: &System) -> Vec<PathBuf> {
 /// A pattern for file names: a shell glob or, with `use_regex`, a regular expression.
 pub enum Glob {
     Regex(Pattern),
-    /// An invalid pattern, which matches only the same text.
+    /// An invalid glob, which is compared literally.
     Exact(String),
 }
 

@@ -2,7 +2,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of};
 use serde_json::Value;
 
-/// A setting of a zone of firewalld, or a whole zone.
+/// Manages a setting of a firewalld zone, or creates or deletes a zone.
 pub struct Firewalld;
 
 /// Settings with a value: the argument, and the option of `firewall-cmd`.
@@ -122,7 +122,7 @@ struct Setting {
     /// The name in the options of `firewall-cmd`: `port` for `--add-port`.
     option: &'static str,
     value: Option<String>,
-    /// The value of a switch in the task. True for all other settings.
+    /// For a setting in `SWITCHES`, the task's boolean value. True for all other settings.
     is_on: bool,
     /// The setting and its value, for the message of the result.
     description: String,

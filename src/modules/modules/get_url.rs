@@ -90,7 +90,8 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
             };
             return Ok(outcome(changed, &target.path).with("msg", message));
         }
-        // No conditional request if the checksum is wrong or, as in Ansible, if `dest` is a folder.
+        // Download unconditionally if the existing file has the wrong checksum or, as in Ansible,
+        // if `dest` is a folder.
         let time =
             modification_time(&target.path).filter(|_| target.sum.is_none() && !target.is_folder);
         request.headers.extend(time.map(|time| ("If-Modified-Since".to_owned(), time)));
@@ -169,7 +170,7 @@ fn predict(
         Ok(_) => {}
         Err(error) => return Err(error),
     }
-    // In check mode, this only tells later tasks that the file would exist.
+    // In check mode, `write` only records for later tasks that the file would exist.
     system.write(&target.path, b"", &attributes)?;
     Ok(Outcome { changed: true, ..outcome }.with("msg", "the file would be downloaded"))
 }

@@ -64,7 +64,7 @@ impl Module for Getent {
     }
 }
 
-/// Adds an entry. As in Ansible, several entries with the same name are a list.
+/// Adds an entry. As in Ansible, several entries with the same name are collected in a list.
 fn add_entry(entries: &mut Map<String, Value>, name: String, fields: Value) {
     let Some(existing) = entries.get_mut(&name) else {
         entries.insert(name, fields);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 use tempfile::NamedTempFile;
 
-/// A checkout of a git repository.
+/// Clones or updates a checkout of a git repository.
 pub struct Git;
 
 impl Module for Git {
@@ -185,7 +185,7 @@ fn write_archive(checkout: &Checkout, arguments: &Arguments, system: &mut System
     let changed = sum(temp_file.path()) != sum(&path);
     match (changed, system.check) {
         (false, _) => {}
-        // In check mode, this only tells later tasks that the file would exist.
+        // In check mode, `write` only records for later tasks that the file would exist.
         (true, true) => drop(system.write(&path, b"", &Attributes::default())?),
         (true, false) => system.replace(temp_file, &path)?,
     }

@@ -32,7 +32,7 @@ pub struct RemoteVersion {
     pub hash: Option<String>,
     /// The full ref name, such as `refs/heads/main`. `None` for `HEAD` and for commits.
     reference: Option<String>,
-    /// The names of all remote branches. Empty for a full hash.
+    /// The names of all remote branches. Empty if the version is a full hash.
     branches: BTreeSet<String>,
 }
 
@@ -198,7 +198,8 @@ impl Checkout {
         self.update_submodules(arguments, system)
     }
 
-    /// The branch of the remote repository that the checkout follows. `None`: it is at a tag or a commit.
+    /// The branch of the remote repository that the checkout follows. `None` if the version
+    /// is a tag or a commit.
     fn branch(&self, wanted: &RemoteVersion, system: &System) -> Result<Option<String>> {
         if self.version != "HEAD" {
             let name = wanted.reference.as_ref().and_then(|name| name.strip_prefix("refs/heads/"));

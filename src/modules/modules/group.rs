@@ -2,7 +2,7 @@ use crate::error::Result;
 use crate::system::group_name;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 
-/// A group of users.
+/// Creates, changes or deletes a user group.
 pub struct Group;
 
 impl Module for Group {

@@ -4,7 +4,7 @@ use crate::{Argument, Arguments, Diff, Module, ModuleError, Outcome, System};
 use serde_json::json;
 use std::path::Path;
 
-/// The host name of the machine. The change is immediate and persists across reboots.
+/// Sets the host name of the machine. The change is immediate and persists across reboots.
 pub struct Hostname;
 
 /// The kernel's `HOST_NAME_MAX`.

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::path::Path;
 
-/// A user in a password file of an HTTP server.
+/// Adds, updates or removes a user in the password file of an HTTP server.
 pub struct Htpasswd;
 
 impl Module for Htpasswd {

@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::ops::Range;
 use std::path::Path;
 
-/// One setting of an INI file.
+/// Adds, changes or removes an option or a section of an INI file.
 pub struct IniFile;
 
 impl Module for IniFile {
@@ -156,7 +156,7 @@ impl Setting {
         Some((joined(&lines), message))
     }
 
-    /// The lines of the section, without its header.
+    /// The range of the section's lines, without its header.
     fn find_section(&self, lines: &[String]) -> Option<Range<usize>> {
         let headers: Vec<usize> =
             (0..lines.len()).filter(|at| lines[*at].trim_start().starts_with('[')).collect();
@@ -222,7 +222,8 @@ impl Setting {
             *is_done = true;
         }
         if self.is_exclusive {
-            // A comment with only the name is documentation, not a commented-out setting.
+            // A comment with only the option's name is documentation, not a commented-out
+            // setting.
             let sets_option = |line: &str| {
                 let found = self.parse_line(option, line);
                 found.is_some_and(|(is_active, value)| is_active || value.is_some())

@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
 
-/// A rule, chain or policy of the kernel's packet filter. It is lost at the next boot.
+/// Manages a rule, chain or policy of the kernel's packet filter. Changes are lost on reboot.
 pub struct Iptables;
 
 const LOG_LEVELS: &[&str] = &[
@@ -95,7 +95,8 @@ impl Module for Iptables {
                 changed |= filter.apply(system)?;
             }
         }
-        // As in Ansible, the result contains the target LOG only if the task names it.
+        // As in Ansible, `rule` in the result contains `-j LOG` only if the task sets `jump`, even
+        // though the log options imply that target.
         let rule = rule_options(arguments, arguments.text("jump"), version == "ipv6");
         Ok(Outcome::new(changed)
             .with("ip_version", version)

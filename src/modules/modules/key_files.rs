@@ -16,7 +16,7 @@ pub const KEY_FILE_ARGUMENTS: &[Argument] = &[
     CRYPTO_BACKEND,
 ];
 
-/// Ignored: the program `openssl` always does the work.
+/// This argument is ignored: the modules always use the program `openssl`.
 pub const CRYPTO_BACKEND: Argument = Argument::text("select_crypto_backend").one_of(&[
     "auto",
     "cryptography",
@@ -44,8 +44,8 @@ impl Regenerate {
         self.0 == "always"
     }
 
-    /// Whether the task replaces a key that differs from its description. With `regenerate: fail`, returns an error
-    /// that contains `message`.
+    /// Whether to replace an existing key that does not match the task's arguments. With
+    /// `regenerate: fail`, returns an error that contains `message`.
     pub fn replaces_different(&self, message: &str) -> Result<bool> {
         match self.0.as_str() {
             "never" => Ok(false),

@@ -6,7 +6,7 @@ use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-/// The host keys that SSH trusts.
+/// Adds or removes the keys of a host in a `known_hosts` file of SSH.
 pub struct KnownHosts;
 
 impl Module for KnownHosts {

@@ -5,7 +5,7 @@ use crate::system::{Attributes, System, WriteResult};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, Rule, expand_replacement};
 use std::path::Path;
 
-/// One line of a file, present or absent.
+/// Adds, replaces or removes a line in a file.
 pub struct LineInFile;
 
 impl Module for LineInFile {

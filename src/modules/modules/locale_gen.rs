@@ -3,7 +3,7 @@ use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::path::Path;
 
-/// The locales of Debian and its derivatives.
+/// Generates or removes locales on Debian and its derivatives.
 pub struct LocaleGen;
 
 /// The list of locales that `locale-gen` compiles.

@@ -3,7 +3,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System, split_words};
 use std::collections::BTreeSet;
 
-/// A volume group of LVM.
+/// Manages an LVM volume group.
 pub struct Lvg;
 
 impl Module for Lvg {
@@ -128,7 +128,7 @@ fn set_devices(
     Ok(changed)
 }
 
-/// Resizes a physical volume if its device has room for more than one extent.
+/// Resizes a physical volume if its device has more than one extent of unused space.
 fn resize(device: &str, system: &System) -> Result<bool> {
     let columns = "dev_size,pv_size,pe_start,vg_extent_size";
     let query =

@@ -4,7 +4,7 @@ use crate::{
     Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, split_words,
 };
 
-/// A logical volume of LVM.
+/// Manages an LVM logical volume.
 pub struct Lvol;
 
 impl Module for Lvol {
@@ -51,7 +51,7 @@ impl Module for Lvol {
             table(Command::new("lvs").args(["-a"]).args(query), system)?.unwrap_or_default();
         let (volume, snapshot) = (arguments.text("lv"), arguments.text("snapshot"));
         let pool = arguments.text("thinpool");
-        // Hidden volumes are in brackets.
+        // `lvs` prints the names of hidden volumes in brackets.
         let name_of =
             |row: &Vec<String>| row.first().map(|name| name.trim_matches(['[', ']']).to_owned());
         let origin = volumes.iter().find(|row| name_of(row) == volume);
@@ -90,7 +90,7 @@ impl Module for Lvol {
             };
             changed |= resize_volume(&name, &target, &size, &sizes, arguments, system)?;
         }
-        // The fifth attribute is `a` for active volumes.
+        // The fifth character of `lv_attr` is `a` for active volumes.
         let is_active =
             existing.get(2).is_some_and(|attributes| attributes.chars().nth(4) == Some('a'));
         if is_active != arguments.flag("active") {
@@ -106,7 +106,7 @@ impl Module for Lvol {
 /// The argument `size`, such as `10g`, `+5g`, or `50%VG`.
 #[derive(Debug, PartialEq)]
 struct Size {
-    /// `+` and `-` make the size relative to the current one.
+    /// `+` and `-` make the size relative to the volume's current size.
     operator: Option<char>,
     number: f64,
     /// A unit of `lvcreate --size`, or a percentage such as `%VG`.
@@ -283,7 +283,7 @@ mod tests {
     use super::Size;
 
     #[test]
-    fn sizes_are_read() {
+    fn sizes_are_parsed() {
         let size = |text| Size::parse(text).unwrap();
         assert_eq!(size("1g").mebibytes(), 1024.0);
         assert_eq!(size("512").mebibytes(), 512.0);

@@ -132,7 +132,7 @@ mod tests {
     use std::fs;
 
     #[test]
-    fn other_lines_of_the_configuration_stay() {
+    fn old_options_are_commented_out_and_other_lines_are_kept() {
         let folder = tempfile::tempdir().unwrap();
         let path = |name: &str| folder.path().join(name);
         fs::write(path("dummy.conf"), "blacklist x\noptions dummy a=1").unwrap();

@@ -4,7 +4,7 @@ use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, Sy
 use serde_json::{Map, Value};
 use std::path::Path;
 
-/// An entry in `/etc/fstab`, and the mount of its file system.
+/// Manages an entry in `/etc/fstab`, and mounts or unmounts its file system.
 pub struct Mount;
 
 impl Module for Mount {
@@ -216,7 +216,7 @@ impl Fstab {
         Command::new("mount").args(option.into_iter().flatten())
     }
 
-    /// Applies the options in the table to a mounted file system.
+    /// Remounts a file system with its options from this fstab file.
     fn apply(&self, mount_point: &str, system: &System) -> Result<()> {
         remount(self.mount_command(), mount_point, "defaults", system).or_else(|_| {
             // Some options cannot change while the file system is mounted, such as the version of NFS.
@@ -225,8 +225,8 @@ impl Fstab {
         })
     }
 
-    /// Writes the line of an entry, or removes it if it is not wanted. Returns whether the file has changed, and its
-    /// backup.
+    /// Writes the line of an entry, or removes it if it is not wanted. Returns whether the file has
+    /// changed, and the path of its backup.
     fn update(
         &self,
         entry: &Entry,
@@ -262,7 +262,7 @@ fn edited(text: &str, entry: &Entry, is_wanted: bool) -> String {
     lines.iter().map(|line| format!("{line}\n")).collect()
 }
 
-/// The source that is mounted at a path.
+/// The device or other source that is mounted at a path.
 fn mounted_source(mount_point: &str) -> Option<String> {
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let fields = mounts.lines().rev().map(|line| line.split(' ').map(unescaped));

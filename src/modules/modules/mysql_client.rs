@@ -32,7 +32,7 @@ pub struct Client {
     /// `HOME` for the client programs. Its `.my.cnf` holds the credentials, to keep the password out of `ps`.
     home: TempDir,
     timeout: i64,
-    /// Statements at the beginning of each connection.
+    /// SQL statements that run at the start of each connection.
     setup: String,
     pub is_mariadb: bool,
     version: (u32, u32),
@@ -41,7 +41,7 @@ pub struct Client {
 }
 
 impl Client {
-    /// Logs in. `setup` has statements for the beginning of each connection.
+    /// Logs in. `setup` contains SQL statements to run at the start of each connection.
     pub fn new(arguments: &Arguments, setup: &str, system: &System) -> Result<Self> {
         let non_empty = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
         // With `check_implicit_admin`, which only some modules have, first try to log in as root
@@ -73,8 +73,8 @@ impl Client {
         let is_default =
             arguments.value("login_host") == "localhost" && !arguments.has("login_unix_socket");
         match Self::connect(arguments, options, setup, system) {
-            // The client programs use a socket for `localhost`, and Ansible uses TCP. A server in a container may publish
-            // only its port.
+            // For `localhost`, the client programs use a Unix socket, while Ansible uses TCP. Retry
+            // with TCP, since a server in a container may publish only its port.
             Err(error) if is_default && error.to_string().starts_with("ERROR 2002 ") => {
                 let options = format!("{options}protocol=tcp\n");
                 Self::connect(arguments, &options, setup, system).map_err(|_| error)
@@ -114,7 +114,8 @@ impl Client {
         self.version >= if self.is_mariadb { mariadb } else { mysql }
     }
 
-    /// Whether `ALTER USER` can change passwords and other properties. Older servers have `GRANT USAGE` for that.
+    /// Whether `ALTER USER` can change passwords and other properties. Older servers need
+    /// `GRANT USAGE` instead.
     pub fn has_alter_user(&self) -> bool {
         self.is_at_least((5, 7), (10, 2))
     }
@@ -122,7 +123,7 @@ impl Client {
     /// Builds a command for a client program, with the credentials. `mariadb` and `mysql` are the
     /// program's names in MariaDB and in MySQL.
     pub fn program(&self, mariadb: &str, mysql: &str, system: &System) -> Command {
-        // New versions of MariaDB warn about the old names.
+        // Prefer the MariaDB name: new versions of MariaDB warn if called by the MySQL name.
         let path = [mariadb, mysql].into_iter().find_map(|name| system.which(name));
         let program = path.map_or_else(|| mysql.to_owned(), |path| path.display().to_string());
         Command::new(&program).env("HOME", &self.home.path().display().to_string())

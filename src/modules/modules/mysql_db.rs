@@ -5,7 +5,7 @@ use crate::{
     Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, split_words,
 };
 
-/// Databases of MySQL and MariaDB.
+/// Creates, drops, dumps or imports MySQL and MariaDB databases.
 pub struct MysqlDb;
 
 const OWN_ARGUMENTS: &[Argument] = &[

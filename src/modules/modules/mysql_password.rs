@@ -109,7 +109,7 @@ impl Authentication {
         }
     }
 
-    /// The statement that changes an account.
+    /// The statement that sets this authentication for an existing account.
     pub fn change(&self, account: &str, client: &Client) -> String {
         match &self.secret {
             AuthString::Hash(hash) if !client.has_alter_user() => {

@@ -133,16 +133,16 @@ pub fn parse_grants<'a>(lines: impl IntoIterator<Item = &'a str>) -> Privileges 
     privileges
 }
 
-/// Whether the task wants `ALL` on an object, and `SHOW GRANTS` lists the privileges on it one by one. MySQL 8 does so for
-/// `*.*`, and all servers for functions and procedures.
+/// Whether the task wants `ALL` on an object, but `SHOW GRANTS` lists individual privileges for
+/// it. MySQL 8 expands `ALL` like this for `*.*`; all servers do so for functions and procedures.
 pub fn has_list_for_all(current: &Privileges, wanted: &Privileges) -> bool {
     let has_all = |privileges: &BTreeSet<String>| privileges.contains("ALL");
     let is_list = |object: &String| current.get(object).is_some_and(|has| !has_all(has));
     wanted.iter().any(|(object, wants)| has_all(wants) && is_list(object))
 }
 
-/// Replaces complete lists of privileges by `ALL`. `known` is the output of `SHOW PRIVILEGES`: names, and the kinds of
-/// their objects.
+/// Replaces complete lists of privileges by `ALL`. `known` is the output of `SHOW PRIVILEGES`: each
+/// row has the name of a privilege, and the kinds of objects to which it applies.
 pub fn collapse_to_all(privileges: &mut Privileges, known: &[Vec<String>]) {
     for (object, has) in privileges {
         let is_routine = object.starts_with("FUNCTION ") || object.starts_with("PROCEDURE ");
@@ -174,8 +174,8 @@ fn split_unquoted<'a>(text: &'a str, separator: &str) -> Option<(&'a str, &'a st
     Some((&text[..at], &text[at + separator.len()..]))
 }
 
-/// The statements that change the privileges of an account. Those that grant privileges come first, so that a mistake in
-/// the task is found before the account loses anything.
+/// The statements that change the privileges of an account. `GRANT` statements come first, so that
+/// an invalid privilege fails the task before anything is revoked.
 pub fn privilege_changes(
     current: &Privileges,
     wanted: &Privileges,

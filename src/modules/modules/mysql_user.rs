@@ -8,7 +8,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
 use serde_json::{Map, Value};
 
-/// Accounts of MySQL and MariaDB, with their passwords and privileges.
+/// Manages MySQL and MariaDB accounts, with their passwords and privileges.
 pub struct MysqlUser;
 
 const OWN_ARGUMENTS: &[Argument] = &[
@@ -119,7 +119,7 @@ impl Module for MysqlUser {
 
 const PASSWORD_UPDATED: &str = "Password updated";
 
-/// Statements for the beginning of each connection.
+/// The SQL statements to run at the start of each connection.
 fn setup_statements(arguments: &Arguments) -> String {
     let mut statements = String::new();
     if !arguments.flag("sql_log_bin") {
@@ -135,7 +135,8 @@ fn setup_statements(arguments: &Arguments) -> String {
     statements
 }
 
-/// The authentication of all other accounts with this name. `None` if they differ.
+/// The authentication that all existing accounts with this user name share. `None` if there are no
+/// such accounts, or if they differ.
 fn existing_authentication(
     user: &str,
     client: &Client,
@@ -242,7 +243,7 @@ impl Property {
     }
 }
 
-/// A user on one host.
+/// A MySQL account: a user name, and the host from which the user may connect.
 struct Account<'a> {
     user: &'a str,
     host: &'a str,
@@ -329,7 +330,7 @@ impl Account<'_> {
         Ok(changes)
     }
 
-    /// Returns a message if the privileges have changed.
+    /// Grants and revokes privileges. Returns the result message if they have changed.
     fn update_privileges(
         &self,
         wanted: &WantedAccount,

@@ -3,7 +3,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System, to_bool};
 use serde_json::Value;
 
-/// Global variables of MySQL and MariaDB.
+/// Reads or sets a global variable of MySQL or MariaDB.
 pub struct MysqlVariables;
 
 const OWN_ARGUMENTS: &[Argument] = &[
@@ -28,7 +28,7 @@ impl Module for MysqlVariables {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let name = arguments.value("variable");
         let client = Client::new(arguments, "", system)?;
-        // `query` ends with the column for the name of the variable.
+        // `query` must end with `WHERE` and the column that holds the variable's name.
         let value = |query: &str| -> Result<Option<String>> {
             let rows = client.query(&format!("{query} = {}", quoted(&name)), system)?;
             Ok(rows.into_iter().next().and_then(|mut row| row.pop()))
@@ -58,7 +58,7 @@ impl Module for MysqlVariables {
             return Ok(Outcome::new(false).with("msg", message));
         }
         let literal = if is_number(&wanted) { wanted.trim().to_owned() } else { quoted(&wanted) };
-        // A dot separates the name of a component.
+        // Variables of components are named `component.variable`. Quote each part separately.
         let variable = name.split('.').map(identifier).collect::<Vec<_>>().join(".");
         let statement = format!("SET {} {variable} = {literal}", mode.to_uppercase());
         client.run_change(std::slice::from_ref(&statement), system)?;

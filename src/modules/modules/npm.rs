@@ -7,9 +7,9 @@ use crate::{
 };
 use serde_json::Value;
 
-/// Packages of Node.js.
+/// Manages Node.js packages.
 pub struct Npm;
-/// Packages of Ruby.
+/// Manages Ruby gems.
 pub struct Gem;
 
 impl Module for Npm {
@@ -197,7 +197,7 @@ fn gem_command(arguments: &Arguments) -> Result<Command> {
     })
 }
 
-/// A path as an option of a command, if the task sets it.
+/// Returns `option` followed by the path in the argument `name`. Empty if that argument is unset.
 fn path_option(option: &str, name: &str, arguments: &Arguments) -> Vec<String> {
     let path = arguments.path(name).map(|path| path.display().to_string());
     path.into_iter().flat_map(|path| [option.to_owned(), path]).collect()

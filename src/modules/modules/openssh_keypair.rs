@@ -8,7 +8,7 @@ use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Output, 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// A private key for SSH, and the file with its public key.
+/// Generates or removes an SSH private key and its public key file.
 pub struct OpensshKeypair;
 
 impl Module for OpensshKeypair {
@@ -144,7 +144,7 @@ fn split_comment(line: &str) -> (&str, &str) {
 
 /// The output of `ssh-keygen -l` for a public key.
 struct KeyDescription {
-    /// In bits.
+    /// The key size in bits.
     size: i64,
     fingerprint: String,
     kind: String,
@@ -156,7 +156,7 @@ impl KeyDescription {
         let file = write_for_program(&folder, "key.pub", public_key.as_bytes())?;
         let output =
             run_successfully(&Command::new("ssh-keygen").args(["-l", "-f", &file]), system)?.text();
-        // `256 SHA256:... comment (ED25519)`
+        // The output looks like `256 SHA256:... comment (ED25519)`.
         let words: Vec<&str> = output.split_whitespace().collect();
         let kind = words.last().map(|kind| kind.trim_matches(['(', ')']).to_lowercase());
         Ok(Self {
@@ -167,7 +167,8 @@ impl KeyDescription {
     }
 }
 
-/// The public key of a private one. `None` if the private key is broken, or if `passphrase` is not its passphrase.
+/// Derives the public key of a private key. `None` if the private key is broken, or if `passphrase`
+/// is not its passphrase.
 fn read_public_key(
     private_key: &[u8],
     passphrase: Option<&str>,

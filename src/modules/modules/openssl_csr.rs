@@ -12,7 +12,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, tex
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-/// A certificate signing request (CSR).
+/// Generates or removes a certificate signing request (CSR).
 pub struct OpensslCsr;
 
 /// The arguments for single attributes of the subject, and the names of these attributes.
@@ -71,7 +71,7 @@ impl Module for OpensslCsr {
                 Argument::text("privatekey_content"),
                 Argument::text("privatekey_passphrase"),
                 Argument::text("digest").default("sha256").one_of(DIGESTS),
-                // The only version that exists.
+                // Version 1 is the only CSR version that exists.
                 Argument::integer("version").default("1").one_of(&["1"]),
             ],
             SUBJECT,

@@ -4,7 +4,7 @@ use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, Outcome, System};
 
-/// Diffie-Hellman parameters for TLS servers.
+/// Generates or removes a file with Diffie-Hellman parameters for TLS servers.
 pub struct OpensslDhParam;
 
 impl Module for OpensslDhParam {

@@ -19,7 +19,7 @@ pub const DIGESTS: &[&str] = &["md5", "sha1", "sha256", "sha384", "sha512"];
 const PASSPHRASE_VARIABLE: &str = "MESOFORM_PASSPHRASE";
 const NEW_PASSPHRASE_VARIABLE: &str = "MESOFORM_NEW_PASSPHRASE";
 
-/// Types of keys, by the algorithm of the public key.
+/// Maps the OID of a public key's algorithm to the key type.
 const TYPES: &[(&str, &str)] = &[
     ("1.2.840.113549.1.1.1", "RSA"),
     ("1.2.840.10040.4.1", "DSA"),
@@ -187,7 +187,7 @@ fn is_encrypted(pem: &[u8]) -> bool {
 pub struct PublicKey {
     /// The `SubjectPublicKeyInfo`.
     pub der: Vec<u8>,
-    /// As in the argument `type` of `openssl_privatekey`. `unknown` for other types.
+    /// The key type, as in the argument `type` of `openssl_privatekey`. `unknown` for other types.
     pub kind: &'static str,
     /// The raw `subjectPublicKey`, without the algorithm.
     pub bits: Vec<u8>,
@@ -307,7 +307,7 @@ pub fn fingerprints(der: &[u8]) -> Value {
     Value::Object(DIGESTS.iter().filter_map(digest).collect())
 }
 
-/// Hexadecimal digits with colons: `01:ab`.
+/// Inserts a colon between pairs of hex digits: `01ab` becomes `01:ab`.
 pub fn with_colons(hex: &str) -> String {
     let bytes = hex.as_bytes().chunks(2).map(String::from_utf8_lossy);
     bytes.collect::<Vec<_>>().join(":")

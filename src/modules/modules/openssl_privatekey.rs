@@ -8,7 +8,7 @@ use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
 use serde_json::Value;
 
-/// A private key for TLS.
+/// Generates, converts or removes a private key for TLS.
 pub struct OpensslPrivateKey;
 
 const TYPES: &[&str] = &["DSA", "ECC", "Ed25519", "Ed448", "RSA", "X25519", "X448"];
@@ -144,7 +144,8 @@ impl WantedKey {
         Ok(outcome.with("fingerprint", fingerprints(&key.public_key.der)))
     }
 
-    /// What happens to the file. `found` is its content, and `existing` the key in it, if that can be read.
+    /// Decides what to do with the key file. `found` is the file's content, and `existing` is the
+    /// key in the file, if the key can be read.
     fn action(
         &self,
         found: Option<&[u8]>,

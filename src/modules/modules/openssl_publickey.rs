@@ -8,7 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
-/// The public key of a private key.
+/// Writes the public key of a private key to a file, or removes that file.
 pub struct OpensslPublicKey;
 
 impl Module for OpensslPublicKey {

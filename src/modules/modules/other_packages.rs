@@ -7,11 +7,11 @@ use crate::{
     text_of,
 };
 
-/// Packages of Alpine.
+/// Manages packages on Alpine.
 pub struct Apk;
-/// Packages of SUSE.
+/// Manages packages on SUSE.
 pub struct Zypper;
-/// Packages of Arch Linux.
+/// Manages packages on Arch Linux.
 pub struct Pacman;
 
 const STATES: &[&str] = &["absent", "installed", "latest", "present", "removed"];
@@ -32,8 +32,9 @@ struct PackageManager<'a> {
     upgrade: &'a [&'a str],
     /// Substrings in the output of `install`, `update` and `upgrade` that mean there was nothing to do.
     no_change_markers: &'a [&'a str],
-    /// apk's world file: the explicitly installed packages, separated by whitespace. Mere dependencies count as
-    /// missing, since apk removes them once nothing needs them. If `None`, all installed packages count.
+    /// apk's world file: the explicitly installed packages, separated by whitespace. Packages
+    /// that are installed only as dependencies count as missing, since apk removes them once
+    /// nothing needs them. If `None`, every installed package counts as present.
     world: Option<String>,
 }
 
@@ -51,7 +52,7 @@ impl PackageManager<'_> {
             true => Some(system.run_change(&self.command(self.refresh))?),
             false => None,
         };
-        // To install or remove `*` would mean all packages.
+        // Do not pass `*` to the package manager, which would install or remove all packages.
         let names: Vec<String> = task_names.iter().filter(|name| *name != "*").cloned().collect();
         let has_wildcard = names.len() < task_names.len();
         let upgrades_all = arguments.flag("upgrade") || (has_wildcard && state == "latest");
@@ -82,7 +83,7 @@ impl PackageManager<'_> {
         let (mut names_to_change, mut is_change_certain) = (Vec::new(), false);
         for name in names {
             let (program, query) = self.query.split_first().unwrap_or((&self.program, &[]));
-            // `name=1.2` or `name>1.2`
+            // Strip a version constraint, as in `name=1.2` or `name>1.2`.
             let unversioned = name.split(['=', '<', '>', '~']).next().unwrap_or(name);
             let query = Command::new(program).args(query).args([unversioned]);
             let is_installed =

@@ -4,7 +4,7 @@ use crate::facts::package_manager;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System};
 use std::sync::LazyLock;
 
-/// Packages, with the package manager of this host.
+/// Manages packages by calling the module for this host's package manager.
 pub struct Package;
 
 const MANAGERS: &[&dyn Module] =

@@ -4,9 +4,9 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use serde_json::{Map, Value, json};
 
-/// The installed packages, as facts.
+/// Returns the installed packages as facts.
 pub struct PackageFacts;
-/// The services and their states, as facts.
+/// Returns the services and their states as facts.
 pub struct ServiceFacts;
 
 /// A package manager, and how it lists the installed packages.
@@ -92,7 +92,7 @@ fn parse_package(source: &str, line: &str) -> Option<Value> {
             return Some(json!({ "name": name, "version": version, "source": source }));
         }
         "apk" => {
-            // `musl-utils-1.2.4-r2`
+            // The line looks like `musl-utils-1.2.4-r2`.
             let (rest, release) = line.rsplit_once('-')?;
             let (name, version) = rest.rsplit_once('-')?;
             let version = format!("{version}-{release}");
@@ -165,14 +165,14 @@ impl Module for ServiceFacts {
                 add(name, state, status, "systemd");
             }
         } else if system.which("service").is_some() {
-            // ` [ + ]  cron`
+            // Lines look like ` [ + ]  cron`.
             for line in query("service", &["--status-all"])?.lines() {
                 let Some((mark, name)) = line.split_once(" ]  ") else { continue };
                 let state = if mark.ends_with('+') { "running" } else { "stopped" };
                 add(name.trim(), state, "unknown", "sysv");
             }
         } else if system.which("rc-status").is_some() {
-            // ` sshd                        [  started  ]`
+            // Lines look like ` sshd                        [  started  ]`.
             for line in query("rc-status", &["-a", "-s"])?.lines() {
                 let Some((name, state)) = line.split_once('[') else { continue };
                 let is_started = state.trim_start().starts_with("started");

@@ -4,7 +4,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System};
 use std::cmp::Ordering;
 use std::path::Path;
 
-/// A limit for the sessions of users, in `/etc/security/limits.conf`.
+/// Sets a resource limit for user sessions in `/etc/security/limits.conf`.
 pub struct PamLimits;
 
 impl Module for PamLimits {

@@ -3,7 +3,7 @@ use crate::shell_words::words;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
 use serde_json::{Value, json};
 
-/// A partition of a disk.
+/// Creates, resizes, removes or lists the partitions of a disk.
 pub struct Parted;
 
 /// The first version of parted with the option `--fix`, which repairs the partition table of an enlarged disk.
@@ -110,7 +110,7 @@ fn name_and_flag_commands(
 ) -> Vec<String> {
     let mut script = Vec::new();
     let existing = table.partition(number);
-    // Parted numbers new partitions by itself, so the new one may have another number.
+    // Parted numbers new partitions by itself, so the new one may not have `number`.
     if existing.is_none() && !check {
         return script;
     }
@@ -118,7 +118,7 @@ fn name_and_flag_commands(
     let name = arguments.text("name");
     if let Some(name) = name.filter(|name| existing.is_none_or(|old| old["name"] != name.as_str()))
     {
-        // Parted splits its arguments at spaces.
+        // Quote the name, since parted splits its arguments at spaces.
         script.extend(words(&["name", &number_text, &format!("\"{name}\"")]));
     }
     if arguments.has("flags") {

@@ -4,7 +4,7 @@ use crate::{
 };
 use std::path::PathBuf;
 
-/// Python packages. This module needs Python on the host.
+/// Manages Python packages. This module needs Python on the host.
 pub struct Pip;
 
 impl Module for Pip {
@@ -29,7 +29,7 @@ impl Module for Pip {
             Argument::text("executable"),
             Argument::text("umask"),
             Argument::flag("break_system_packages"),
-            // Ignored: pip has no mirrors. Playbooks for Ansible 1.9 set it.
+            // Ignored: pip has no option for mirrors. Playbooks for Ansible 1.9 set this argument.
             Argument::flag("use_mirrors"),
         ]];
         ALL
@@ -104,7 +104,8 @@ impl Module for Pip {
         // For a task with a requirements file, `name` in the result is null.
         let result_names = arguments.has("name").then(|| names.clone());
         if system.check {
-            // Only pip can compare versions and requirement files. Check mode assumes that they change something.
+            // Only pip can evaluate versions and requirement files, so check mode reports a change
+            // for tasks that use them.
             let is_predictable = matches!(state.as_str(), "present" | "absent")
                 && ["version", "requirements", "extra_args"]
                     .iter()

@@ -28,7 +28,7 @@ pub const LOGIN_ARGUMENTS: &[Argument] = &[
     Argument::flag("trust_input"),
 ];
 
-/// Separates the columns of a result. Null characters separate the rows.
+/// Separates the columns of a result. NUL characters separate the rows.
 const COLUMN_SEPARATOR: char = '\u{1f}';
 
 /// A client with the connection settings of a task.
@@ -37,7 +37,7 @@ pub struct Client {
     environment: Vec<(String, String)>,
     /// Holds the password file, which keeps the password out of `ps`.
     _folder: Option<TempDir>,
-    /// Statements at the beginning of each connection.
+    /// SQL statements that run at the start of each connection.
     setup: String,
 }
 

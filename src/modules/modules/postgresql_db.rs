@@ -5,7 +5,7 @@ use crate::system::absolute;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System, split_words};
 use std::path::Path;
 
-/// Databases of PostgreSQL.
+/// Creates, changes, drops, dumps or restores a PostgreSQL database.
 pub struct PostgresqlDb;
 
 const OWN_ARGUMENTS: &[Argument] = &[

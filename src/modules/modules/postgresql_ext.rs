@@ -2,7 +2,7 @@ use super::postgresql_client::{Client, LOGIN_ARGUMENTS, identifier, quoted};
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, Outcome, System};
 
-/// Extensions in a database of PostgreSQL.
+/// Manages an extension in a PostgreSQL database.
 pub struct PostgresqlExt;
 
 const OWN_ARGUMENTS: &[Argument] = &[

@@ -13,8 +13,9 @@ const SCRAM: &str = "SCRAM-SHA-256$";
 /// PostgreSQL's default number of SCRAM iterations.
 const ROUNDS: u32 = 4096;
 
-/// Whether a role has this password, which can be a hash. `method` is the server's setting `password_encryption`: with
-/// `scram-sha-256`, a password with an MD5 hash counts as different, so that it gets a new hash.
+/// Whether the role's `stored` hash matches `password`, which may itself be a hash.
+/// `method` is the server's setting `password_encryption`. If it is `scram-sha-256`, a plain
+/// password never matches a stored MD5 hash, so that the caller replaces that hash.
 pub fn is_stored(password: &str, stored: &str, role: &str, method: &str) -> bool {
     let is_scram = || {
         let (rounds, rest) = stored.strip_prefix(SCRAM)?.split_once(':')?;

@@ -2,7 +2,7 @@ use super::postgresql_client::{Client, LOGIN_ARGUMENTS, identifier, quoted};
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 
-/// Privileges on objects of PostgreSQL, and memberships in roles.
+/// Grants or revokes privileges on PostgreSQL objects, and memberships in roles.
 pub struct PostgresqlPrivs;
 
 const OWN_ARGUMENTS: &[Argument] = &[
@@ -46,7 +46,7 @@ impl Module for PostgresqlPrivs {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        let grant = Grant::new(arguments)?;
+        let grant = ObjectPrivileges::new(arguments)?;
         let client = Client::new(arguments, Some(&arguments.value("login_db")), system)?;
         let (roles, missing) = roles(arguments, &client, system)?;
         let mut outcome = Outcome::new(false);
@@ -57,8 +57,9 @@ impl Module for PostgresqlPrivs {
             return Ok(outcome.with("queries", Vec::<String>::new()));
         }
         let statements = grant.statements(&roles.join(", "), arguments);
-        // Only the server knows whether a statement changes something: privileges also follow from ownership, and `ALL`
-        // depends on the version.
+        // Only the server knows whether a statement changes something: privileges also follow from
+        // ownership, and `ALL` depends on the version. So run the statements in a transaction, and
+        // compare a digest of the privileges before and after them.
         let end = if system.check { "ROLLBACK" } else { "COMMIT" };
         let digest = privileges_digest_query(&grant.kind);
         let transaction = format!(
@@ -116,8 +117,8 @@ fn privileges_digest_query(kind: &str) -> String {
     )
 }
 
-/// What is granted or revoked.
-struct Grant {
+/// The privileges that a task grants or revokes, and the objects to which they apply.
+struct ObjectPrivileges {
     /// The argument `type`.
     kind: String,
     /// SQL text, such as `SELECT, INSERT`. Empty for memberships.
@@ -127,7 +128,7 @@ struct Grant {
     schema: Option<String>,
 }
 
-impl Grant {
+impl ObjectPrivileges {
     fn new(arguments: &Arguments) -> Result<Self> {
         let kind = arguments.value("type");
         let non_empty = |name: &str| arguments.text(name).filter(|text| !text.is_empty());
@@ -218,7 +219,8 @@ impl Grant {
     }
 }
 
-/// The objects as in `GRANT`. The first one begins with their kind: `TABLE "public"."a"`, `"public"."b"`.
+/// Converts the argument `objs` to the object list of `GRANT`. The first item begins with the kind
+/// of the objects: `TABLE "public"."a"`, `"public"."b"`.
 fn parse_objects(kind: &str, objects: &str, schema: Option<&str>) -> Result<Vec<String>> {
     const DEFAULT_PRIVILEGE_OBJECTS: &[&str] = &["FUNCTIONS", "SEQUENCES", "TABLES", "TYPES"];
     let word = kind.to_uppercase().replace('_', " ");
@@ -288,7 +290,7 @@ mod tests {
         raw_arguments["roles"] = json!("amy,public");
         let raw_arguments = raw_arguments.as_object().cloned().unwrap();
         let arguments = Arguments::new(&PostgresqlPrivs, raw_arguments, "/").unwrap();
-        let grant = Grant::new(&arguments).unwrap();
+        let grant = ObjectPrivileges::new(&arguments).unwrap();
         grant.statements("\"amy\", PUBLIC", &arguments)
     }
 

@@ -4,7 +4,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
 use std::collections::BTreeSet;
 
-/// Roles of PostgreSQL that can log in.
+/// Manages a PostgreSQL user, which is a role that can log in.
 pub struct PostgresqlUser;
 
 const OWN_ARGUMENTS: &[Argument] = &[
@@ -19,7 +19,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::map("configuration"),
     Argument::flag("reset_unspecified_configuration"),
     Argument::text("login_db").aliases(&["db"]),
-    // Only in versions before 4.0 of the collection.
+    // Ansible's PostgreSQL collection has `priv` only in versions before 4.0.
     Argument::text("priv"),
     Argument::flag("fail_on_user").default("yes").aliases(&["fail_on_role"]),
     // Ignored: the server always stores a hash.
@@ -173,7 +173,7 @@ impl Role<'_> {
         Ok(properties)
     }
 
-    /// The clause for a new password.
+    /// The clause that sets the password. `None` if the password does not need to change.
     fn password(&self, exists: bool, system: &System) -> Result<Option<String>> {
         let keeps_password = exists && self.arguments.flag("no_password_changes");
         let Some(password) = self.arguments.text("password").filter(|_| !keeps_password) else {

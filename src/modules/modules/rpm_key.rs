@@ -6,7 +6,7 @@ use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::fs;
 use std::time::Duration;
 
-/// A key that rpm trusts.
+/// Imports a key into the rpm database, or removes it.
 pub struct RpmKey;
 
 impl Module for RpmKey {

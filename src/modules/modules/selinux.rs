@@ -5,13 +5,13 @@ use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
 use std::fs;
 
-/// The mode and policy of SELinux.
+/// Sets the mode and policy of SELinux.
 pub struct Selinux;
-/// A domain for which SELinux only logs what it would deny.
+/// Sets whether a domain is permissive, which means that SELinux only logs what it would deny.
 pub struct SelinuxPermissive;
-/// An SELinux boolean.
+/// Sets an SELinux boolean.
 pub struct Seboolean;
-/// A file context mapping in the SELinux policy.
+/// Manages a file context mapping in the SELinux policy.
 pub struct Sefcontext;
 
 impl Module for Selinux {
@@ -179,7 +179,7 @@ impl Module for Seboolean {
         let persistent = arguments.flag("persistent");
         let output = system.query(&Command::new("getsebool").args([&name]))?;
         let text = output.text();
-        // `httpd_can_network_connect --> off`
+        // The output looks like `httpd_can_network_connect --> off`.
         let current = text.split("--> ").nth(1).map(str::trim);
         let Some(current) = current.filter(|_| output.is_success()) else {
             return Err(ModuleError::new(format!("SELinux boolean {name} does not exist.")));
@@ -187,7 +187,8 @@ impl Module for Seboolean {
         let word = if state { "on" } else { "off" };
         let mut changed = current != word;
         if persistent && !changed {
-            // `httpd_can_network_connect  (off  ,   on)  Allow …`: the running and the stored value.
+            // Lines look like `httpd_can_network_connect  (off  ,   on)  Allow …`. The first value
+            // is the running one, and the second is the persistent one.
             let listed = system.query(&Command::new("semanage").args(["boolean", "-l"]))?.text();
             let line =
                 listed.lines().find(|line| line.split_whitespace().next() == Some(name.as_str()));
@@ -205,7 +206,7 @@ impl Module for Seboolean {
     }
 }
 
-/// File types: the argument, and how `semanage fcontext -l` shows them.
+/// File types: the value of `ftype`, and the name that `semanage fcontext -l` prints.
 const TYPES: &[(&str, &str)] = &[
     ("a", "all files"),
     ("b", "block device"),

@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 
-/// The types of network ports in the policy of SELinux.
+/// Assigns an SELinux type to network ports, or removes the assignment.
 pub struct Seport;
 
 impl Module for Seport {

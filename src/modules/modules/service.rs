@@ -3,7 +3,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::path::Path;
 
-/// A service of systemd, OpenRC or SysV init.
+/// Manages a service of systemd, OpenRC or SysV init.
 pub struct Service;
 
 impl Module for Service {
@@ -21,7 +21,7 @@ impl Module for Service {
             Argument::text("pattern"),
             Argument::text("runlevel").default("default").aliases(&["level", "runlevels"]),
             Argument::text("arguments").default("").aliases(&["args"]),
-            // Ignored: the host determines the service manager, and init scripts start daemons.
+            // Ignored: the service manager is detected, and init scripts daemonize by themselves.
             Argument::text("use"),
             Argument::flag("daemonize"),
             // The following arguments have an effect only on hosts with systemd.
@@ -178,7 +178,7 @@ mod tests {
     use crate::modules::package::Package;
     use serde_json::json;
 
-    fn passed_on(
+    fn forwarded_arguments(
         from: &dyn Module,
         to: &dyn Module,
         raw_arguments: serde_json::Value,
@@ -207,15 +207,15 @@ mod tests {
     }
 
     #[test]
-    fn arguments_for_systemd_and_apt_are_passed_on() {
+    fn arguments_are_forwarded_to_the_systemd_and_apt_modules() {
         let raw_arguments =
             json!({ "name": "web", "state": "restarted", "daemon_reload": "yes", "sleep": 1 });
-        let arguments = passed_on(&Service, &Systemd, raw_arguments);
+        let arguments = forwarded_arguments(&Service, &Systemd, raw_arguments);
         assert!(arguments.flag("daemon_reload"));
         assert_eq!(arguments.value("state"), "restarted");
         let raw_arguments =
             json!({ "name": "curl", "update_cache": true, "cache_valid_time": 3600 });
-        let arguments = passed_on(&Package, &Apt, raw_arguments);
+        let arguments = forwarded_arguments(&Package, &Apt, raw_arguments);
         assert_eq!(arguments.integer("cache_valid_time"), Some(3600));
     }
 }

@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, Module, Outcome, System, facts};
 
-/// Facts about the host.
+/// Gathers facts about the host.
 pub struct Setup;
 
 impl Module for Setup {

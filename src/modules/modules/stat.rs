@@ -91,7 +91,8 @@ fn file_checksum(
     sum.ok_or_else(|| ModuleError::new(format!("Could not hash file with algorithm '{algorithm}'")))
 }
 
-/// User, role, type and level of an SELinux context. As in Ansible, the parts of an unknown context are null.
+/// Splits an SELinux context into user, role, type and level. As in Ansible, the parts of an
+/// unknown context are null.
 fn context_parts(context: Option<&str>) -> Value {
     match context {
         // The level can contain colons.
@@ -215,7 +216,7 @@ const FLAGS: &[(char, &str)] = &[
     ('Z', "compresseddirty"),
 ];
 
-/// The flags of a file, as `lsattr` shows them. Empty without this program.
+/// The flags of a file, as `lsattr` shows them. Empty if `lsattr` is not installed.
 fn file_flags(path: &Path, system: &System) -> Result<Map<String, Value>> {
     let mut fields = Map::new();
     if system.which("lsattr").is_none() {

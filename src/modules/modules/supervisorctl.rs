@@ -1,7 +1,7 @@
 use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System};
 
-/// A program or group of the process manager Supervisor.
+/// Controls a program or group of the process manager Supervisor.
 pub struct Supervisorctl;
 
 impl Module for Supervisorctl {
@@ -42,7 +42,8 @@ impl Module for Supervisorctl {
             system.run_change(&client.command(&["update"]))?;
         }
         let status = system.query(&client.command(&["status"]))?.text();
-        // Without a connection, supervisorctl prints only the cause. Old versions still exit with 0.
+        // Without a connection, supervisorctl prints only an error message. Check the output, since
+        // old versions exit with 0 in this case.
         if ["unix://", "http://", "https://", "error:"]
             .iter()
             .any(|begin| status.starts_with(begin))

@@ -5,7 +5,8 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Copies a folder of the operator's machine, as `rsync` does, but through the connection of the play.
+/// Copies a folder from the operator's machine to the host, as `rsync` does, but through the
+/// playbook's connection to the host.
 pub struct Synchronize;
 
 impl Module for Synchronize {
@@ -187,7 +188,7 @@ impl Filter {
         let slashes = path.match_indices('/').map(|(at, _)| at);
         let mut folders_and_path = slashes.chain([path.len()]).map(|end| &path[..end]);
         folders_and_path.any(|path| {
-            // The suffixes of `a/b/c` are `b/c` and `c`.
+            // An unanchored pattern may also match a suffix: `b/c` or `c` for the path `a/b/c`.
             let suffixes: Vec<&str> =
                 path.match_indices('/').map(|(at, _)| &path[at + 1..]).collect();
             self.0.iter().any(|ExcludePattern { glob, is_anchored }| {

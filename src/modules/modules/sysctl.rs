@@ -5,7 +5,7 @@ use crate::{
 };
 use std::path::PathBuf;
 
-/// A kernel parameter, in its file and in the running kernel.
+/// Sets a kernel parameter in a configuration file and in the running kernel.
 pub struct Sysctl;
 
 impl Module for Sysctl {

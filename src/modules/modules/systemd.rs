@@ -2,7 +2,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Output, Rule, System};
 use serde_json::{Map, Value};
 
-/// A unit of systemd.
+/// Manages a systemd unit.
 pub struct Systemd;
 
 impl Module for Systemd {
@@ -83,7 +83,7 @@ impl Systemctl {
         if self.scope == "system" {
             return command.args(args);
         }
-        // Only login sessions set this variable, and tasks with `become` have none.
+        // Only login sessions set `XDG_RUNTIME_DIR`, and tasks with `become` do not run in one.
         let runtime_dir = format!("/run/user/{}", nix::unistd::geteuid().as_raw());
         let command = command.env("XDG_RUNTIME_DIR", &runtime_dir);
         command.args([format!("--{}", self.scope)]).args(args)

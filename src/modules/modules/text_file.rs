@@ -5,13 +5,13 @@ use crate::system::{FileKind, System, WriteResult, validate};
 use crate::{Argument, Arguments, ModuleError, Outcome};
 use std::path::{Path, PathBuf};
 
-/// The arguments of these modules in addition to those for file attributes.
+/// The arguments that all line-editing modules share, in addition to the file attributes.
 pub const EDIT_ARGUMENTS: &[Argument] = &[
     Argument::flag("backup"),
     Argument::text("validate"),
     // Ignored: the text is always UTF-8.
     Argument::text("encoding"),
-    // Ignored: symlinks are always followed. Playbooks for Ansible 2.4 and before set it.
+    // Ignored: symlinks are always followed. Playbooks for Ansible 2.4 and earlier set `follow`.
     Argument::flag("follow"),
 ];
 

@@ -3,7 +3,7 @@ use crate::system::{Attributes, FileKind};
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, System};
 use std::path::{Path, PathBuf};
 
-/// The time zone of the machine.
+/// Sets the time zone of the machine, and whether its hardware clock uses local time.
 pub struct Timezone;
 
 const ZONES: &str = "/usr/share/zoneinfo";

@@ -6,7 +6,7 @@ use crate::{
 use serde_json::Value;
 use std::path::Path;
 
-/// The firewall of Ubuntu and Debian.
+/// Manages ufw, the firewall of Ubuntu and Debian.
 pub struct Ufw;
 
 /// Files in which ufw keeps its rules.
@@ -174,7 +174,7 @@ fn would_change(call: &[String], before: &[String], system: &System) -> Result<b
         ("-f", _) => true,
         ("default", policy) => {
             let direction = if word(2).is_empty() { "incoming" } else { word(2) };
-            // Without `)`, since `ufw status` shows the direction `in` as `incoming`.
+            // The closing `)` is left out so that the direction `in` matches `(incoming)`.
             !has("Default:", &format!("{policy} ({direction}"))
         }
         ("logging", "on") => !has("Logging:", "on"),
@@ -202,7 +202,7 @@ mod tests {
 
     /// The order is that of ufw's manual, and of Ansible.
     #[test]
-    fn rules_have_the_words_in_the_order_of_ufw() {
+    fn rule_arguments_are_in_the_order_that_ufw_expects() {
         for (mut raw_arguments, words) in [
             (json!({ "direction": "out", "to_port": 53 }), "allow out from any to any port 53"),
             (

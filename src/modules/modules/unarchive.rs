@@ -282,7 +282,8 @@ impl<'a> Unpacker<'a> {
     fn attributes_of(&mut self, entry: &Entry) -> Attributes {
         let mode = match &self.attributes.mode {
             Some(mode) => mode.apply(entry.mode, matches!(entry.content, Content::Folder), 0),
-            // Only tar archives have owners, and `unzip` ignores the umask.
+            // Apply the umask only to tar entries, which are the entries with owners. `unzip`
+            // ignores the umask.
             None if entry.owners.is_some() => entry.mode & !self.options.umask,
             None => entry.mode,
         };
@@ -373,8 +374,8 @@ impl TarOptions {
     }
 }
 
-/// The path below the target folder, without the first `strip` folders. `None` for paths outside of the target folder,
-/// and for this folder itself.
+/// The path below the target folder, without the first `strip` folders. `None` for paths outside
+/// the target folder, and for the target folder itself.
 fn path_below(path: &Path, strip: usize) -> Option<PathBuf> {
     let mut clean = PathBuf::new();
     for part in path.components().filter(|part| *part != Component::CurDir).skip(strip) {

@@ -16,7 +16,7 @@ pub struct Uri;
 /// The default `Content-Type` of a body, as in Python.
 const FORM_TYPE: &str = "application/x-www-form-urlencoded";
 
-/// Headers in old playbooks: `HEADER_Content-Type="application/json"`.
+/// The prefix of arguments that set headers in old playbooks: `HEADER_Accept="text/plain"`.
 const HEADER_PREFIX: &str = "HEADER_";
 
 impl Module for Uri {
@@ -155,7 +155,7 @@ fn headers(response: &HttpResponse, url: &str) -> Map<String, Value> {
         };
         fields.insert(key, value.into());
     }
-    // As in Ansible, absolute URLs stay as they are.
+    // As in Ansible, a relative `Location` is made absolute, and an absolute one is kept.
     if let Some(location) = fields.get_mut("location")
         && !text_of(location).contains("://")
         && let Ok(absolute) = Url::parse(url).and_then(|url| url.join(&text_of(location)))
@@ -219,7 +219,7 @@ fn body(arguments: &Arguments, system: &mut System) -> Result<(Option<String>, O
     let format = arguments.value("body_format");
     let body = match arguments.any("body") {
         Some(body) => body.clone(),
-        // As in Ansible, this request has the body `null`.
+        // As in Ansible, `body_format: json` without `body` sends `null`.
         None if format == "json" => Value::Null,
         None => return Ok((None, None)),
     };
@@ -240,7 +240,7 @@ fn body(arguments: &Arguments, system: &mut System) -> Result<(Option<String>, O
     Ok((Some(kind.to_owned()), Some(text.into_bytes())))
 }
 
-/// The characters that a form escapes, as in Python. A space becomes `+`.
+/// The characters that are percent-encoded in a form, as in Python. A space becomes `+`.
 const ESCAPED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b' ').remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 

@@ -169,7 +169,7 @@ fn add(name: &str, arguments: &Arguments, system: &mut System) -> Result<bool> {
         return set_first_password(name, arguments, system);
     }
     if let Some(home) = arguments.path("home").filter(|_| arguments.flag("create_home")) {
-        // Old versions of useradd create only the last folder.
+        // Old versions of useradd do not create the parents of the home folder.
         system.make_folders(home.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
     }
     let mut args: Vec<String> = Vec::new();

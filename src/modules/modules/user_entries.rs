@@ -52,7 +52,8 @@ fn passwd_fields(options: &[String]) -> Option<Vec<(usize, &str)>> {
     fields.collect()
 }
 
-/// Replaces fields in the line of a user. `None` if there is no such line, or a value cannot be in a field.
+/// Replaces fields in the line of a user. `None` if there is no such line, or if a value
+/// contains a colon or a line break.
 fn with_fields(passwd: &str, name: &str, fields: &[(usize, &str)]) -> Option<String> {
     if fields.iter().any(|(_, value)| value.contains([':', '\n'])) {
         return None;
@@ -101,9 +102,10 @@ pub fn set_password(name: &str, hash: &str, system: &System) -> Result<()> {
     system.run_change(&Command::new("chpasswd").args(["-e"]).stdin(line)).map(drop)
 }
 
-/// Fields of `/etc/shadow`, counted from 0.
+/// The index of the password hash in a line of `/etc/shadow`.
 pub const PASSWORD_FIELD: usize = 1;
 
+/// The index of the expiry date in a line of `/etc/shadow`.
 const EXPIRY_FIELD: usize = 7;
 
 /// A field of a user's line in `/etc/shadow`, counted from 0.

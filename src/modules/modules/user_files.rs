@@ -76,12 +76,12 @@ pub fn make_ssh_key(
     let public = PathBuf::from(format!("{path_text}.pub"));
     let exists = system.lstat(&path)?.is_some();
     if !exists && !system.check {
-        let owned = Attributes {
+        let owner_attributes = Attributes {
             owner: Some(account.name.clone()),
             group: Some(account.gid.to_string()),
             ..Attributes::default()
         };
-        let private = Attributes { mode: Some(Mode::Exact(0o700)), ..owned.clone() };
+        let private = Attributes { mode: Some(Mode::Exact(0o700)), ..owner_attributes.clone() };
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &private)?;
         let bits = arguments.text("ssh_key_bits");
         let bits = bits.into_iter().flat_map(|bits| ["-b".to_owned(), bits]);
@@ -97,8 +97,8 @@ pub fn make_ssh_key(
             None => command.args(["-N", ""]),
         };
         system.run_change(&command.args(bits).args(["-C", &comment]))?;
-        system.set_attributes(&path, &owned)?;
-        system.set_attributes(&public, &owned)?;
+        system.set_attributes(&path, &owner_attributes)?;
+        system.set_attributes(&public, &owner_attributes)?;
     }
     let text = system.read(&public)?.unwrap_or_default();
     Ok((!exists, path_text, String::from_utf8_lossy(&text).trim().to_owned()))

@@ -111,7 +111,7 @@ struct Target<'a> {
     /// The text of the pattern.
     search: Option<String>,
     connect_timeout: Duration,
-    /// For `state: drained`: waits until the port has none of these connections.
+    /// For `state: drained`: selects the connections to the port that must close.
     drained: Option<ConnectionFilter>,
     deadline: Instant,
 }

@@ -122,13 +122,13 @@ impl Extension {
         Self { identifier: identifier.to_owned(), is_critical, value }
     }
 
-    /// The identifier of the document's own key.
+    /// The extension that identifies the subject's key.
     pub fn subject_key(key: &PublicKey) -> Self {
         let value = der::value(der::OCTET_STRING, &key.identifier());
         Self::new(SUBJECT_KEY_IDENTIFIER, false, value)
     }
 
-    /// The identifier of the key that signs the document.
+    /// The extension that identifies the signer's key.
     pub fn authority_key(identifier: &[u8]) -> Self {
         let value = der::sequence(&[&der::value(der::primitive_tag(0), identifier)]);
         Self::new(AUTHORITY_KEY_IDENTIFIER, false, value)

@@ -13,7 +13,7 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System};
 use jiff::Timestamp;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
-/// A certificate that is self-signed, or signed by a CA whose key is on the host.
+/// Generates a certificate that is self-signed, or signed by a CA whose key is on the host.
 pub struct X509Certificate;
 
 impl Module for X509Certificate {

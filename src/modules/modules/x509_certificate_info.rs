@@ -26,8 +26,8 @@ pub struct X509CertificateInfo;
 /// Reads the value of an extension for the result.
 type Reader = fn(&[u8]) -> Option<Value>;
 
-/// Fields of the result, and the extensions that they show. For `key_usage`, the field `key_usage_critical` says whether
-/// the extension is critical, and so on.
+/// Each entry has a field of the result, the OID of the extension that the field shows, and its
+/// reader. A second field, such as `key_usage_critical`, says whether the extension is critical.
 const EXTENSIONS: &[(&str, &str, Reader)] = &[
     ("key_usage", KEY_USAGE, key_usage),
     ("extended_key_usage", EXTENDED_KEY_USAGE, extended_key_usage),

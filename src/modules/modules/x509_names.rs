@@ -157,7 +157,7 @@ fn attribute(identifier: &str, text: &str) -> Result<Vec<u8>> {
     Ok(der::value(der::SET, &pair))
 }
 
-/// Encodes an alternative name such as `DNS:example.com`. `description` names it in errors.
+/// Encodes an alternative name such as `DNS:example.com`. `description` appears in errors.
 pub fn encode_general_name(text: &str, description: &str) -> Result<Vec<u8>> {
     let fail =
         |hint: &str| ModuleError::new(format!("Cannot parse {description} \"{text}\"{hint}"));
@@ -255,7 +255,7 @@ fn address_text(bytes: &[u8]) -> String {
     }
 }
 
-/// `CN=Example,O=Company`, with the last attribute first.
+/// Formats a name like `CN=Example,O=Company`, with the last attribute first.
 fn directory_name_text(name: &X509Name<'_>) -> String {
     let attributes = DistinguishedName::read(name).attributes;
     let parts = attributes.iter().rev().map(|(identifier, text)| {

@@ -3,7 +3,7 @@ use crate::error::Result;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System, text_of};
 use serde_json::Value;
 
-/// A package repository for yum and dnf.
+/// Adds or removes a package repository for yum and dnf.
 pub struct YumRepository;
 
 /// Options that are copied to the file.

@@ -125,14 +125,15 @@ impl System {
         ids.collect::<Option<Vec<u32>>>().filter(|ids| output.is_success() && !ids.is_empty())
     }
 
-    /// An entry of a directory service such as LDAP. The static binary reads only the files in `/etc`, and cannot load
-    /// the libraries that `/etc/nsswitch.conf` names.
+    /// Runs `getent` to look up an entry in a directory service such as LDAP. mesoform is linked
+    /// statically, so its own lookups read only the files in `/etc`: it cannot load the libraries
+    /// that `/etc/nsswitch.conf` names.
     fn getent(&self, database: &str, name: &str) -> Option<String> {
         let output = self.query(&Command::new("getent").args([database, name])).ok()?;
         output.is_success().then(|| output.text())
     }
 
-    /// The id of a user. As in Ansible, a number is an id.
+    /// The id of a user. As in Ansible, a numeric `name` is taken as the id.
     ///
     /// # Errors
     /// There is no such user.
@@ -141,7 +142,7 @@ impl System {
         id.ok_or_else(|| unknown_name("user", name))
     }
 
-    /// The id of a group. As in Ansible, a number is an id.
+    /// The id of a group. As in Ansible, a numeric `name` is taken as the id.
     ///
     /// # Errors
     /// There is no such group.

@@ -68,7 +68,7 @@ impl Command {
         Self { input: Some(input.into()), ..self }
     }
 
-    /// Runs the program with another umask, such as `0022`. `None` keeps that of this process.
+    /// Runs the program with another umask, such as `0022`. `None` keeps this process's umask.
     #[must_use]
     pub fn umask(self, umask: Option<&str>) -> Self {
         let Some(umask) = umask else { return self };
@@ -111,7 +111,7 @@ impl Command {
             .with("stderr", without_passwords(&output.error_text())))
     }
 
-    /// The error of a module whose program cannot be started.
+    /// Converts an error from starting the program to a module error.
     pub(super) fn spawn_error(&self, error: io::Error) -> ModuleError {
         let program = self.program.clone();
         match error.kind() {
@@ -148,7 +148,7 @@ impl System {
     pub fn query(&self, command: &Command) -> Result<Output> {
         let command = Command {
             timeout: command.timeout.or(Some(QUERY_TIMEOUT)),
-            // Modules parse the output, which must not be translated.
+            // Modules parse the output, so it must not be localized.
             environment: [("LC_ALL".to_owned(), "C".to_owned())]
                 .into_iter()
                 .chain(command.environment.clone())
@@ -260,7 +260,7 @@ mod tests {
     /// `script` tasks write and run scripts in several threads if several hosts use the local
     /// connection. This can fail with `ETXTBSY`.
     #[test]
-    fn several_threads_write_and_run_scripts() {
+    fn scripts_run_while_other_threads_write_and_run_scripts() {
         let work = || {
             let (system, folder) = (System::new().unwrap(), tempfile::tempdir().unwrap());
             for number in 0..100 {
@@ -282,7 +282,7 @@ mod tests {
         assert_eq!(system.remaining_time(Some(seconds(60))), Some(seconds(60)));
         system.time_limit = Some(seconds(100));
         assert_eq!(system.remaining_time(Some(seconds(60))), Some(seconds(60)));
-        // Earlier commands have taken 90 s, and then 100 s.
+        // Pretend that earlier commands have taken 90 s, and further below all 100 s.
         system.created_at -= seconds(90);
         assert!(system.remaining_time(Some(seconds(60))) <= Some(seconds(10)));
         system.created_at -= seconds(10);

@@ -1,4 +1,4 @@
-//! SELinux contexts and the flags of `chattr`. The programs of the host read and set them.
+//! Reads and sets SELinux contexts and `chattr` flags by running the host's programs.
 
 use super::{Command, FileState, System};
 use crate::ModuleError;
@@ -83,7 +83,8 @@ impl System {
         Ok(word.filter(|context| context.contains(':')))
     }
 
-    /// Gives a file that was written the context of the file that it replaces, or the context of the policy.
+    /// Sets the context of a file that was just written: to `old`, the context of the file that it
+    /// replaces, or else to the policy's default.
     pub(super) fn restore_context(&self, path: &Path, old: Option<&str>) {
         if !self.has_selinux {
             return;

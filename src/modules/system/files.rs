@@ -27,7 +27,7 @@ pub enum FileKind {
     Other,
 }
 
-/// The state of a file. In check mode, it can be the one that earlier tasks would have left.
+/// A file's metadata. In check mode, it may include the changes that earlier tasks would have made.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileState {
     pub kind: FileKind,
@@ -86,7 +86,8 @@ impl System {
             match self.lstat(&path)? {
                 Some(FileState { kind: FileKind::Link(target), .. }) => {
                     let folder = path.parent().unwrap_or(Path::new("/"));
-                    // `..` starts at the real folder, which differs if a parent is a symlink, such as `/lib`.
+                    // The kernel resolves `..` from the canonical folder, which differs from
+                    // `folder` if a parent is a symlink, such as `/lib`.
                     let real_folder = target.starts_with("..").then(|| fs::canonicalize(folder));
                     let folder = real_folder.and_then(io::Result::ok).unwrap_or(folder.to_owned());
                     path = super::absolute(&folder.join(target));
@@ -100,7 +101,7 @@ impl System {
     /// The content of a file. `None` if it does not exist.
     ///
     /// # Errors
-    /// It is not a file, is too large, or cannot be read.
+    /// The path is not a regular file, or the file is too large or cannot be read.
     pub fn read(&self, path: &Path) -> Result<Option<Vec<u8>>> {
         let Some(target) = self.target(path)? else { return Ok(None) };
         let path = target.as_path();
@@ -136,7 +137,7 @@ impl System {
     /// The names in a folder, sorted. Those that are not UTF-8 are omitted.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The folder cannot be read.
     pub fn names(&self, folder: &Path) -> Result<Vec<String>> {
         let paths = self.paths(folder)?;
         let names = paths.iter().filter_map(|path| path.file_name()?.to_str().map(str::to_owned));
@@ -146,7 +147,7 @@ impl System {
     /// The paths of everything in a folder, sorted.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The folder cannot be read.
     pub fn paths(&self, folder: &Path) -> Result<Vec<PathBuf>> {
         let found: io::Result<BTreeSet<PathBuf>> = fs::read_dir(folder)
             .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect());

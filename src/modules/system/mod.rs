@@ -39,7 +39,7 @@ pub struct Attachment {
     #[serde(with = "content")]
     pub content: Option<Vec<u8>>,
     pub mode: u32,
-    /// Whether Ansible Vault encrypts the source. Then diffs do not show the content.
+    /// Whether the source was encrypted with Ansible Vault. If so, diffs do not show the content.
     #[serde(default)]
     pub is_secret: bool,
     /// The target of a symlink that `copy` does not follow.
@@ -55,7 +55,7 @@ pub struct System {
     pub diff: bool,
     /// Added to the environment of the commands that a module runs.
     pub environment: Vec<(String, String)>,
-    /// Replaces `~` in paths.
+    /// The home folder, which replaces `~` in paths.
     pub home: String,
     /// Time limit for all commands and requests of the module together. Each can also have a timeout of its own.
     pub time_limit: Option<Duration>,

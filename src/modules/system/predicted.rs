@@ -79,7 +79,7 @@ impl PredictedFiles {
         self.files.insert(path.to_owned(), Some(Entry { state, content }));
     }
 
-    /// Changes the attributes, and keeps a predicted content.
+    /// Changes the attributes, and keeps the predicted content, if there is any.
     pub fn set_state(&mut self, path: &Path, state: FileState) {
         let content = match self.files.get(path) {
             Some(Some(entry)) => entry.content.clone(),

@@ -8,8 +8,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use tempfile::{Builder, TempDir};
 
-/// A temporary folder for programs and files that root uses. Other users of the host cannot read it, and cannot create it
-/// in advance, since its name is random. Avoids `noexec` file systems if possible. It is deleted on drop.
+/// Creates a temporary folder that is safe for programs and files that root uses. Other users of
+/// the host cannot read it, and cannot create it in advance, since its name is random. Avoids
+/// `noexec` file systems if possible. The folder is deleted on drop.
 pub fn private_folder() -> Result<TempDir> {
     let temporary = std::env::temp_dir();
     let home = current_user().map(|user| PathBuf::from(user.home));

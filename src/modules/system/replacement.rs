@@ -37,7 +37,7 @@ impl System {
     }
 }
 
-/// Copies a file with its mode and, for root, its owner. Fails if the copy exists.
+/// Copies a file with its mode and, if this process is root, its owner. Fails if `to` exists.
 fn copy_to_new(from: &Path, to: &Path) -> io::Result<()> {
     let mut from = fs::File::open(from)?;
     let found = from.metadata()?;
@@ -66,7 +66,7 @@ pub fn validate(system: &System, path: &Path, content: &[u8], command: &str) -> 
     let temp_path =
         folder.path().join("content").with_extension(path.extension().unwrap_or_default());
     fs::write(&temp_path, content).map_err(ModuleError::io("cannot write", &temp_path))?;
-    // The name may contain spaces and quotes, so it is inserted after the split.
+    // The path may contain spaces and quotes, so replace `%s` after splitting the command.
     let path_text = temp_path.display().to_string();
     let words: Vec<String> =
         split_words(command)?.iter().map(|word| word.replace("%s", &path_text)).collect();

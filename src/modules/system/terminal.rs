@@ -72,7 +72,8 @@ impl TerminalProcess {
             if left == Some(Duration::ZERO) {
                 return Ok(TerminalEvent::Timeout);
             }
-            // Checked before the output, since the program may write right up to its exit.
+            // Check for the exit before reading, so that output written just before the exit is
+            // not lost.
             let has_ended = self.child.has_ended();
             let pause = if has_ended { Duration::ZERO } else { CHECK_INTERVAL };
             let pause = left.map_or(pause, |left| left.min(pause));
@@ -118,7 +119,7 @@ impl TerminalProcess {
 
 impl Drop for TerminalProcess {
     fn drop(&mut self) {
-        // `wait` kills the program at its time limit.
+        // `wait` kills the program when the timeout expires, which is immediately here.
         self.child.wait(Some(Duration::ZERO));
     }
 }

@@ -17,7 +17,8 @@ fn folder() -> tempfile::TempDir {
     folder
 }
 
-/// Unpacks an archive with these entries, each with its content or target, into `out`.
+/// Builds a tar archive and unpacks it into `out`. Each entry has a type, a name, and the file's
+/// content or the link's target.
 fn unpack(
     folder: &Path,
     entries: &[(EntryType, &str, &str)],
@@ -127,7 +128,7 @@ fn folders_become_read_only_after_their_files_exist() {
     assert!(path("out/a/b/c").exists());
     for name in ["out/a", "out/a/b"] {
         assert_eq!(fs::metadata(path(name)).unwrap().mode() & 0o777, 0o500);
-        // The test can only delete folders that it can write to.
+        // Make the folder writable, so that the temporary folder can be deleted.
         fs::set_permissions(path(name), fs::Permissions::from_mode(0o700)).unwrap();
     }
 }

@@ -256,7 +256,7 @@ fn passphrases_do_not_appear_on_command_lines() {
 }
 
 #[test]
-fn public_keys_have_the_format_of_the_task() {
+fn public_keys_are_written_in_pem_or_openssh_format() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &str| folder.path().join(name).display().to_string();
     for (kind, options) in [

@@ -6,11 +6,11 @@ use serde_json::{Map, Value, json};
 use std::fs;
 use std::path::Path;
 
-/// Values of `check`.
+/// Values for the parameter `check` of `run`.
 const CHECK_MODE: bool = true;
-const FOR_REAL: bool = false;
+const NORMAL_MODE: bool = false;
 
-/// Runs a module. `home` has the programs and their state.
+/// Runs a module. The folder `home` contains the fake programs and their state files.
 fn run(home: &Path, module: &str, arguments: &Value, check: bool) -> Map<String, Value> {
     let location = home.display().to_string();
     let path = format!("{location}:/usr/bin:/bin");
@@ -69,13 +69,13 @@ fn mysql_modules_are_idempotent() {
 }
 
 #[test]
-fn a_mistake_in_privileges_revokes_nothing() {
+fn an_invalid_privilege_fails_before_anything_is_revoked() {
     let home = tempfile::tempdir().unwrap();
     let home = home.path();
     fakes::write(DATABASES, home);
     let user = |privileges: &str| {
         let arguments = json!({ "name": "bob", "password": "first", "priv": privileges });
-        run(home, "mysql_user", &arguments, FOR_REAL)
+        run(home, "mysql_user", &arguments, NORMAL_MODE)
     };
     assert_eq!(user("blog.*:ALL/shop.*:ALL")["changed"], true);
     let before = text(home, "grants");
@@ -91,7 +91,7 @@ fn databases_are_written_to_files_and_restored() {
     let home = home.path();
     fakes::write(DATABASES, home);
     let task = |module: &str, arguments: Value| {
-        let result = run(home, module, &arguments, FOR_REAL);
+        let result = run(home, module, &arguments, NORMAL_MODE);
         assert_eq!(result["changed"], true, "{module} {arguments}: {result:?}");
     };
     let target = home.join("dump.sql.gz").display().to_string();
@@ -114,7 +114,7 @@ fn errors_of_a_restore_are_shown() {
     let target = home.join("dump.sql.gz");
     let copy = |state: &str| {
         let arguments = json!({ "name": "shop", "state": state, "target": target });
-        run(home, "postgresql_db", &arguments, FOR_REAL)
+        run(home, "postgresql_db", &arguments, NORMAL_MODE)
     };
     for state in ["dump", "restore"] {
         assert_eq!(copy(state).get("warnings"), None, "{state}");

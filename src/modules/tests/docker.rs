@@ -128,7 +128,7 @@ fn containers_are_replaced_only_if_they_differ() {
     );
     twice("docker_volume", json!({ "name": "data", "labels": { "use": "site" } }));
     twice("docker_image", json!({ "name": "nginx", "source": "pull" }));
-    // As in playbooks for Ansible 2.7.
+    // These arguments are from playbooks for Ansible 2.7.
     twice("docker_image", json!({ "name": "redis", "tag": "7", "pull": true }));
     let web = json!({
         "name": "web",
@@ -158,7 +158,7 @@ fn containers_are_replaced_only_if_they_differ() {
         other[name] = value;
         twice("docker_container", other);
     }
-    // As in playbooks for Ansible 1.9.
+    // The module `docker` and its arguments are from playbooks for Ansible 1.9.
     let mut old = json!({
         "name": "old", "image": "nginx:latest", "ports": "80:80", "env": "COLOR=red", "memory_limit": "64MB", "net": "host",
     });
@@ -177,8 +177,8 @@ fn containers_are_replaced_only_if_they_differ() {
     twice("docker_network", json!({ "name": "inner", "state": "absent" }));
 }
 
-/// Runs a module that calls the program `docker`. `home` has the fake of it and its state. The fake writes the engine
-/// and the arguments of the last call to the file `last`.
+/// Runs a module that calls `docker`. `home` contains the fake `docker` and its state.
+/// The fake writes the engine's address and the arguments of the last call to the file `last`.
 fn run_with_program(home: &Path, module: &str, arguments: Value) -> Map<String, Value> {
     let location = home.display().to_string();
     let path = format!("{location}:/usr/bin:/bin");

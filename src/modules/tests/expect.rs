@@ -12,7 +12,8 @@ for name; do
 done
 ";
 
-/// Runs the script with the names of the values, and other options of the module.
+/// Runs `SCRIPT` through the module `expect`. `names` are the script's arguments, and `options` are
+/// further arguments of the module.
 fn ask(names: &str, responses: Value, options: Value) -> Map<String, Value> {
     let folder = tempfile::tempdir().unwrap();
     let script = folder.path().join("ask");
@@ -49,7 +50,7 @@ fn missing_answers_are_errors() {
 }
 
 #[test]
-fn commands_are_skipped_or_fail_as_usual() {
+fn creates_skips_the_command_and_a_nonzero_exit_code_fails() {
     let result = ask("a", json!({ "a": "1" }), json!({ "creates": "/etc" }));
     assert_eq!((&result["changed"], &result["rc"]), (&json!(false), &json!(0)));
     let result = run("expect", json!({ "command": "sh -c 'exit 3'", "responses": {} }));

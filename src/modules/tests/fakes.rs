@@ -1,5 +1,5 @@
-//! Fakes of programs that would change the machine. They are part of the test program, so that no test can call the real
-//! ones because a file is missing.
+//! Fakes of programs that would change the machine. They are embedded in the test binary, so that a
+//! missing script file cannot make a test run the real program.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};

@@ -191,7 +191,7 @@ fn files_with_non_utf8_names_count_in_recursive_changes() {
         json!({ "path": path(b"docs"), "state": "directory", "recurse": true, "group": "12345" });
     let mut predicted = PredictedFiles::default();
     assert_eq!(check("file", group, &mut predicted)["changed"], true);
-    // The prediction is sent with the next task.
+    // The prediction must be serializable, since it is sent with the next task.
     serde_json::to_string(&predicted).unwrap();
     let mode =
         json!({ "path": path(b"docs"), "state": "directory", "recurse": true, "mode": "0750" });

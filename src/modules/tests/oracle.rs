@@ -22,7 +22,8 @@ struct Case {
     files: BTreeMap<String, Option<String>>,
     /// A shell script that runs before the first call.
     setup: Option<String>,
-    /// Fields, files and phases that differ on purpose, with the reasons. `answers.json` does not contain them.
+    /// Fields, files and phases (`check`, `first`, `second`, `tree`) in which mesoform differs from
+    /// Ansible on purpose, with the reasons. `answers.json` does not contain them.
     #[serde(default)]
     ignore: BTreeMap<String, String>,
 }
@@ -103,14 +104,15 @@ fn tree(folder: &Path, below: &Path, found: &mut Map<String, Value>) {
     }
 }
 
-/// The results of a case in each phase, and the files afterwards.
+/// Runs a case in three phases: in check mode, and then twice in normal mode. Returns the three
+/// results, and the files afterwards.
 fn answers(case: &Case, programs: &str) -> Value {
     let folder = tempfile::tempdir().unwrap();
     prepare(case, folder.path());
-    let (check_mode, for_real) = (true, false);
+    let (check_mode, normal_mode) = (true, false);
     let check = call(case, folder.path(), programs, check_mode);
-    let first = call(case, folder.path(), programs, for_real);
-    let second = call(case, folder.path(), programs, for_real);
+    let first = call(case, folder.path(), programs, normal_mode);
+    let second = call(case, folder.path(), programs, normal_mode);
     let mut files = Map::new();
     tree(folder.path(), folder.path(), &mut files);
     let answers = json!({ "check": check, "first": first, "second": second, "tree": files });

@@ -48,9 +48,10 @@ fn a_disk_with_several_file_system_signatures_is_not_empty() {
     assert_eq!(commands, "wipefs --all DIR/disk\n");
 }
 
-/// The module creates a table with `mklabel`, which deletes all partitions.
+/// `mklabel` deletes all partitions, so the module must not run it on a disk whose partition table
+/// it has failed to read or parse.
 #[test]
-fn a_partition_table_is_replaced_only_if_it_was_read() {
+fn an_unreadable_partition_table_is_not_replaced() {
     let present = |unit: &str| json!({ "device": "/dev/sdb", "number": 1, "state": "present", "label": "gpt", "unit": unit });
     let disk = "/dev/sdb:1:scsi:512:512:gpt:Disk:;";
     for (unit, table) in [

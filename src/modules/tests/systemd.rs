@@ -51,7 +51,7 @@ fn units_can_be_enabled_while_an_image_is_built() {
 }
 
 #[test]
-fn mistakes_in_unit_files_are_reported() {
+fn invalid_and_missing_units_are_reported() {
     let show_output =
         "LoadState=bad-setting\nLoadError=BadUnitSetting \"Unit web has a bad setting.\"\n";
     let message = run(show_output, json!({ "state": "started" })).0["msg"].to_string();

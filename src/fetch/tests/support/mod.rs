@@ -12,7 +12,7 @@ pub enum MockResponse {
     Bytes(Vec<u8>),
     /// Send these bytes and keep the connection open.
     Stall(Vec<u8>),
-    /// Send the first bytes once and the second ones forever.
+    /// Send the first field once, then repeat the second field forever.
     Endless(Vec<u8>, Vec<u8>),
 }
 
