@@ -12,8 +12,9 @@ use mesoform_etcd::pb::{RangeRequest, RequestOp, TxnRequest};
 pub enum ClaimResult {
     /// The value was written.
     Done,
-    /// The key is not as expected. Contains its current entry, if there is one. If the first response was lost, this is
-    /// the entry that the same call has written, so callers must compare the value.
+    /// The key does not have the expected mod revision. Contains its current entry, if there is
+    /// one. If the response to an earlier attempt was lost, that attempt may have written the
+    /// entry, so callers must compare the value.
     Conflict(Option<Entry>),
 }
 

@@ -120,10 +120,10 @@ impl Coordination {
         election::revoke_predecessors(&self.pool, election, is_ours).await
     }
 
-    /// Ends the leadership of each leader of `election` whose process ends without resigning, so that the next
-    /// candidate leads within a second instead of after the lease. `address` extracts the `host:port` of a
-    /// candidate's process from its value. Leaders whose hosts do not answer keep their leases. Runs until the
-    /// future is dropped.
+    /// Revokes the lease of each leader of `election` whose process ends without resigning, so that
+    /// the next candidate leads within a second and need not wait for the lease to expire.
+    /// `address` extracts the `host:port` of a candidate's process from its value. Leaders whose
+    /// hosts do not answer keep their leases. Runs until the future is dropped.
     pub async fn revoke_dead_leaders(
         &self,
         election: &str,
@@ -133,8 +133,8 @@ impl Coordination {
     }
 
     /// Waits for at most 5 s until all candidacies and leaderships that were given up are
-    /// withdrawn. A service that exits without this may leave a candidate behind that is elected
-    /// and does nothing until its lease expires.
+    /// withdrawn. A service that exits without calling this method may leave a candidate behind,
+    /// which is elected and does nothing until its lease expires.
     pub async fn wait_until_withdrawn(&self) {
         // `TaskTracker::wait` only returns for a closed tracker. Closing does not prevent new
         // candidacies.

@@ -12,7 +12,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Removes the prefix of an external etcd from the key.
+    /// Removes `prefix`, which this cluster's keys have in an external etcd, from the key.
     pub(crate) fn without_prefix(mut self, prefix: &str) -> Self {
         self.key = strip_key_prefix(self.key, prefix);
         self

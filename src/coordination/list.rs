@@ -7,7 +7,7 @@ use mesoform_etcd::pb::{RangeRequest, RangeResponse};
 
 /// Keys per response.
 const PAGE_KEYS: i64 = 500;
-/// A page must fit even if each value has etcd's maximum of 1.5 MiB.
+/// The size limit of a response. A page must fit even if each value has etcd's maximum of 1.5 MiB.
 pub(crate) const MAX_RESPONSE_BYTES: usize = 1 << 30;
 /// How often a listing restarts if its revision is compacted before the last page.
 const MAX_RESTARTS: usize = 5;

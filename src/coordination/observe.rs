@@ -25,7 +25,7 @@ pub(crate) fn observe(pool: &Arc<Pool>, election: &str) -> Receiver<Option<Leade
     receiver
 }
 
-/// Reads the leader after each change of a candidate.
+/// Reads the leader again whenever a candidate's key changes, and publishes it to `sender`.
 async fn follow(pool: &Arc<Pool>, prefix: &str, sender: &Sender<Option<Leader>>) {
     loop {
         match leader(pool, prefix).await {

@@ -40,8 +40,8 @@ impl Op {
         self.key().len() + value
     }
 
-    /// Converts the operation to an etcd request. `add_prefix` adds the prefix of an external etcd
-    /// to a key.
+    /// Converts the operation to an etcd request. `add_prefix` adds the prefix that this cluster's
+    /// keys have in an external etcd.
     pub(crate) fn request(self, add_prefix: impl Fn(&str) -> String) -> RequestOp {
         let request = match self {
             Op::Put { key, value } => Request::RequestPut(PutRequest {

@@ -23,7 +23,7 @@ pub(crate) struct Pool {
 
 /// The state of the checks in [`crate::external_etcd`].
 pub(crate) struct ExternalEtcd {
-    /// The owner that the keys must have.
+    /// This cluster's name and CA fingerprint, which the etcd must record as the owner of the keys.
     pub(crate) owner: String,
     /// Whether the checks have succeeded.
     pub(crate) verified: AtomicBool,
@@ -68,7 +68,7 @@ impl Pool {
         }))
     }
 
-    /// Adds the prefix of an external etcd to `key`.
+    /// Returns `key` with the prefix that this cluster's keys have in an external etcd.
     pub(crate) fn key(&self, key: &str) -> String {
         format!("{}{key}", self.prefix)
     }

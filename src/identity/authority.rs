@@ -182,7 +182,7 @@ impl Authority {
     /// Signs an approved request. Returns the certificate chain (PEM).
     ///
     /// # Errors
-    /// A name in the grant is invalid, or the root's key is missing.
+    /// A name for the certificate is invalid, or the root's key is missing.
     pub fn sign_approved(&self, approved: &ApprovedRequest) -> Result<String> {
         match &self.signer {
             Signer::Root { issuer, .. } => {
@@ -227,7 +227,7 @@ impl Authority {
     /// Creates a key and a certificate in `dir`: `ca.crt`, `ROLE.crt` and `ROLE.key`.
     ///
     /// # Errors
-    /// The grant is invalid, or a file cannot be written.
+    /// A name in `grant` is invalid, or a file cannot be written.
     pub fn issue(&self, dir: &Path, grant: &Grant) -> Result<PkiPaths> {
         let paths = PkiPaths::in_dir(dir, grant.role.as_str());
         let request = KeyRequest::generate()?;

@@ -24,7 +24,7 @@ pub const BACKDATE: Duration = Duration::from_secs(5 * 60);
 const COMMON_NAME_MAX: usize = 64;
 const DNS_NAME_MAX: usize = 253;
 
-/// What the CA grants to the owner of a key: the content of a certificate, except for the key.
+/// The content of a certificate that a CA is to sign, except for the public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Grant {
     pub role: Role,
@@ -105,7 +105,7 @@ pub(crate) fn random_serial() -> Result<SerialNumber> {
     Ok(SerialNumber::from_slice(&bytes))
 }
 
-/// A request that was checked and may be signed.
+/// A certificate request that was checked and may be signed.
 #[derive(Debug)]
 pub struct ApprovedRequest {
     pub grant: Grant,

@@ -12,7 +12,8 @@ const MAX_REQUEST_BYTES: usize = 16 * 1024;
 pub struct KeyRequest {
     /// The private key, PKCS#8.
     pub key_pem: Secret,
-    /// The request, PKCS#10. It contains no names, since the certificate's content comes from the grant.
+    /// The request, PKCS#10. It contains no names, since the CA decides on the certificate's
+    /// content.
     pub csr_pem: String,
 }
 

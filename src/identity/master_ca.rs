@@ -75,7 +75,7 @@ impl MasterCa {
     /// Signs a certificate. Returns it with this CA's certificate (PEM).
     ///
     /// # Errors
-    /// A name in the grant is invalid.
+    /// A name for the certificate is invalid.
     pub fn sign(&self, approved: &ApprovedRequest, now: Timestamp) -> Result<String> {
         let (now, end) = (SystemTime::from(now), SystemTime::from(self.end));
         let params = approved.grant.params_at(now, &self.cluster, end)?;

@@ -22,7 +22,7 @@ struct State<T> {
     /// The metadata of the files when `value` was read.
     value_stamps: FileStamps,
     /// The metadata of the files when they were last reported as unusable, and the time of that report.
-    reported: Option<(FileStamps, Instant)>,
+    last_report: Option<(FileStamps, Instant)>,
     value: Arc<T>,
 }
 
@@ -39,7 +39,7 @@ impl<T> ReloadedFiles<T> {
         let state = State {
             checked_at: Instant::now(),
             value_stamps: stamps,
-            reported: None,
+            last_report: None,
             value: Arc::new(read()?),
         };
         Ok(Self { files, state: Mutex::new(state) })
@@ -68,7 +68,7 @@ impl<T> ReloadedFiles<T> {
                     Ok(value) => {
                         let value = Arc::new(value);
                         *state =
-                            State { checked_at: now, value_stamps: stamps, reported: None, value };
+                            State { checked_at: now, value_stamps: stamps, last_report: None, value };
                     }
                     Err(error) => state.report_unusable(stamps, now, || report(error)),
                 }
@@ -80,12 +80,12 @@ impl<T> ReloadedFiles<T> {
 
 impl<T> State<T> {
     fn report_unusable(&mut self, stamps: FileStamps, now: Instant, report: impl FnOnce()) {
-        let is_reported = self.reported.as_ref().is_some_and(|(reported, when)| {
+        let is_reported = self.last_report.as_ref().is_some_and(|(reported, when)| {
             *reported == stamps && now.saturating_duration_since(*when) < REPORT_INTERVAL
         });
         if !is_reported {
             report();
-            self.reported = Some((stamps, now));
+            self.last_report = Some((stamps, now));
         }
     }
 }
@@ -108,7 +108,7 @@ mod tests {
         number: ReloadedFiles<u32>,
         now: Instant,
         /// Number of reports about unusable files.
-        reported: usize,
+        report_count: usize,
     }
 
     impl Fixture {
@@ -117,7 +117,7 @@ mod tests {
             let file = dir.path().join("number");
             std::fs::write(&file, "1").unwrap();
             let number = ReloadedFiles::new(vec![file.clone()], || read(&file)).unwrap();
-            Self { _dir: dir, file, number, now: Instant::now(), reported: 0 }
+            Self { _dir: dir, file, number, now: Instant::now(), report_count: 0 }
         }
 
         fn write(&self, text: &str) {
@@ -126,7 +126,7 @@ mod tests {
 
         fn value_after(&mut self, time: Duration) -> u32 {
             self.now += time;
-            *self.number.current(self.now, || read(&self.file), |_| self.reported += 1)
+            *self.number.current(self.now, || read(&self.file), |_| self.report_count += 1)
         }
     }
 
@@ -140,7 +140,7 @@ mod tests {
         fixture.write("22");
         assert_eq!(fixture.value_after(Duration::ZERO), 1, "checks have a minimum interval");
         assert_eq!(fixture.value_after(RELOAD_INTERVAL), 22);
-        assert_eq!(fixture.reported, 0);
+        assert_eq!(fixture.report_count, 0);
     }
 
     #[test]
@@ -150,14 +150,14 @@ mod tests {
         for _ in 0..100 {
             assert_eq!(fixture.value_after(RELOAD_INTERVAL), 1);
         }
-        assert_eq!(fixture.reported, 1);
+        assert_eq!(fixture.report_count, 1);
         fixture.value_after(REPORT_INTERVAL);
         fixture.value_after(RELOAD_INTERVAL);
-        assert_eq!(fixture.reported, 2);
+        assert_eq!(fixture.report_count, 2);
         fixture.write("none either");
         fixture.value_after(RELOAD_INTERVAL);
-        assert_eq!(fixture.reported, 3, "the file has changed");
+        assert_eq!(fixture.report_count, 3, "the file has changed");
         fixture.write("333");
-        assert_eq!((fixture.value_after(RELOAD_INTERVAL), fixture.reported), (333, 3));
+        assert_eq!((fixture.value_after(RELOAD_INTERVAL), fixture.report_count), (333, 3));
     }
 }

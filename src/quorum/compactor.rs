@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// Revisions stay readable for this time, unless there are more than [`MAX_REVISIONS`].
 const MIN_AGE: Duration = Duration::from_secs(3600);
 const MAX_REVISIONS: i64 = 100_000;
-/// Largest number of revisions per compaction, since writes wait for it.
+/// Largest number of revisions per compaction, since a compaction blocks writes.
 const MAX_REVISIONS_PER_COMPACTION: i64 = 2_000;
 /// Smallest number of revisions that is worth a compaction.
 const MIN_REVISIONS_PER_COMPACTION: i64 = 500;
@@ -34,22 +34,22 @@ impl Compactor {
     /// compaction, or -1.
     pub fn next(&mut self, now: Instant, newest: i64, compacted: i64) -> Option<i64> {
         self.prune_samples(now);
-        let old = self.newest_revisions.front().filter(|recorded| is_old(recorded, now));
-        let newest_unneeded = old.map_or(0, |(_, revision)| *revision).max(newest - MAX_REVISIONS);
+        let old_sample = self.newest_revisions.front().filter(|sample| is_old(sample, now));
+        let newest_unneeded = old_sample.map_or(0, |(_, revision)| *revision).max(newest - MAX_REVISIONS);
         let next = newest_unneeded.min(compacted.max(0) + MAX_REVISIONS_PER_COMPACTION);
         (next >= compacted + MIN_REVISIONS_PER_COMPACTION).then_some(next)
     }
 
     /// Of the samples that are older than [`MIN_AGE`], keeps only the newest one.
     fn prune_samples(&mut self, now: Instant) {
-        while self.newest_revisions.get(1).is_some_and(|recorded| is_old(recorded, now)) {
+        while self.newest_revisions.get(1).is_some_and(|sample| is_old(sample, now)) {
             self.newest_revisions.pop_front();
         }
     }
 }
 
-fn is_old(recorded: &(Instant, i64), now: Instant) -> bool {
-    now.duration_since(recorded.0) >= MIN_AGE
+fn is_old(sample: &(Instant, i64), now: Instant) -> bool {
+    now.duration_since(sample.0) >= MIN_AGE
 }
 
 /// Compacts while this voter leads. Never returns.

@@ -8,11 +8,11 @@ use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
-/// The metadata table, which exists in both the log's database and the state's database.
+/// The metadata table, which exists in both the log's database and the state machine's database.
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 pub const OWNER: &str = "owner";
 /// Files above this size are compacted when they are opened, if most of the file is unused.
-const MIN_COMPACTED_BYTES: u64 = 64 * 1024 * 1024;
+const MIN_BYTES_TO_COMPACT: u64 = 64 * 1024 * 1024;
 
 /// The owner of a database, stored in it, so that a file from another data directory is refused.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,7 +97,7 @@ pub fn open_unverified(
 /// Compacts the file if it is large and mostly unused.
 fn shrink(path: &Path, database: &mut Database) -> std::result::Result<(), String> {
     let size = std::fs::metadata(path).map_or(0, |file| file.len());
-    if size < MIN_COMPACTED_BYTES {
+    if size < MIN_BYTES_TO_COMPACT {
         return Ok(());
     }
     let transaction = database.begin_write().map_err(|e| e.to_string())?;
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn only_panics_of_the_opening_thread_are_damage() {
+    fn only_panics_of_the_opening_thread_are_reported_as_damage() {
         let message = || damage_error(&"panic").map(|error| error.to_string());
         let open_result = catch_panic(Path::new("a.redb"), || {
             let of_other_thread = std::thread::spawn(message).join().unwrap();
@@ -270,7 +270,7 @@ mod tests {
         drop(database);
         drop(open(&path, 1 << 20).unwrap());
         let size = std::fs::metadata(&path).unwrap().len();
-        assert!(size < MIN_COMPACTED_BYTES / 2, "{size} bytes");
+        assert!(size < MIN_BYTES_TO_COMPACT / 2, "{size} bytes");
         assert_eq!(count_rows(&path).unwrap(), 1);
     }
 }

@@ -22,7 +22,8 @@ impl Headers {
         ResponseHeader { cluster_id, member_id: self.member_id, revision, raft_term }
     }
 
-    /// Completes the header of a reply, which contains only the revision.
+    /// Adds the cluster id, the member id and `term` to a header from the state machine, which sets
+    /// only the revision.
     pub fn complete(&self, header: &mut Option<ResponseHeader>, term: u64) {
         let revision = header.map_or(0, |header| header.revision);
         *header = Some(self.in_term(revision, term));

@@ -46,7 +46,7 @@ struct LeaderStatus {
     /// The term, and whether this voter leads in it.
     term: (u64, bool),
     /// Why this voter's Raft has stopped, if it has.
-    stopped: Option<String>,
+    stop_reason: Option<String>,
 }
 
 /// Raft's metrics, and the time of the last message from a leader.
@@ -150,7 +150,8 @@ impl Leadership {
             if condition(&leader) || Instant::now() >= deadline {
                 return leader;
             }
-            // Check regularly: a change that was soon undone may not be in `LeaderStatus`.
+            // Poll too, since `LeaderStatus` can miss a change of the leader that lasts only
+            // briefly.
             self.wait_for_change(deadline.min(Instant::now() + CHECK_INTERVAL * 4)).await;
         }
     }
@@ -193,8 +194,8 @@ impl Leadership {
 
     /// Waits until this voter's Raft stops, and returns the reason.
     pub async fn wait_until_stopped(mut self) -> String {
-        let stopped = self.status.wait_for(|status| status.stopped.is_some()).await;
-        let cause = stopped.ok().and_then(|status| status.stopped.clone());
+        let final_status = self.status.wait_for(|status| status.stop_reason.is_some()).await;
+        let cause = final_status.ok().and_then(|status| status.stop_reason.clone());
         cause.unwrap_or_else(|| "its task has ended".to_owned())
     }
 }
@@ -237,7 +238,7 @@ impl RaftView {
         LeaderStatus {
             leader,
             term: (metrics.current_term, metrics.state.is_leader()),
-            stopped: metrics.running_state.as_ref().err().map(ToString::to_string),
+            stop_reason: metrics.running_state.as_ref().err().map(ToString::to_string),
         }
     }
 }
@@ -257,7 +258,7 @@ async fn follow_metrics(
             last_leader = status.leader.clone();
             changes.add_one();
         }
-        let has_stopped = status.stopped.is_some();
+        let has_stopped = status.stop_reason.is_some();
         status_sender.send_if_modified(|published| {
             let changed = *published != status;
             *published = status;

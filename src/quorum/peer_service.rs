@@ -46,8 +46,8 @@ pub struct PeerService {
 }
 
 impl PeerService {
-    /// Checks that a message is for this voter, since another voter may have had this address before, and that
-    /// the sender's version is compatible.
+    /// Checks the envelope (the common header) of a message: the message must be for this voter,
+    /// and the sender's version must be compatible. Another voter may have had this address before.
     fn check_envelope(&self, envelope: Option<Envelope>) -> Result<(), Status> {
         let envelope =
             envelope.ok_or_else(|| Status::invalid_argument("the message has no `envelope`"))?;
@@ -76,7 +76,7 @@ impl PeerService {
             numbers.iter().map(|(id, space)| (*id, DiskSpace::from_number(*space))).collect()
         };
         self.alarms.record_decision(FullDisks {
-            needed: spaces(&request.needed),
+            blocking_writes: spaces(&request.needed),
             paused: spaces(&request.paused),
         });
         let has_space = self.alarms.has_space_for(request.entries.iter().map(Message::encoded_len));
@@ -95,7 +95,8 @@ impl PeerService {
             sleep(FULL_DISK_PAUSE).await;
             response = AppendEntriesResponse::PartialSuccess(Some(previous.into()));
         }
-        // The response may cover entries that this voter wrote as the leader (see `log::early_ack`).
+        // The response may confirm entries that this voter wrote as the leader and has not flushed
+        // yet (see `log::early_ack`).
         self.discovery.log.wait_until_all_flushed().await.map_err(unavailable)?;
         let space = self.alarms.own_space().as_number();
         let can_pause = self.alarms.can_pause();

@@ -64,8 +64,8 @@ impl ReadIndex {
     /// Waits until this voter has applied everything that was acknowledged before this call.
     ///
     /// # Errors
-    /// There is no leader, the wait timed out, or this voter is paused because its disk is nearly full, so that its
-    /// state is out of date.
+    /// There is no leader, the wait timed out, or replication to this voter is paused because its
+    /// disk is nearly full, so that its state machine is out of date.
     pub async fn wait(&self) -> Result<(), ReadError> {
         tokio::select! {
             biased;

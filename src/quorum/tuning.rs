@@ -4,7 +4,7 @@ use crate::levels::LevelRange;
 /// Cache sizes and log limits. The defaults suit clusters of any size; only tests change them.
 #[derive(Debug, Clone)]
 pub struct Tuning {
-    /// Memory for the pages of the state's database, in bytes.
+    /// Memory for the pages of the state machine's database, in bytes.
     pub state_cache: usize,
     /// Memory for the pages of the log's database, in bytes.
     pub log_cache: usize,
@@ -18,7 +18,8 @@ pub struct Tuning {
     pub bytes_to_keep: u64,
     /// Measures the free space on the disk.
     pub free_space: FreeSpace,
-    /// Whether this voter can pause while its disk is nearly full. False in tests that simulate older versions.
+    /// Whether this member can pause log replication while its disk is nearly full. False in tests
+    /// that simulate older versions.
     pub can_pause: bool,
     /// The levels (versions of the data format, see [`crate::levels`]) that this voter supports.
     /// Tests use a smaller range to simulate older versions.

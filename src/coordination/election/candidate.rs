@@ -36,7 +36,7 @@ pub(crate) enum Effect {
     Join { lease: i64 },
     /// Wait until the candidate's own key is deleted.
     WatchOwnKey { lease: i64, created: Position },
-    /// Find the last candidate before `revision`.
+    /// Find the last candidate whose key was created before `revision`.
     FindPredecessor { revision: i64 },
     /// Wait until `key` is deleted, from the position `from` on.
     WatchPredecessor { key: Vec<u8>, from: Position },

@@ -148,7 +148,7 @@ impl Leadership {
         Ok(())
     }
 
-    /// Reports to the election task that the leader's key is gone, and with it this leadership.
+    /// Tells the election task that the leader's key is gone, which ends this leadership.
     fn report_deposed(&self) -> WriteError {
         let _ = self.deposed.try_send(());
         WriteError::Deposed

@@ -20,13 +20,13 @@ const FAULT_FREE_PERIOD: Ms = 10 * TTL;
 /// `incarnation` identifies the candidate of the host: answers to a former candidate are ignored.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
-    /// The effect `number` arrives at the quorum.
+    /// `effects[number]` arrives at the quorum.
     Request {
         host: usize,
         incarnation: u32,
         number: usize,
     },
-    /// The input `number` arrives at the host.
+    /// `inputs[number]` arrives at the host.
     Answer {
         host: usize,
         incarnation: u32,
@@ -78,6 +78,7 @@ struct SimulatedQuorum {
     /// Watches of a key, each with the host, its incarnation, and the input that it receives after the deletion.
     watches: Vec<(Vec<u8>, usize, u32, Input)>,
     revision: i64,
+    /// The create revision of the newest leader's key.
     highest_elected: i64,
 }
 

@@ -15,7 +15,7 @@ pub(super) struct WriteFence {
 }
 
 impl WriteFence {
-    /// For a key that was created at `revision`.
+    /// Creates the fence for a leader's key that was created at `revision`.
     pub(super) fn new(revision: i64) -> Self {
         Self {
             mod_revision: AtomicI64::new(revision),

@@ -2,7 +2,7 @@ use super::WatchEvent;
 use crate::Position;
 use mesoform_etcd::pb::{WatchCreateRequest, WatchResponse};
 
-/// The position of a watch, from which it can continue at any voter.
+/// The position of a watch, from which it can continue at any voter (server of the store).
 #[derive(Debug, Clone)]
 pub(crate) struct Cursor {
     key: Vec<u8>,
@@ -26,7 +26,8 @@ pub(crate) enum Step {
 }
 
 impl Cursor {
-    /// For the keys from `key` to `range_end`, or only `key` if `range_end` is empty.
+    /// Creates a cursor for the keys from `key` to `range_end`, or only `key` if `range_end` is
+    /// empty.
     pub(crate) fn new(key: Vec<u8>, range_end: Vec<u8>, from: Position) -> Self {
         Self { key, range_end, next: from.revision.max(0), quorum_id: from.quorum_id }
     }

@@ -16,7 +16,7 @@ pub enum WatchEvent {
 }
 
 impl WatchEvent {
-    /// Removes the prefix of an external etcd from the key.
+    /// Removes `prefix`, which this cluster's keys have in an external etcd, from the key.
     pub(crate) fn without_prefix(self, prefix: &str) -> Self {
         match self {
             Self::Put(entry) => Self::Put(entry.without_prefix(prefix)),

@@ -46,7 +46,8 @@ fn spawn(pool: Arc<Pool>, cursor: Cursor) -> ReceiverStream<WatchEvent> {
     ReceiverStream::new(receiver)
 }
 
-/// Continues the watch at one voter after another until it ends.
+/// Runs the watch until it ends. After a failure, continues at the next voter (server of the
+/// key-value store).
 async fn watch_any_voter(pool: &Pool, mut cursor: Cursor, events: Sender<WatchEvent>) {
     let mut backoff = INITIAL_BACKOFF;
     loop {

@@ -1,4 +1,4 @@
-//! Watches that continue at another voter after a failure.
+//! Watches that continue at another voter (server of the key-value store) after a failure.
 
 mod cursor;
 mod event;

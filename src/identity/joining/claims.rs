@@ -22,8 +22,8 @@ const SIGNATURE_DOMAIN: &[u8] = b"mesoform join token 1\n";
 const MAX_TOKEN_BYTES: usize = 8 * 1024;
 const ID_BYTES: usize = 16;
 
-/// The server that accepts a token and records its use. A token is valid for only one server, since servers with
-/// separate records would accept it twice.
+/// The server that accepts a token and records its use. A token is valid for only one server, since
+/// two servers with separate records would each accept it once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum JoinServer {

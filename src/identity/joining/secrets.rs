@@ -1,6 +1,7 @@
 use crate::Role;
 
-// The names of the hosts' secret files. Plans contain these names, but not the contents.
+// The names of the hosts' secret files. A host's deployment plan contains these names, but not the
+// contents of the files.
 
 /// The accepted user names and passwords of the HTTP API.
 pub const CREDENTIALS: &str = "credentials";

@@ -198,7 +198,8 @@ pub(super) fn verified_unlisted_host(
     verifier(root).verify(&join_request, now()).unwrap()
 }
 
-/// A process on an unlisted host can read its token, which is valid for more hosts.
+/// Any process on an unlisted host (one that is not in the inventory) can read the join token,
+/// which is valid for further hosts.
 #[test]
 fn unlisted_host_cannot_take_a_second_or_used_name() {
     let (root, mut tokens) = (Authority::create("c").unwrap(), UsedTokens::default());

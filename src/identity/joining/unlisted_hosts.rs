@@ -15,7 +15,7 @@ pub(super) struct UnlistedHost {
     #[serde(rename = "made", default)]
     pub issued_at: i64,
     pub address: IpAddr,
-    /// For masters, the size of their group.
+    /// For a master, the number of masters in its group. `masters` is the stored name.
     #[serde(rename = "masters", default, skip_serializing_if = "Option::is_none")]
     pub group_size: Option<u32>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -70,7 +70,7 @@ impl UnlistedHost {
 }
 
 impl UsedTokens {
-    /// Whether a host has joined with the same keys before.
+    /// Whether a host has already joined with the public keys of `join`.
     pub fn contains_keys(&self, join: &VerifiedJoin) -> bool {
         self.uses.values().any(|entry| entry.keys == join.keys)
     }
@@ -128,7 +128,7 @@ impl UsedTokens {
     /// Removes the masters of incomplete groups with older tokens, since a cluster can have only one group.
     ///
     /// # Errors
-    /// There is an incomplete group with a newer token.
+    /// There is an incomplete group with a newer token than that of `new_use`.
     pub(super) fn remove_older_master_groups(
         &mut self,
         new_use: &TokenUse,

@@ -25,6 +25,7 @@ pub struct TokenUse {
     pub at: Timestamp,
     /// When this use can be removed. For a host in the inventory, this is when all tokens that were
     /// created before the host joined have expired, since these tokens must be refused until then.
+    /// `until` is the stored name.
     #[serde(rename = "until")]
     pub expires_at: Timestamp,
     /// Set if the host was not in the inventory when it joined. `guest` is the stored name.
@@ -36,19 +37,19 @@ impl TokenUse {
     pub fn new(join: &VerifiedJoin, now: Timestamp) -> Self {
         let unlisted_host = join.address.map(|address| UnlistedHost::new(join, address));
         let end = join.claims.end();
-        let longest = now.saturating_add(MAX_TOKEN_LIFETIME).unwrap_or(end);
+        let older_tokens_expire_at = now.saturating_add(MAX_TOKEN_LIFETIME).unwrap_or(end);
         Self {
             host: join.host.clone(),
             token: join.claims.id.clone(),
             keys: join.keys.clone(),
             at: now,
-            expires_at: if unlisted_host.is_some() { end } else { end.max(longest) },
+            expires_at: if unlisted_host.is_some() { end } else { end.max(older_tokens_expire_at) },
             unlisted_host,
         }
     }
 
-    /// Checks whether the token may be used again: only with the same keys, by a host that did not get the answer to
-    /// its first request.
+    /// Checks whether `join` may use the token again. This is allowed only with the same keys, so
+    /// that a host can repeat its request if the response was lost.
     ///
     /// # Errors
     /// The keys differ.
@@ -65,8 +66,9 @@ impl TokenUse {
         })
     }
 
-    /// Checks whether another token may be used after this one. The same host may join again with other keys only if
-    /// it is in the inventory, and the operator has created the token after this use.
+    /// Checks whether `join`, which has another token, is allowed after this use. The same host may
+    /// join again with other keys only if it is in the inventory, and the operator has created the
+    /// token of `join` after this use.
     ///
     /// # Errors
     /// The host has joined with other keys.

@@ -148,7 +148,8 @@ impl TokenVerifier {
 
 impl JoinClaims {
     /// The content of the certificate for `role`. A master's CA gets no DNS names or addresses,
-    /// since no server uses its certificate. Unlisted hosts get theirs later, from their plan.
+    /// since no server uses its certificate. For a host that is not in the inventory, the names and
+    /// addresses are added later, from the host's plan.
     fn grant(&self, role: Role, request: &JoinRequest) -> Grant {
         let grant = Grant::new(role, &request.host);
         match role == Role::Issuer || self.unlisted_hosts.is_some() {

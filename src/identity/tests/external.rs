@@ -54,13 +54,13 @@ fn errors_name_the_file() {
         client: Some(EtcdClient { cert: cert.to_owned(), key: key.to_owned() }),
         ..good.clone()
     };
-    let (own, others) = (good.client.clone().unwrap(), other.client.unwrap());
-    let error = error_text(&with(&own.cert, &others.key));
+    let (own, other_client) = (good.client.clone().unwrap(), other.client.unwrap());
+    let error = error_text(&with(&own.cert, &other_client.key));
     assert!(error.contains("do not belong together"), "{error}");
     let malformed_key_pem = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
-    fs::write(&others.key, malformed_key_pem).unwrap();
-    let error = error_text(&with(&own.cert, &others.key));
-    let malformed = format!("{}: failed to parse private key", others.key.display());
+    fs::write(&other_client.key, malformed_key_pem).unwrap();
+    let error = error_text(&with(&own.cert, &other_client.key));
+    let malformed = format!("{}: failed to parse private key", other_client.key.display());
     assert!(error.starts_with(&malformed), "{error}");
     let error = error_text(&with(&own.cert, Path::new("/none/key")));
     assert!(error.contains("/none/key: cannot be read"), "{error}");

@@ -13,7 +13,7 @@ fn grant(role: Role) -> Grant {
     }
 }
 
-/// The files of a service with `role` in `dir`, signed by `authority`.
+/// Writes the key and certificate of a service with `role` to `dir`, signed by `authority`.
 fn install(authority: &Authority, dir: &Path, role: Role) -> PkiPaths {
     authority.issue(dir, &grant(role)).unwrap()
 }

@@ -33,9 +33,9 @@ pub fn check_may_write<T>(request: &Request<T>) -> Result<(), Status> {
     if may_write(caller(request)?.role) { Ok(()) } else { Err(permission_denied()) }
 }
 
-/// Checks that the caller may change the members and the leader. Operators may, and so may voters,
-/// which could make the same changes with Raft messages. `mesoform up` uses the voters'
-/// certificates.
+/// Checks that the caller may change the members and the leader. Operators may, and so may the
+/// servers of the quorum, which could make the same changes with Raft messages. `mesoform up` uses
+/// the certificates of these servers.
 pub fn check_may_change_members<T>(request: &Request<T>) -> Result<(), Status> {
     let is_allowed = matches!(caller(request)?.role, Role::Operator | Role::Quorum);
     if is_allowed { Ok(()) } else { Err(permission_denied()) }
@@ -54,8 +54,9 @@ impl Api {
         Ok(())
     }
 
-    /// Whether this voter knows a leader and receives its entries. A voter pauses while its disk is nearly
-    /// full. It then answers like one without a leader, so that clients use another voter.
+    /// Whether this voter knows a leader and receives its entries. Log replication to a voter is
+    /// paused while its disk is nearly full. The voter then answers as if it had no leader, so that
+    /// clients use another voter.
     pub fn has_leader(&self) -> bool {
         self.leadership.current() != Leader::None && !self.alarms.is_paused()
     }
@@ -98,13 +99,13 @@ impl Api {
         }
     }
 
-    /// The last measured size of the state.
+    /// The last measured size of the state machine.
     pub fn size(&self) -> Size {
         Size::last_measured(&self.state)
     }
 
-    /// Reads from the state. Reads that can take long ([`SLOW`]), or must wait for a write, run on a thread that
-    /// may block.
+    /// Reads from the state machine. Reads that can take long ([`SLOW`]), or must wait for a write,
+    /// run on a thread that may block.
     pub async fn read<T: Send + 'static>(
         &self,
         slow: bool,

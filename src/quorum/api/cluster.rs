@@ -50,7 +50,8 @@ impl Cluster for Api {
         Ok(Response::new(MemberRemoveResponse { header: self.member_header(), members }))
     }
 
-    /// The new address is valid until the voter restarts with other settings.
+    /// The member keeps the new peer address until it restarts with another address in its
+    /// settings.
     async fn member_update(
         &self,
         request: Request<MemberUpdateRequest>,

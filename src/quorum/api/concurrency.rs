@@ -25,7 +25,7 @@ impl Api {
         Ok(granted.map_err(as_client_error)?.id)
     }
 
-    /// The key of a lease in the queue `name`, like in etcd.
+    /// The key that the client with `lease` has in the queue `name`. The format is etcd's.
     pub(super) fn session_key(name: &Bytes, lease: i64) -> Bytes {
         let sign = if lease < 0 { "-" } else { "" };
         let suffix = format!("/{sign}{:x}", lease.unsigned_abs());

@@ -86,7 +86,7 @@ impl Election for Api {
             // Reserve a slot, so that the final error also reaches an observer whose queue is full.
             let Ok(last_slot) = sender.clone().try_reserve_owned() else { return };
             let status = tokio::select! {
-                ended = api.send_leaders(&name, &sender) => match ended {
+                result = api.send_leaders(&name, &sender) => match result {
                     Ok(()) => return,
                     Err(status) => status,
                 },

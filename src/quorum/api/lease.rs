@@ -58,7 +58,8 @@ impl Lease for Api {
         self.check_required_leader(&request)?;
         let end = self.end_of_stream(&request);
         let api = self.clone();
-        // Simultaneous renewals share one check that the leader still leads. The responses stay in order.
+        // Renewals run concurrently, so that the leader can confirm its leadership once for all of
+        // them. The responses stay in order.
         let renewals = request.into_inner().map(move |request| {
             let api = api.clone();
             async move { api.keep_alive(request.map_err(reword_decode_error)?.id).await }
@@ -97,8 +98,8 @@ impl Lease for Api {
         self.read_index.wait().await?;
         let header = Some(self.headers.at(self.state.current().revision));
         if lease.remaining_ms == 0 && lease.granted == 0 {
-            let removed = LeaseTimeToLiveResponse { header, id, ttl: -1, ..Default::default() };
-            return Ok(Response::new(removed));
+            let not_found = LeaseTimeToLiveResponse { header, id, ttl: -1, ..Default::default() };
+            return Ok(Response::new(not_found));
         }
         let keys = if keys {
             self.read(SLOW, move |tables| keys_of_lease(tables, id)).await?

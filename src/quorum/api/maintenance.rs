@@ -72,8 +72,8 @@ impl Maintenance for Api {
     }
 
     async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
-        let hashed = self.read(SLOW, |tables| Ok((hash_all(tables)?, tables.revision())));
-        let (hash, revision) = hashed.await?;
+        let hash_future = self.read(SLOW, |tables| Ok((hash_all(tables)?, tables.revision())));
+        let (hash, revision) = hash_future.await?;
         Ok(Response::new(HashResponse { header: Some(self.headers.at(revision)), hash }))
     }
 
@@ -82,11 +82,11 @@ impl Maintenance for Api {
         request: Request<HashKvRequest>,
     ) -> Result<Response<HashKvResponse>, Status> {
         let HashKvRequest { revision } = request.into_inner();
-        let hashed = self.read(SLOW, move |tables| {
+        let hash_future = self.read(SLOW, move |tables| {
             let hash = hash_history(tables, revision)?;
             Ok((hash, tables.revision(), tables.compacted()))
         });
-        let (hash, revision, compact_revision) = hashed.await?;
+        let (hash, revision, compact_revision) = hash_future.await?;
         let header = Some(self.headers.at(revision));
         Ok(Response::new(HashKvResponse { header, hash, compact_revision }))
     }

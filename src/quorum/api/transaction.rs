@@ -22,7 +22,7 @@ pub(super) struct TxnOutcome {
 }
 
 impl TxnOutcome {
-    /// The first key that the operation with this index has read.
+    /// The first key in the response to the operation at `index`, if that operation is a read.
     pub fn found(&self, index: usize) -> Option<&KeyValue> {
         match &self.responses.get(index)?.response {
             Some(Answer::ResponseRange(range)) => range.kvs.first(),

@@ -14,7 +14,7 @@ pub struct BackupInfo {
     pub revision: i64,
     /// The index of the last applied log entry.
     pub applied: u64,
-    /// The time of the backup, as a Unix timestamp.
+    /// When the backup was created, as a Unix timestamp. `made` is the name in backup files.
     pub made: u64,
     /// The version of mesoform that wrote the backup.
     pub version: String,

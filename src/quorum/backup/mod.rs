@@ -1,4 +1,4 @@
-//! Backups: the whole state at one revision, in one file.
+//! Backups: the whole state machine at one revision, in one file.
 //!
 //! | bytes | content |
 //! |---|---|
@@ -29,7 +29,7 @@ const BLOCK_BYTES: u64 = 512;
 const DIGEST_BYTES: u64 = 32;
 /// Far above the size of any [`BackupInfo`].
 const MAX_INFO_BYTES: u64 = 4096;
-/// The cache of each database that is opened to prepare a new quorum.
+/// The cache of each database that is opened to prepare the data of a new Raft cluster.
 const CACHE_BYTES: usize = 64 << 20;
 
 #[cfg(test)]

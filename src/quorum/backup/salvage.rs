@@ -79,7 +79,7 @@ fn open_copy(settings: &QuorumSettings, copy: &Path, original: &Path) -> Result<
     Ok((data_dir, state))
 }
 
-/// Applies all log entries that the state does not contain.
+/// Applies all log entries that the state machine does not contain.
 fn catch_up(state: &State, log: &LogStore) -> Result<(), String> {
     let last = log.last_log_id().map_or(0, |id| id.index);
     loop {

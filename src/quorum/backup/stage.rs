@@ -12,18 +12,18 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::sync::Arc;
 
-/// A new quorum whose data are prepared.
+/// The ids and the revision of a new Raft cluster whose data are prepared, but not activated yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StagedQuorum {
     pub cluster_id: u64,
     pub node_id: u64,
-    /// The new revision of the state.
+    /// The new revision of the state machine.
     pub revision: i64,
 }
 
 /// Prepares new data for the voter in `settings`, which may be running. With these data the voter
-/// is the only member of a new Raft cluster that has the state from the backup; the other voters
-/// join later. [`crate::activate_staged_data`] activates the data.
+/// is the only member of a new Raft cluster that has the state machine from the backup; the other
+/// voters join later. [`crate::activate_staged_data`] activates the data.
 ///
 /// `bump` is added to the revision. Clients may have seen newer revisions than the one in the
 /// backup, for example as fencing tokens, and must not see the same revisions again with other
@@ -69,7 +69,7 @@ fn prepare(
         }
         CreateStateError::State(error) => QuorumError::Backup { cause: error.to_string() },
     })?;
-    // Creates an empty log, since the state contains everything.
+    // Creates an empty log, since the state machine contains everything.
     LogStore::open(&data_dir.log_path(), CACHE_BYTES)?
         .set_or_check_owner(&data_dir.log_path(), &data_dir.owner())?;
     data_dir.remember_format(info.format)?;
@@ -80,7 +80,7 @@ fn prepare(
     Ok(StagedQuorum { cluster_id, node_id: id, revision })
 }
 
-/// Why the state could not be created from the backup.
+/// Why the state machine could not be created from the backup.
 enum CreateStateError {
     Voter(QuorumError),
     State(MvccError),
@@ -99,8 +99,8 @@ fn create_state(
     Ok(revision)
 }
 
-/// Describes the new state as a snapshot up to log entry 1, which no voter has written. The log of the new quorum
-/// continues after it.
+/// Describes the restored data as a snapshot up to log entry 1, although no voter has written that
+/// entry. The log of the new cluster starts with entry 2.
 fn snapshot_meta(id: u64, member: Member) -> SnapshotMeta {
     let log_id = LogId::new(CommittedLeaderId::new(0, 0), 1);
     let voters = vec![BTreeSet::from([id])];
@@ -112,7 +112,7 @@ fn snapshot_meta(id: u64, member: Member) -> SnapshotMeta {
     }
 }
 
-/// Ignores all changes, for a state without watches.
+/// Ignores all changes, for a state machine without watches.
 pub(super) struct NoListener;
 
 impl ApplyListener for NoListener {

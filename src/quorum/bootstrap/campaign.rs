@@ -12,7 +12,7 @@ pub fn should_campaign(
     answers: &HelloResponses,
     voters: &BTreeSet<u64>,
 ) -> bool {
-    // A voter that has just moved may answer at two addresses.
+    // A voter whose address has just changed may answer at two addresses.
     let members: BTreeMap<u64, &VoterInfo> = answers
         .values()
         .filter(|peer| voters.contains(&peer.node_id))

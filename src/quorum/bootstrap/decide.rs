@@ -65,7 +65,7 @@ pub fn next_step(own_info: &VoterInfo, answers: &HelloResponses) -> Step {
 }
 
 /// The cluster's level (see [`crate::levels`]). This is the highest level that its voters report,
-/// since some voters may not have applied the last raise yet.
+/// since some voters may not have applied the log entry that raised the level yet.
 pub fn cluster_level(own_info: &VoterInfo, answers: &HelloResponses) -> Option<u32> {
     let is_same_cluster = |peer: &&VoterInfo| {
         peer.initialized && (own_info.cluster_id == 0 || peer.cluster_id == own_info.cluster_id)

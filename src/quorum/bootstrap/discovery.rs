@@ -22,7 +22,8 @@ pub struct PeerDiscovery {
     pub leadership: Leadership,
     pub connections: Arc<Connections>,
     pub directory: MemberDirectory,
-    /// Notified when another voter has sent this one a hello request.
+    /// Notified when another voter has sent this voter a hello request, which carries its
+    /// [`VoterInfo`].
     pub wake: Arc<Notify>,
 }
 

@@ -150,9 +150,10 @@ async fn wait_until_member(
             report_missing_leader(discovery, status, &answers, &foreign);
             elect_if_best_candidate(discovery, raft, &answers).await;
         }
-        // If this voter has moved, the leader cannot reach it yet, and only the others know who leads.
+        // If this voter's address has changed, the leader cannot reach it yet, and only the other
+        // voters know the leader.
         let others_have_leader = answers.values().any(|answer| answer.leader != 0);
-        // This voter also asks itself, since it may be the leader.
+        // This voter also sends the join request to itself, since it may be the leader.
         let mut slots: Vec<u8> = answers.keys().copied().collect();
         slots.push(discovery.settings.slot);
         if (others_have_leader || discovery.leadership.current() != Leader::None)

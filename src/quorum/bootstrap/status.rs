@@ -12,12 +12,13 @@ use tokio::time::Instant;
 const LEADER_WAIT: Duration = Duration::from_secs(5);
 /// How often to check whether writes are still accepted: any voter's disk may fill up.
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// How often to update the size of the state in the status.
+/// How often to update the size of the state machine in the status.
 const STATUS_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Reports READY once this voter knows a leader, and has either made a linearizable read or is
-/// paused because its disk is nearly full. Afterwards, keeps the service's status up to date: which
-/// voter leads, whether writes are refused, and how large the state is.
+/// Reports READY to systemd once this voter knows a leader and has made a linearizable read. The
+/// read is skipped if replication to this voter is paused because its disk is nearly full.
+/// Afterwards, keeps the service's status up to date: which voter leads, whether writes are
+/// refused, and how large the state machine is.
 pub async fn report_status(
     discovery: PeerDiscovery,
     read_index: ReadIndex,

@@ -132,7 +132,7 @@ fn with_log(slot: u8, index: u64) -> VoterInfo {
 }
 
 #[test]
-fn best_voter_campaigns_after_full_restart() {
+fn voter_with_longest_log_and_lowest_slot_campaigns_after_full_restart() {
     let voters = BTreeSet::from([101, 102, 103]);
     let campaigns = |own_info: &VoterInfo, others: &[VoterInfo]| {
         should_campaign(own_info, &answers(others.to_vec()), &voters)

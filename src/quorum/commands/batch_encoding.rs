@@ -7,7 +7,7 @@
 //! | 2 | [`MARKER`], 2, the CRC-32 of the rest (little-endian), the [`Batch`] as protobuf |
 //!
 //! The proposing voter computes the checksum, and each voter verifies it before it applies the batch. So
-//! damage in memory or on a disk is detected before it reaches the state.
+//! damage in memory or on a disk is detected before it reaches the state machine.
 
 use super::Batch;
 use crate::levels::LevelRange;

@@ -1,4 +1,5 @@
-//! The commands that change the state, their replies, and the encoding of a batch of commands in the log.
+//! The commands that change the state machine, their replies, and the encoding of a batch of
+//! commands in the log.
 
 mod batch_encoding;
 
@@ -6,8 +7,8 @@ pub use batch_encoding::{BatchError, decode_batch, encode_batch};
 
 use mesoform_etcd::pb;
 
-/// A change of the state. It contains everything that does not follow from the state, such as the id of a
-/// new lease, so that all voters apply it with the same result.
+/// A change of the state machine. The proposer makes all non-deterministic choices, such as the id
+/// of a new lease, so that all voters apply the command with the same result.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct Command {
     #[prost(oneof = "command::Kind", tags = "1, 2, 3, 4, 5, 6, 7")]

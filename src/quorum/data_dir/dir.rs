@@ -58,12 +58,12 @@ impl DataDir {
         self.path.join(LOG)
     }
 
-    /// The path of the state's database.
+    /// The path of the state machine's database.
     pub fn state_path(&self) -> PathBuf {
         self.path.join(STATE)
     }
 
-    /// The owner that both databases must have.
+    /// The cluster name and node id that both databases must record as their owner.
     pub fn owner(&self) -> Owner {
         Owner { cluster: self.record.cluster.clone(), node_id: self.record.node_id }
     }

@@ -3,7 +3,7 @@
 //! | name | content |
 //! |---|---|
 //! | `voter.json` | the voter's Raft id, its cluster, and the format of the data |
-//! | `log.redb`, `state.redb` | the databases with the Raft log and the state |
+//! | `log.redb`, `state.redb` | the databases with the Raft log and the state machine |
 //! | `lock` | locked by the process that uses the directory |
 //! | `.staging-…` | new data that a command is preparing; the next such command removes leftovers |
 //! | `.staged` | complete new data that wait to be activated |

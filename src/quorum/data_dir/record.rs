@@ -25,8 +25,8 @@ pub(super) struct Record {
     /// Whether both databases were created. If one is missing later, it was lost.
     #[serde(default)]
     pub(super) databases: bool,
-    /// SHA-256 of the other fields, since a flipped bit could make another valid id. Records that
-    /// the earliest versions wrote have no checksum.
+    /// SHA-256 of the other fields, since a flipped bit could turn an id into another valid id.
+    /// Records that the earliest versions wrote have no checksum.
     #[serde(default)]
     pub(super) checksum: Option<String>,
     /// The version of mesoform that wrote the record. Omitted in format 1, which must stay readable for
@@ -97,7 +97,7 @@ pub(super) fn read(path: &Path, cluster: &str, supported: LevelRange) -> Result<
         path: path.to_owned(),
         cause: format!("{VOTER} is damaged: {cause}"),
     };
-    // The other fields may have changed in a newer format.
+    // Read only the format first, since a newer format may have other fields.
     let Format { format, version } =
         serde_json::from_slice(&json).map_err(|e| damaged(e.to_string()))?;
     if !supported.contains(format) {

@@ -14,7 +14,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 pub(super) const STAGED: &str = ".staged";
 /// The name of the folder with the staged data once their activation has begun.
 const ACTIVATED: &str = ".begun";
-/// A folder in the new data, which holds the old data until the swap is complete.
+/// A subfolder of the staged data, which holds the old data until the swap is complete.
 pub(super) const REPLACED: &str = "replaced";
 
 /// Makes the staged data the voter's data. Returns the folder with the data that they replace.
@@ -35,8 +35,8 @@ pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
     }
     // This rename commits the activation: if the process dies after it, the next process finishes
     // the swap.
-    let renamed = fs::rename(&staged, data.join(ACTIVATED));
-    renamed.and_then(|()| sync(data)).map_err(unusable(data))?;
+    let rename_result = fs::rename(&staged, data.join(ACTIVATED));
+    rename_result.and_then(|()| sync(data)).map_err(unusable(data))?;
     finish_interrupted_activation(data)
 }
 
@@ -139,6 +139,6 @@ fn sync(folder: &Path) -> io::Result<()> {
     match File::open(folder) {
         // An interrupted attempt has already moved the folder with the old data.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        opened => opened?.sync_all(),
+        result => result?.sync_all(),
     }
 }

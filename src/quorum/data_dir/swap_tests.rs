@@ -63,10 +63,10 @@ fn data_created_after_staging_are_replaced_only_on_request() {
 #[test]
 fn data_of_a_voter_without_cluster_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let blank = DataDir::open(dir.path(), "c").unwrap().node_id();
+    let id_without_cluster = DataDir::open(dir.path(), "c").unwrap().node_id();
     let id = stage(dir.path());
     let replaced = activate(dir.path(), !OVERWRITE).unwrap().unwrap();
-    assert_eq!(DataDir::open(&replaced, "c").unwrap().node_id(), blank);
+    assert_eq!(DataDir::open(&replaced, "c").unwrap().node_id(), id_without_cluster);
     assert_eq!(DataDir::open(dir.path(), "c").unwrap().node_id(), id);
     // If the record is damaged, the voter may have joined a cluster.
     fs::write(dir.path().join(VOTER), "{}").unwrap();

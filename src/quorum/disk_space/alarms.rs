@@ -19,7 +19,8 @@ use tokio::time::Instant;
 const REPORT_LIFETIME: Duration = Duration::from_secs(2);
 
 /// Tracks the members whose disks are nearly full, and decides which commands may be proposed. The
-/// rules are in [`super`].
+/// rules are in [`super`]. The *reserve* is the disk space that each member tries to keep free. A
+/// member is *paused* while the leader sends it no log entries, since its disk is nearly full.
 #[derive(Clone)]
 pub struct Alarms {
     state: Arc<Mutex<AlarmState>>,
@@ -32,20 +33,21 @@ pub type VoterListSource = Box<dyn Fn() -> Option<Vec<BTreeSet<u64>>> + Send>;
 struct AlarmState {
     own_id: u64,
     disk: OwnDisk,
-    /// Whether this version supports pausing; tests set it to false to simulate older versions.
+    /// Whether this version of mesoform supports pausing; tests set it to false to simulate older
+    /// versions.
     can_pause: bool,
     voters_if_leader: VoterListSource,
-    /// What the other members reported to this voter as the leader.
+    /// The disk reports that this voter has received as the leader, with their times of arrival.
     others: BTreeMap<u64, (Instant, MemberSpace)>,
-    /// The last decision of the leader, and when this voter received it.
+    /// The leader's last decision on the members with full disks, and when this voter received it.
     decision: Option<(Instant, FullDisks)>,
     /// Whether this voter is paused.
     paused: watch::Sender<bool>,
 }
 
 impl Alarms {
-    /// For the voter `own_id` with its data in `folder`. Sets `disk_is_low` while less than twice the
-    /// reserve is free.
+    /// Creates the alarms of the voter `own_id`, whose data are in `folder`. `disk_is_low` is set
+    /// while less than twice the reserve is free.
     ///
     /// # Errors
     /// The free space cannot be determined.
@@ -84,7 +86,7 @@ impl Alarms {
         self.state().disk.is_low(Instant::now())
     }
 
-    /// Whether this voter's disk is nearly full although much of its file could be reused.
+    /// Whether this voter's disk is nearly full although much of its database file is unused.
     pub fn would_defragmentation_help(&self) -> bool {
         self.state().disk.would_defragmentation_help(Instant::now())
     }
@@ -94,7 +96,7 @@ impl Alarms {
         self.state().disk.headroom()
     }
 
-    /// The limit for a defragmented copy of the state.
+    /// The limit for a defragmented copy of the state machine.
     pub fn headroom_to_defragment(&self) -> Headroom {
         self.state().disk.headroom_to_defragment(Instant::now())
     }
@@ -114,12 +116,12 @@ impl Alarms {
         self.state().disk.has_space_for(entries, Instant::now())
     }
 
-    /// Records what the member `id` reported to this voter as the leader.
+    /// Records the disk report that the member `id` has sent to this voter, which leads.
     pub fn record_member(&self, id: u64, member: MemberSpace) {
         self.state().others.insert(id, (Instant::now(), member));
     }
 
-    /// Records what the leader has decided.
+    /// Records the leader's decision on which members block writes and which are paused.
     pub fn record_decision(&self, full: FullDisks) {
         let mut state = self.state();
         state.decision = Some((Instant::now(), full));
@@ -175,7 +177,7 @@ impl Alarms {
     pub fn may_have_space(&self, id: u64) -> bool {
         let (mut state, now) = (self.state(), Instant::now());
         let full = state.full_disks(now);
-        !full.needed.contains_key(&id) && !full.paused.contains_key(&id)
+        !full.blocking_writes.contains_key(&id) && !full.paused.contains_key(&id)
     }
 
     /// The members whose disks are nearly full.
@@ -187,9 +189,9 @@ impl Alarms {
     /// voter while it is paused.
     pub fn active(&self) -> BTreeMap<u64, DiskSpace> {
         let (mut state, now) = (self.state(), Instant::now());
-        let FullDisks { mut needed, paused } = state.full_disks(now);
-        needed.extend(paused.get_key_value(&state.own_id).map(|(id, space)| (*id, *space)));
-        needed
+        let FullDisks { blocking_writes: mut alarms, paused } = state.full_disks(now);
+        alarms.extend(paused.get_key_value(&state.own_id).map(|(id, space)| (*id, *space)));
+        alarms
     }
 
     /// Returns a message for the operator: what the full disks prevent, and what to do. `None` if
@@ -202,13 +204,13 @@ impl Alarms {
         problem::disk_problem(&full, own_id, &folder, name)
     }
 
-    /// Whether a command may be proposed. The fullest disk among the members needed for a majority decides.
+    /// Whether a command may be proposed. This depends on the fullest disk that blocks writes.
     pub fn may_propose(&self, command: &Command) -> bool {
         let mut state = self.state();
-        let least = state.full_disks(Instant::now()).least();
+        let fullest = state.full_disks(Instant::now()).fullest_blocking_disk();
         let admitted = match SpaceDemand::of(command) {
-            SpaceDemand::NeedsSpace => least == DiskSpace::Plenty,
-            SpaceDemand::NeedsLittle => least != DiskSpace::None,
+            SpaceDemand::NeedsSpace => fullest == DiskSpace::Plenty,
+            SpaceDemand::NeedsLittle => fullest != DiskSpace::Critical,
             SpaceDemand::FreesSpace => true,
         };
         if admitted {
@@ -255,8 +257,8 @@ impl AlarmState {
             return FullDisks::decide(&voters, self.own_id, own, &others);
         }
         self.decision(now).cloned().unwrap_or_else(|| {
-            let needed = (own != DiskSpace::Plenty).then_some((self.own_id, own));
-            FullDisks { needed: needed.into_iter().collect(), paused: BTreeMap::new() }
+            let own_if_full = (own != DiskSpace::Plenty).then_some((self.own_id, own));
+            FullDisks { blocking_writes: own_if_full.into_iter().collect(), paused: BTreeMap::new() }
         })
     }
 

@@ -1,4 +1,5 @@
-/// How much space a disk has. A fuller disk has the greater value.
+/// How much space a disk has, compared with the reserve: the space that a voter tries to keep free.
+/// A fuller disk has the greater value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum DiskSpace {
     #[default]
@@ -6,7 +7,7 @@ pub enum DiskSpace {
     /// Part of the reserve is used. Writes that need space are refused, but not deletions and compactions.
     Scarce,
     /// More than half of the reserve is used. Only compactions are accepted.
-    None,
+    Critical,
 }
 
 impl DiskSpace {
@@ -15,15 +16,15 @@ impl DiskSpace {
         match self {
             Self::Plenty => 0,
             Self::Scarce => 1,
-            Self::None => 2,
+            Self::Critical => 2,
         }
     }
 
-    /// Unknown numbers, from newer versions, count as scarce.
+    /// Unknown numbers, from newer versions, count as [`Self::Scarce`].
     pub fn from_number(number: u32) -> Self {
         match number {
             0 => Self::Plenty,
-            2 => Self::None,
+            2 => Self::Critical,
             _ => Self::Scarce,
         }
     }
@@ -51,7 +52,7 @@ impl SpaceGauge {
             match (enough(self.reserve), enough(half)) {
                 (true, _) => DiskSpace::Plenty,
                 (false, true) => DiskSpace::Scarce,
-                (false, false) => DiskSpace::None,
+                (false, false) => DiskSpace::Critical,
             }
         };
         let measured = space_with_margin(0);
@@ -68,22 +69,22 @@ mod tests {
     #[test]
     fn space_improves_only_with_a_margin() {
         let mut gauge = SpaceGauge::new(100);
-        let levels: Vec<DiskSpace> =
+        let spaces: Vec<DiskSpace> =
             [200, 100, 99, 110, 124, 125, 60, 49, 55, 62, 63, 110, 130, 0, 1000]
                 .into_iter()
                 .map(|free| gauge.update(free))
                 .collect();
-        use DiskSpace::{None, Plenty, Scarce};
+        use DiskSpace::{Critical, Plenty, Scarce};
         let expected = [
-            Plenty, Plenty, Scarce, Scarce, Scarce, Plenty, Scarce, None, None, Scarce, Scarce,
-            Scarce, Plenty, None, Plenty,
+            Plenty, Plenty, Scarce, Scarce, Scarce, Plenty, Scarce, Critical, Critical, Scarce, Scarce,
+            Scarce, Plenty, Critical, Plenty,
         ];
-        assert_eq!(levels, expected);
+        assert_eq!(spaces, expected);
     }
 
     #[test]
     fn disk_space_is_sent_as_a_number() {
-        for space in [DiskSpace::Plenty, DiskSpace::Scarce, DiskSpace::None] {
+        for space in [DiskSpace::Plenty, DiskSpace::Scarce, DiskSpace::Critical] {
             assert_eq!(DiskSpace::from_number(space.as_number()), space);
         }
         assert_eq!(DiskSpace::from_number(9), DiskSpace::Scarce);

@@ -7,7 +7,8 @@ use thiserror::Error;
 
 const MIB: u64 = 1024 * 1024;
 
-/// Returns how many bytes of the state's file are unused. Writes reuse these bytes before the file grows.
+/// Returns how many bytes of the state machine's file are unused. Writes reuse these bytes before
+/// the file grows.
 #[derive(Clone)]
 pub struct ReusableBytes(Arc<dyn Fn() -> u64 + Send + Sync>);
 
@@ -58,7 +59,8 @@ impl Headroom {
         self.check_free(needed, 0)
     }
 
-    /// Like [`Self::check`], but for writes to the state's file, whose unused bytes count too.
+    /// Like [`Self::check`], but for writes to the state machine's file, whose unused bytes count
+    /// too.
     ///
     /// # Errors
     /// The disk has too little space.

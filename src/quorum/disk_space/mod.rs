@@ -9,7 +9,8 @@
 //!   NOSPACE).
 //!
 //! The leader decides which case applies ([`FullDisks`]) and tells the other voters with each append. If a
-//! voter's version cannot pause, its full disk always stops writes.
+//! voter runs a version of mesoform that does not support pausing, its full disk always stops
+//! writes.
 //!
 //! A database file does not shrink by itself, but its free pages are reused before it grows. If
 //! there are many free pages, they count as available space, but only up to the free space on the

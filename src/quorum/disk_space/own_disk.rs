@@ -22,7 +22,8 @@ pub struct OwnDisk {
     pub(super) last_measurement: (Option<Instant>, DiskSpace),
     /// Bytes of commands that were admitted since the free space was measured.
     admitted_bytes: usize,
-    /// Set while less than twice the reserve is free, so that the state is flushed more often.
+    /// Set while less than twice the reserve is free, so that the state machine is flushed more
+    /// often.
     is_low: Arc<AtomicBool>,
 }
 
@@ -88,7 +89,7 @@ impl OwnDisk {
         self.admitted_bytes = self.admitted_bytes.saturating_add(bytes);
     }
 
-    /// Whether the disk is nearly full although much of the voter's file could be reused.
+    /// Whether the disk is nearly full although much of the voter's database file is unused.
     pub fn would_defragmentation_help(&mut self, now: Instant) -> bool {
         self.space(now) != DiskSpace::Plenty && self.reusable.bytes() >= self.reserve
     }
@@ -98,15 +99,15 @@ impl OwnDisk {
         self.headroom_above(self.reserve / 2)
     }
 
-    /// Like [`Self::headroom`], but for a defragmented copy of the state. The copy must not cause
-    /// writes to be refused. If writes are already refused, the copy may use most of the reserve,
-    /// since the defragmentation frees space in the end.
+    /// Like [`Self::headroom`], but for a defragmented copy of the state machine. The copy must not
+    /// cause writes to be refused. If writes are already refused, the copy may use most of the
+    /// reserve, since the defragmentation frees space in the end.
     pub fn headroom_to_defragment(&mut self, now: Instant) -> Headroom {
         let reserved = match self.space(now) {
             DiskSpace::Plenty if self.reusable.bytes() < self.reserve => self.reserve,
             // With so many reusable pages, writes are accepted while half of the reserve is really free.
             DiskSpace::Plenty => self.reserve / 2,
-            DiskSpace::Scarce | DiskSpace::None => self.reserve / 4,
+            DiskSpace::Scarce | DiskSpace::Critical => self.reserve / 4,
         };
         self.headroom_above(reserved)
     }
@@ -114,9 +115,9 @@ impl OwnDisk {
     /// Whether the disk has space for entries of these sizes, in bytes. Always true until half of
     /// the reserve is used. After that, the entries must leave an eighth of the reserve free.
     pub fn has_space_for(&mut self, entries: impl Iterator<Item = usize>, now: Instant) -> bool {
-        // Each entry is written to the log and then to the state.
+        // Each entry is written to the log and then to the state machine.
         const COPIES: u64 = 2;
-        if self.space(now) != DiskSpace::None {
+        if self.space(now) != DiskSpace::Critical {
             return true;
         }
         let bytes = entries.sum::<usize>() as u64;
@@ -133,8 +134,8 @@ impl OwnDisk {
         }
     }
 
-    /// The reusable bytes that count as free: none if they are fewer than the reserve, and never
-    /// more than the `free` bytes on the disk.
+    /// The unused bytes of the database file that count as free: none if they are fewer than the
+    /// reserve, and never more than the `free` bytes on the disk.
     fn reusable_space(&self, free: u64) -> u64 {
         let reusable = self.reusable.bytes();
         if reusable < self.reserve { 0 } else { reusable.min(free) }

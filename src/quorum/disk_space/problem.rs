@@ -16,8 +16,9 @@ pub fn disk_problem(
         let others = others.map(|id| name(*id).unwrap_or_else(|| format!("{id:x}")));
         others.collect::<Vec<_>>().join(", ")
     };
-    // The voters with space are a majority, so only the paused voters refuse writes.
-    if full.needed.is_empty() {
+    // The voters with space are a majority. Only the voters to which replication is paused refuse
+    // writes.
+    if full.blocking_writes.is_empty() {
         let others = names(&full.paused);
         return match full.paused.contains_key(&own_id) {
             true => Some(format!(
@@ -29,12 +30,12 @@ pub fn disk_problem(
             )),
         };
     }
-    let (refused, remedy) = match full.least() {
-        DiskSpace::None => ("writes and deletions", "compact"),
+    let (refused, remedy) = match full.fullest_blocking_disk() {
+        DiskSpace::Critical => ("writes and deletions", "compact"),
         DiskSpace::Plenty | DiskSpace::Scarce => ("writes", "delete and compact"),
     };
-    let own_disk = full.needed.contains_key(&own_id).then(|| format!("{folder} is nearly full"));
-    let others = names(&full.needed);
+    let own_disk = full.blocking_writes.contains_key(&own_id).then(|| format!("{folder} is nearly full"));
+    let others = names(&full.blocking_writes);
     let other_disks = (!others.is_empty()).then(|| format!("the disk of {others} is nearly full"));
     let causes = [own_disk, other_disks].into_iter().flatten().collect::<Vec<_>>().join(", and ");
     Some(format!("refuses {refused}, since {causes}: free some space there, or {remedy}"))

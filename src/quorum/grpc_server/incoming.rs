@@ -71,10 +71,10 @@ impl HandshakePolicy {
         stream: TcpStream,
         handshake: HandshakeSlot,
     ) -> Result<Connection, String> {
-        let verified = tokio::time::timeout(self.timeout, self.verify_client(stream));
+        let verification = tokio::time::timeout(self.timeout, self.verify_client(stream));
         tokio::select! {
             biased;
-            verified = verified => verified.map_err(|_| "the TLS handshake took too long")?,
+            result = verification => result.map_err(|_| "the TLS handshake took too long")?,
             () = handshake.evicted() => {
                 Err("the client sent nothing while other clients were waiting".to_owned())
             }

@@ -20,21 +20,21 @@ async fn idle_handshakes_are_evicted_for_new_clients() {
     let keys = Keys::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let mut accepted = incoming(listener, address, keys.policy());
+    let mut connections = incoming(listener, address, keys.policy());
     let mut idle = Vec::new();
     for _ in 0..MAX_HANDSHAKES + 100 {
         idle.push(connect(address, 1).await);
     }
     // A real client gets through from another address, and from the address of the idle clients.
     for host in [2, 1] {
-        let connected = async {
+        let tls_client = async {
             let stream = connect(address, host).await;
             let name = ServerName::from(IpAddr::from(Ipv4Addr::LOCALHOST));
             keys.client().connect(name, stream).await.unwrap()
         };
-        let both = async { tokio::join!(connected, accepted.next()) };
+        let both_sides = async { tokio::join!(tls_client, connections.next()) };
         let (_client, connection) =
-            timeout(TEST_TIMEOUT, both).await.expect("idle clients block others");
+            timeout(TEST_TIMEOUT, both_sides).await.expect("idle clients block others");
         assert_eq!(connection.unwrap().unwrap().peer.role, Role::Operator, "from 127.0.0.{host}");
     }
 }

@@ -22,8 +22,9 @@ const ELECTION_DELAY: Duration = Duration::from_millis(25);
 ///
 /// The host of a dead process refuses connections to its port. A timeout, a network failure or a
 /// dead host prove nothing, and are left to the usual election. All voters choose the successor by
-/// the same rule and promise it their votes, so that the old leader's lease does not delay them.
-/// The successor still needs a log that is recent enough to win.
+/// the same rule and promise it their votes, so that the election need not wait until the old
+/// leader's lease in Raft expires. The successor still needs a log that is recent enough to
+/// win.
 pub struct Failover {
     pub peers: Peers,
     pub stop_token: CancellationToken,

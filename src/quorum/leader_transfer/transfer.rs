@@ -38,9 +38,9 @@ pub struct LeaderTransfer {
 }
 
 impl LeaderTransfer {
-    /// Transfers the leadership to the voter `requested`, or to the one with the longest log, if possible one with
-    /// disk space. New proposals wait meanwhile. After an error this voter still leads, or an election
-    /// decides.
+    /// Transfers the leadership to the voter `requested`, or to the one with the longest log,
+    /// preferably one with disk space. New proposals wait meanwhile. After an error this voter
+    /// still leads, or an election decides.
     ///
     /// # Errors
     /// See [`TransferError`].

@@ -62,7 +62,7 @@ async fn expired_lease_exists_until_revoked() {
     tokio::time::sleep(Duration::from_secs(61)).await;
     let expired = leases.renew_as_leader(7, PEEK).await;
     assert_eq!((expired.not_leader, expired.granted, expired.remaining_ms), (false, 60, 0));
-    // The revocation is not applied yet, so the asking voter must try again.
+    // The revocation is not applied yet, so `not_leader` makes the caller try again.
     assert!(leases.renew_as_leader(7, !PEEK).await.not_leader);
     let revocation_task = tokio::spawn(leases.clone().revoke_expired_leases());
     assert_eq!(leases.renew(7).await.unwrap().granted, 0);

@@ -20,7 +20,7 @@ struct Inner {
     store: OnceLock<StoreLevel>,
     /// The highest level that `store` has written to the disk.
     stored_level: AtomicU32,
-    /// The cluster's level according to the state; 0: the state is empty.
+    /// The cluster's level according to the state machine, or 0 if the state machine is empty.
     cluster: AtomicU32,
     /// The levels that other members support, by member id. Missing for members that do not answer.
     others: Mutex<BTreeMap<u64, LevelRange>>,
@@ -28,7 +28,7 @@ struct Inner {
     outdated: watch::Sender<Option<LevelError>>,
 }
 
-/// The levels in the envelope of a message.
+/// The format levels in the envelope (the common header) of a message between voters.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SenderLevels {
     /// The level in which the message is encoded.
@@ -68,13 +68,13 @@ impl ClusterLevel {
         self.0.cluster.load(Ordering::Acquire).max(self.0.own.oldest())
     }
 
-    /// Sets the cluster's level, after the state has applied it.
+    /// Sets the cluster's level, after the state machine has applied it.
     pub fn set_level(&self, level: u32) {
         self.0.cluster.store(level, Ordering::Release);
     }
 
-    /// Must be called before this voter writes data of `level`: stores that level first, so that older
-    /// versions refuse the data.
+    /// Must be called before this voter writes data of `level`. Stores that level on disk, so that
+    /// older versions refuse the data.
     ///
     /// # Errors
     /// This version does not support the level, in which case the service must exit; or the level

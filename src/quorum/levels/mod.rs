@@ -24,7 +24,7 @@
 //!    entry before it has applied the command that raises the level.
 //! 3. Make writers use the old encoding while [`ClusterLevel::level`] is lower. This also applies to
 //!    messages. If the meaning of a command changes, the code that applies it asks the state
-//!    (`mvcc::level`), so that the meaning changes at the same log entry on all voters.
+//!    machine (`mvcc::level`), so that the meaning changes at the same log entry on all voters.
 //! 4. Run the tests that upgrade from the previous level: `tests/checked/upgrade.rs` and the simulation.
 //! 5. When the level is complete, create its fixture with the ignored test in `tests/service/formats.rs`.
 //!    Never change the fixtures of earlier levels.

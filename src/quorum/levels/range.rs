@@ -22,12 +22,12 @@ impl LevelRange {
         Self { newest, ..Self::default() }
     }
 
-    /// The range in a message of another voter.
+    /// Creates the range from the two fields in a message of another voter.
     pub(crate) fn from_message(oldest: u32, newest: u32) -> Self {
         Self { oldest, newest }
     }
 
-    /// The oldest and the newest level for a message.
+    /// Returns the oldest and the newest level, to be sent in a message.
     pub(crate) fn to_message(self) -> (u32, u32) {
         (self.oldest, self.newest)
     }

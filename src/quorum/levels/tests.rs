@@ -77,7 +77,7 @@ fn required_level_is_recorded_before_writing() {
 }
 
 #[test]
-fn data_that_are_too_old_for_a_version_are_refused_too() {
+fn data_that_are_too_old_for_a_version_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     drop(DataDir::open(dir.path(), "c").unwrap());
     let error = DataDir::open_with_levels(dir.path(), "c", levels(2, 3)).unwrap_err();

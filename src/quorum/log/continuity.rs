@@ -1,4 +1,4 @@
-//! Checks at startup that no entry is missing between the state and the end of the log.
+//! Checks at startup that no entry is missing between the last applied one and the log's end.
 
 use super::LogStore;
 use super::store::{LOG, Shared, open};
@@ -9,11 +9,11 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 impl LogStore {
-    /// Checks that the log contains all entries after `applied`, the last one in the state.
+    /// Checks that the log contains all entries after `applied`, the last applied entry.
     ///
     /// Earlier entries may be missing if the power failed after a snapshot was installed and before
     /// the log was purged; this function then finishes the purge. Later entries can be missing only
-    /// if the log's file or the state's file was replaced or damaged (see
+    /// if the log's file or the state machine's file was replaced or damaged (see
     /// [`LogStore::await_snapshot`]). In that case the voter must not start, since it may have
     /// acknowledged the missing entries.
     ///

@@ -3,7 +3,7 @@
 //! openraft 0.9 sends an entry only after the leader's own log has acknowledged it. A write would then take
 //! two flushes, one after the other. So this log acknowledges entries at once if its voter has written them
 //! as the current leader. This halves the latency of writes, but openraft may count an entry as committed
-//! although the leader could still lose it. Three rules make up for that:
+//! although the leader could still lose it. Three rules keep this safe:
 //!
 //! - The leader neither applies such an entry nor tells other voters that it is committed before it has
 //!   flushed the entry: `save_committed`, and `append_entries` in `peer::network`, wait for
@@ -26,7 +26,7 @@ pub struct Flushed {
     /// The last entry on disk.
     pub upto: Option<LogId>,
     /// The error that stopped the writer. Nothing is written after it.
-    pub failed: Option<String>,
+    pub error: Option<String>,
 }
 
 impl LogStore {
@@ -60,10 +60,10 @@ impl LogStore {
             return Ok(());
         }
         let mut flushed = self.flushed.clone();
-        let is_done = |state: &Flushed| state.upto >= last_needed || state.failed.is_some();
+        let is_done = |state: &Flushed| state.upto >= last_needed || state.error.is_some();
         let done = flushed.wait_for(is_done).await;
-        let failed = done.map_err(|_| "the log's writer has stopped".to_owned())?.failed.clone();
-        failed.map_or(Ok(()), Err)
+        let error = done.map_err(|_| "the log's writer has stopped".to_owned())?.error.clone();
+        error.map_or(Ok(()), Err)
     }
 
     /// Waits until all entries that were acknowledged early are on disk.
@@ -83,6 +83,6 @@ impl LogStore {
 
     fn is_flushed(&self, wanted: Option<LogId>) -> Result<bool, String> {
         let flushed = self.flushed.borrow();
-        flushed.failed.as_ref().map_or(Ok(flushed.upto >= wanted), |cause| Err(cause.clone()))
+        flushed.error.as_ref().map_or(Ok(flushed.upto >= wanted), |cause| Err(cause.clone()))
     }
 }

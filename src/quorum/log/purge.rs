@@ -5,12 +5,12 @@ use super::ops::LogOp;
 use crate::raft::LogId;
 
 impl LogStore {
-    /// Whether the state contains the entry.
+    /// Whether the state machine has applied the entry.
     pub(super) fn is_applied(&self, id: LogId) -> bool {
         self.watermark.as_ref().is_none_or(|watermark| watermark.contains(id))
     }
 
-    /// Removes the entries up to `id` from the disk once the state contains them.
+    /// Removes the entries up to `id` from the disk once the state machine has applied them.
     pub(super) async fn remove_once_applied(self, id: LogId) {
         let applied = match &self.watermark {
             Some(watermark) => watermark.wait(id).await,
@@ -23,10 +23,10 @@ impl LogStore {
         }
     }
 
-    /// Waits until the state has installed a pending snapshot, and finishes the purge. Must be
-    /// called before an append: if the power failed after the append but before the installation
-    /// was complete, the entries between the old state and the appended ones would be missing.
-    /// openraft 0.9 waits too, but does not document it.
+    /// Waits until the state machine has installed a pending snapshot, and finishes the purge. Must
+    /// be called before an append: if the power failed after the append but before the installation
+    /// was complete, the entries between the last applied one and the appended ones would be
+    /// missing. openraft 0.9 waits too, but does not document it.
     pub(super) async fn await_snapshot(&self) -> Result<(), String> {
         let Some(id) = self.shared().pending_purge else { return Ok(()) };
         if let Some(watermark) = &self.watermark

@@ -89,7 +89,7 @@ impl RaftLogStorage<Config> for LogStore {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        // The entries may follow a snapshot that the state is still installing.
+        // The entries may follow a snapshot that the state machine is still installing.
         self.await_snapshot().await.map_err(storage_error(ErrorVerb::Write))?;
         let entries: Vec<Entry> = entries.into_iter().collect();
         let last = entries.last().map(|entry| entry.log_id);
@@ -153,8 +153,8 @@ impl RaftLogStorage<Config> for LogStore {
         if applied {
             return self.remove_up_to(log_id).await.map_err(storage_error(ErrorVerb::Write));
         }
-        // Raft purges the log while the state still installs a snapshot. The entries must stay on disk
-        // until that is complete.
+        // Raft purges the log while the state machine is still installing a snapshot. The entries
+        // must stay on disk until the installation is complete.
         tokio::spawn(self.clone().remove_once_applied(log_id));
         Ok(())
     }

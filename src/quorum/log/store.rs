@@ -86,7 +86,8 @@ pub(super) struct Shared {
     pub vote: Option<Vote>,
     /// The last entry that was acknowledged early.
     pub early_acked: Option<LogId>,
-    /// Raft has purged the entries up to this one, but they stay on disk until the state contains them.
+    /// Raft has purged the entries up to this one, but they stay on disk until the state machine
+    /// has installed the snapshot that contains them.
     pub pending_purge: Option<LogId>,
 }
 
@@ -102,7 +103,7 @@ impl LogStore {
         let byte_size = Arc::new(watch::Sender::new(shared.sizes.total()));
         let (queue, ops) = sync_channel(QUEUE_CAPACITY);
         let fsyncs = Arc::new(Histogram::default());
-        let flushed_sender = watch::Sender::new(Flushed { upto: shared.last, failed: None });
+        let flushed_sender = watch::Sender::new(Flushed { upto: shared.last, error: None });
         let flushed = flushed_sender.subscribe();
         let log_writer = LogWriter::new(database.clone(), fsyncs.clone(), flushed_sender);
         let shared = Arc::new(Mutex::new(shared));

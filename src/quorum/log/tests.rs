@@ -32,7 +32,7 @@ fn entries(indices: std::ops::Range<u64>) -> Vec<Entry> {
 }
 
 /// Connects the log to a fake state machine. Returns the sender of its progress, and the token that makes it fail.
-fn attach_fake_state(log: &mut LogStore) -> (watch::Sender<Progress>, CancellationToken) {
+fn attach_fake_state_machine(log: &mut LogStore) -> (watch::Sender<Progress>, CancellationToken) {
     let (state, progress) = watch::channel(Progress::default());
     let state_failed = CancellationToken::new();
     log.set_watermark(AppliedWatermark { progress, state_failed: state_failed.clone() });
@@ -91,10 +91,10 @@ async fn uncommitted_vote_keeps_its_term() {
 }
 
 #[tokio::test]
-async fn purged_entries_stay_until_the_state_has_them() {
+async fn purged_entries_stay_until_the_state_machine_has_applied_them() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
-    let (state, _) = attach_fake_state(&mut log);
+    let (state, _) = attach_fake_state_machine(&mut log);
     log.blocking_append(entries(1..6)).await.unwrap();
     log.purge(log_id(5)).await.unwrap();
     tokio::task::yield_now().await;
@@ -114,20 +114,20 @@ async fn purged_entries_stay_until_the_state_has_them() {
 async fn append_after_a_snapshot_waits_until_it_is_installed() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
-    let (state, state_failed) = attach_fake_state(&mut log);
+    let (state, state_failed) = attach_fake_state_machine(&mut log);
     log.blocking_append(entries(1..6)).await.unwrap();
     log.purge(log_id(20)).await.unwrap();
     let mut appending_log = log.clone();
-    let appended =
+    let append_task =
         tokio::spawn(async move { appending_log.blocking_append(entries(21..24)).await });
     // Starts the append. If it did not wait, its entries would be written before the vote.
     tokio::task::yield_now().await;
     log.save_vote(&Vote::new(3, 7)).await.unwrap();
-    assert!(!appended.is_finished());
+    assert!(!append_task.is_finished());
     assert_eq!(log.read(0..100).unwrap(), entries(1..6));
 
     state.send_replace(applied(20));
-    appended.await.unwrap().unwrap();
+    append_task.await.unwrap().unwrap();
     drop((state, state_failed, log));
     let mut log = reopen(dir.path()).await;
     let found = log.get_log_state().await.unwrap();
@@ -136,10 +136,10 @@ async fn append_after_a_snapshot_waits_until_it_is_installed() {
 }
 
 #[tokio::test]
-async fn append_after_a_snapshot_fails_if_the_state_has_failed() {
+async fn append_after_a_snapshot_fails_if_the_state_machine_has_failed() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
-    let (_state, state_failed) = attach_fake_state(&mut log);
+    let (_state, state_failed) = attach_fake_state_machine(&mut log);
     log.purge(log_id(20)).await.unwrap();
     state_failed.cancel();
     log.blocking_append(entries(21..24)).await.unwrap_err();
@@ -147,7 +147,7 @@ async fn append_after_a_snapshot_fails_if_the_state_has_failed() {
 }
 
 #[tokio::test]
-async fn gap_covered_by_the_state_is_removed() {
+async fn gap_before_the_last_applied_entry_is_purged() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
     log.blocking_append(entries(1..6)).await.unwrap();
@@ -162,7 +162,7 @@ async fn gap_covered_by_the_state_is_removed() {
 }
 
 #[tokio::test]
-async fn gap_beyond_the_state_is_an_error() {
+async fn gap_after_the_last_applied_entry_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(dir.path());
     log.blocking_append(entries(0..6)).await.unwrap();

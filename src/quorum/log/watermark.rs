@@ -6,19 +6,19 @@ use tokio_util::sync::CancellationToken;
 #[derive(Debug, Clone)]
 pub struct AppliedWatermark {
     pub progress: watch::Receiver<Progress>,
-    /// Cancelled when the state has failed and applies nothing any more.
+    /// Cancelled when the state machine has failed and applies nothing any more.
     pub state_failed: CancellationToken,
 }
 
 impl AppliedWatermark {
-    /// Whether the state contains the entry. For an entry that Raft purges, this also means that
-    /// the state is flushed up to the entry, since Raft first makes a snapshot, which flushes the
-    /// state.
+    /// Whether the state machine has applied the entry. For an entry that Raft purges, this also
+    /// means that the state machine is flushed up to the entry, since Raft first makes a snapshot,
+    /// which causes a flush.
     pub fn contains(&self, id: LogId) -> bool {
         self.progress.borrow().applied >= Some(id)
     }
 
-    /// Waits until the state contains the entry. Returns false if the state has failed.
+    /// Waits until the state machine has applied the entry. Returns false if it fails before that.
     pub async fn wait(&self, id: LogId) -> bool {
         let mut progress = self.progress.clone();
         tokio::select! {

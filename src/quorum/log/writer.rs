@@ -60,14 +60,14 @@ impl LogWriter {
     }
 
     fn publish_flushed(&self, last: Option<LogId>) {
-        let failed = &self.error;
+        let error = &self.error;
         self.flushed.send_if_modified(|flushed| {
-            if failed.is_some() {
-                flushed.failed.clone_from(failed);
+            if error.is_some() {
+                flushed.error.clone_from(error);
             } else {
                 flushed.upto = flushed.upto.max(last);
             }
-            failed.is_some() || last.is_some()
+            error.is_some() || last.is_some()
         });
     }
 }
@@ -145,7 +145,7 @@ fn write_entries(log: &mut Log<'_>, op: &LogOp) -> Result<(), redb::Error> {
 fn write_meta(meta: &mut Meta<'_>, op: &LogOp) -> Result<(), redb::Error> {
     match op {
         LogOp::Vote { vote, .. } => set(meta, VOTE, vote)?,
-        // Purges can arrive in the wrong order.
+        // Purges can arrive out of order, so the stored id must only increase.
         LogOp::Purge { upto, .. } if purged(meta)? < Some(*upto) => set(meta, PURGED, upto)?,
         _ => {}
     }

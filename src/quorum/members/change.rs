@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
 
-/// Timeout for a change that is forwarded to the leader. Allows for a leader election.
+/// Timeout for a change that is forwarded to the leader. It includes time for an election.
 const FORWARD_TIMEOUT: Duration = Duration::from_secs(20);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for a removed voter to receive the log entry with its removal.
@@ -95,7 +95,8 @@ impl MembershipManager {
         self.change(ChangeMembers::RemoveNodes(BTreeSet::from([id]))).await
     }
 
-    /// Waits until a removed voter knows of its removal. Otherwise it would start elections.
+    /// Waits until the former voter `id` has received the log entry with its removal. Otherwise it
+    /// would start elections.
     async fn await_replication(&self, id: u64) {
         let removal_index =
             self.peers.leadership.metrics().membership_config.log_id().map(|id| id.index);

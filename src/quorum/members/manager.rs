@@ -25,7 +25,7 @@ pub(super) enum RemovedVoters {
     BecomeLearners,
 }
 
-/// Changes the members at the leader.
+/// Applies membership changes if this voter leads, and forwards them to the leader otherwise.
 #[derive(Clone)]
 pub struct MembershipManager {
     pub peers: Peers,
@@ -106,8 +106,8 @@ impl MembershipManager {
                 // There is no need to wait: the node repeats its request until it has received the
                 // log.
                 let wait_for_log = false;
-                let added = self.peers.raft.add_learner(id, member, wait_for_log);
-                change_result(tokio::time::timeout(CHANGE_TIMEOUT, added).await)
+                let add_learner = self.peers.raft.add_learner(id, member, wait_for_log);
+                change_result(tokio::time::timeout(CHANGE_TIMEOUT, add_learner).await)
             }
             JoinStep::UpdateAddress => {
                 self.change(ChangeMembers::SetNodes(BTreeMap::from([(id, member)]))).await
@@ -129,8 +129,8 @@ impl MembershipManager {
         removed: RemovedVoters,
     ) -> Result<(), Status> {
         let retain = removed == RemovedVoters::BecomeLearners;
-        let changed = self.peers.raft.change_membership(change, retain);
-        change_result(tokio::time::timeout(CHANGE_TIMEOUT, changed).await)
+        let change_membership = self.peers.raft.change_membership(change, retain);
+        change_result(tokio::time::timeout(CHANGE_TIMEOUT, change_membership).await)
     }
 
     /// Whether the member has nearly the whole log.

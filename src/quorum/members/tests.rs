@@ -30,7 +30,7 @@ fn wiped_voter_replaces_its_old_member() {
 }
 
 #[test]
-fn new_voter_stays_learner_until_promoted() {
+fn new_member_stays_learner_until_promoted() {
     let nodes = [(11, member(1, "a")), (12, member(2, "b"))];
     let with_learner = membership(&[BTreeSet::from([11])], &nodes);
     assert_eq!(next_join_step(&with_learner, 12, &member(2, "b")), JoinStep::AwaitPromotion);

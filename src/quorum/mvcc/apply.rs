@@ -6,7 +6,7 @@ use mesoform_etcd::pb::{Event, KeyValue, ResponseHeader};
 use prost::Message;
 use redb::WriteTransaction;
 
-/// A change of the state that watches or the lease expiry must be notified of.
+/// A change of the state machine that watches or the lease expiry must be notified of.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Change {
     /// All events of one revision, each with the key's previous version.
@@ -48,7 +48,7 @@ impl<'t> Writer<'t> {
     /// Applies one command. If it is refused, nothing is changed, and the reply contains the refusal.
     ///
     /// # Errors
-    /// Fatal errors only.
+    /// The storage failed or is damaged. A refusal is not an error.
     pub fn apply(&mut self, command: &Command) -> Result<Applied> {
         let mut changes = Vec::new();
         let reply = match self.dispatch(command, &mut changes) {

@@ -14,7 +14,7 @@ const MAX_TXN_OPS: usize = 128;
 /// deep, and each nested transaction adds two messages: the operation and the transaction in it.
 const MAX_DEPTH: usize = 32;
 
-/// Why a request is invalid in any state. Checked before the request is proposed.
+/// Why a request is invalid, whatever the store contains. Checked before the request is proposed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InvalidRequest {
     EmptyKey,

@@ -62,7 +62,7 @@ struct ObsoleteEvent {
     key: Bytes,
     revision: u64,
     event_index: u32,
-    /// The same revision contains a later event of the key, so its entry in `history` stays.
+    /// The same revision contains a later event of the key, so the key's row in `history` stays.
     superseded_in_revision: bool,
 }
 

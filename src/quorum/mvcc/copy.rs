@@ -1,4 +1,5 @@
-//! Copies the state into a new file, for a defragmentation: a database file does not shrink by itself.
+//! Copies the state machine into a new file, for a defragmentation: a database file does not shrink
+//! by itself.
 
 use super::tables::{CURRENT, HISTORY, LEASE_KEYS, LEASES, META, REVISIONS, ReadTables};
 use super::{MvccError, Result};
@@ -86,7 +87,7 @@ fn copy_table<K: Key + 'static, V: Value + 'static, E: From<MvccError>>(
     Ok(())
 }
 
-/// Copies a chunk. Returns false if it was the last one.
+/// Copies about [`CHUNK_BYTES`] of `rows` in one transaction. Returns false once `rows` has ended.
 fn copy_chunk<'r, K: Key + 'static, V: Value + 'static>(
     rows: &mut impl Iterator<
         Item = std::result::Result<

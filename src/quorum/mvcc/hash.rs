@@ -28,7 +28,7 @@ pub fn hash_history(tables: &impl Tables, revision: i64) -> Result<u32> {
     Ok(first_four_bytes(hash))
 }
 
-/// A hash of the whole state, including the leases.
+/// A hash of the whole state machine, including the leases.
 ///
 /// # Errors
 /// The storage failed.

@@ -6,8 +6,8 @@ use mesoform_etcd::pb::{Event, EventType, KeyValue};
 use prost::Message;
 use redb::ReadableTable;
 
-/// Reads the events of `wanted` keys from the revision `from` on: complete revisions, until about `budget`
-/// bytes were read. Also returns the last revision that was read.
+/// Reads the events from the revision `from` on whose keys match `wanted`. Stops at the end of a
+/// revision once about `budget` bytes were read. Also returns the last revision that was read.
 ///
 /// The caller must check that `from` is not compacted.
 pub fn events_since(

@@ -7,7 +7,7 @@ use crate::levels::FIRST;
 /// `meta`.
 const LEVEL: &str = "level";
 
-/// The cluster's level according to this state.
+/// The cluster's level according to this state machine.
 ///
 /// # Errors
 /// The storage failed.

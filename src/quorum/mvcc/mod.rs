@@ -1,4 +1,4 @@
-//! The multi-version store: applies commands to the state, and reads from it.
+//! The multi-version store: applies commands to the state machine, and reads from it.
 //!
 //! The result of a command depends only on the tables and the command, not on time or random numbers. So all
 //! voters that apply the same log have the same state.
@@ -53,7 +53,7 @@ use thiserror::Error;
 /// Why a command or a read failed. After a fatal error this voter must stop.
 #[derive(Debug, Error)]
 pub enum MvccError {
-    /// Not fatal: the state does not allow the request. Nothing was changed.
+    /// Not fatal: the state machine does not allow the request. Nothing was changed.
     #[error("refused: {0:?}")]
     Refused(Refusal),
     /// Fatal: the storage failed.
@@ -62,7 +62,7 @@ pub enum MvccError {
     /// Fatal: the stored data are damaged.
     #[error("the stored state is damaged: {0}")]
     Damaged(String),
-    /// Fatal: this version does not support the state's level (version of the data format).
+    /// Fatal: this version does not support the state machine's level (version of the data format).
     #[error(transparent)]
     Level(#[from] LevelError),
 }

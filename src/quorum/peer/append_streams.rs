@@ -11,8 +11,8 @@ use tonic::{Code, Status};
 /// since the voter may have been upgraded.
 const UNARY_PERIOD: Duration = Duration::from_secs(10);
 
-/// The append streams to the other voters. The key contains the Raft id too: a voter that has got a new id
-/// refuses appends for the old one, which ends the stream.
+/// The append streams to the other voters. The map's key contains the Raft id too, since a voter
+/// with a new id refuses appends for its old id, which ends the stream.
 #[derive(Default)]
 pub struct AppendStreams(Mutex<HashMap<StreamKey, AppendPath>>);
 

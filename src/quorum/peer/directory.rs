@@ -51,7 +51,8 @@ impl MemberDirectory {
         &self.cluster_level
     }
 
-    /// The envelope of a message to the member `target`: the receiver, the cluster and the levels.
+    /// The common header of a message to the member `target`: the receiver's id, the cluster's id,
+    /// and the sender's format levels.
     pub fn envelope(&self, target: u64) -> Envelope {
         Envelope::new(self.cluster_level.sender_levels(), self.cluster_id(), target)
     }

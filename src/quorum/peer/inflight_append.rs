@@ -11,8 +11,8 @@ const LARGE_BYTES: usize = 64 * 1024;
 /// Large entries that are being sent to a voter.
 ///
 /// openraft cancels an append without a response after one heartbeat interval, and then sends the same
-/// entries again. Entries that need more time would never arrive. So they are sent once, in a task of their
-/// own, whose response also answers openraft's later attempts.
+/// entries again. Entries that need more time would never arrive. So a background task sends them
+/// once, and its response also answers openraft's later attempts.
 pub struct InflightAppend {
     vote: Vote,
     previous: Option<LogId>,

@@ -48,7 +48,7 @@ impl RaftNetworkFactory<Config> for Network {
             alarms: self.alarms.clone(),
             connections: self.connections.clone(),
             directory: self.directory.clone(),
-            refusal: None,
+            logged_refusal: None,
             log: self.log.clone(),
             higher_votes: self.higher_votes.clone(),
             inflight: None,
@@ -124,9 +124,9 @@ impl RaftNetwork<Config> for Connection {
         let client = self.connections.bulk_client(self.address());
         let client = client.map_err(|status| Unreachable::new(&status))?;
         let envelope = self.directory.envelope(self.target);
-        let sending = snapshots::send(client, &self.likeliest_address, envelope, vote, snapshot);
+        let transfer = snapshots::send(client, &self.likeliest_address, envelope, vote, snapshot);
         tokio::select! {
-            sent = sending => match sent? {
+            result = transfer => match result? {
                 answer if answer.vote > vote => Err(self.report_higher_vote(answer.vote).into()),
                 answer => Ok(answer),
             },

@@ -44,7 +44,8 @@ impl Peers {
         self.connections.preferred(&self.directory.addresses(member)).to_owned()
     }
 
-    /// The envelope of a message to the member `id`: always `Some`, since the field is optional in the messages.
+    /// The common header of a message to the member `id`. Always `Some`: the type is that of the
+    /// field in the protobuf messages.
     pub fn envelope(&self, id: u64) -> Option<Envelope> {
         Some(self.directory.envelope(id))
     }

@@ -23,7 +23,7 @@ pub(super) const DISK_FULL: &str = "the voter's disk is nearly full";
 /// Raft's connection to one other voter.
 pub struct Connection {
     pub(super) target: u64,
-    /// For log messages.
+    /// The first of `addresses`. Identifies the voter in log messages.
     pub(super) likeliest_address: String,
     /// The addresses at which the voter may be.
     pub(super) addresses: Vec<String>,
@@ -33,7 +33,7 @@ pub struct Connection {
     pub(super) connections: Arc<Connections>,
     pub(super) directory: MemberDirectory,
     /// Why the voter refuses messages, so that each reason is logged once. `None` after it has accepted one.
-    pub(super) refusal: Option<String>,
+    pub(super) logged_refusal: Option<String>,
     pub(super) log: LogStore,
     pub(super) higher_votes: mpsc::Sender<Vote>,
     /// Large entries that are being sent to the voter.
@@ -48,20 +48,20 @@ impl Connection {
         self.connections.preferred(&self.addresses)
     }
 
-    /// Handles an append that was refused or not answered. Forgets which format versions (levels) the voter supports,
-    /// since it may be upgraded before it answers again. Tries another address next, since this address may belong to
-    /// another voter.
+    /// Handles an append that was refused or not answered. Forgets which levels (versions of the
+    /// data format) the voter supports, since it may be upgraded before it answers again. Tries
+    /// another address next, since this address may belong to another voter.
     fn handle_failed_append(&mut self, address: &str, status: &Status) -> RaftRpcError {
         self.directory.cluster_level().forget_levels(self.target);
         self.connections.mark_failed(address);
         let cause = status.message();
-        if status.code() == Code::FailedPrecondition && self.refusal.as_deref() != Some(cause) {
+        if status.code() == Code::FailedPrecondition && self.logged_refusal.as_deref() != Some(cause) {
             tracing::warn!(
                 voter = self.likeliest_address,
                 cause,
                 "a voter refuses the messages of this voter"
             );
-            self.refusal = Some(cause.to_owned());
+            self.logged_refusal = Some(cause.to_owned());
         }
         rpc_error(status)
     }
@@ -100,7 +100,7 @@ impl Connection {
             previous: rpc.prev_log_id.map(Into::into),
             entries: entries.map_err(unreachable_error)?,
             commit: rpc.leader_commit.map(Into::into),
-            needed: encode(full.needed),
+            needed: encode(full.blocking_writes),
             paused: encode(full.paused),
             call: 0,
         })
@@ -198,14 +198,15 @@ impl Connection {
         Ok(InflightAppend::new(rpc, address, AbortOnDropHandle::new(tokio::spawn(answer))))
     }
 
-    /// Converts a response for openraft, and records the voter's disk space and levels, which it contains.
+    /// Converts a response for openraft. Also records the disk space and the format levels that
+    /// the voter reports in the response.
     fn handle_response(
         &mut self,
         address: &str,
         answer: Result<AppendResponse, Status>,
     ) -> Result<AppendEntriesResponse<u64>, RaftRpcError> {
         let response = answer.map_err(|status| self.handle_failed_append(address, &status))?;
-        self.refusal = None;
+        self.logged_refusal = None;
         self.last_responses.record(self.target, Instant::now());
         let change = self.reachability.response_received();
         self.log_change(change);

@@ -25,8 +25,8 @@ const NO_SPACE_PAUSE: Duration = Duration::from_secs(5);
 
 type SendError = StreamingError<Config, Fatal<u64>>;
 
-/// Sends a snapshot of this voter's state and waits until the other voter has installed it. `address` is for log
-/// messages.
+/// Sends a snapshot of this voter's state machine and waits until the other voter has installed it.
+/// `address` is for log messages.
 pub async fn send(
     mut client: PeerClient<Transport>,
     address: &str,
@@ -42,13 +42,13 @@ pub async fn send(
     let (envelope, vote) = (Some(envelope), Some(vote.into()));
     let first = SnapshotChunk { envelope, vote, meta: meta.into(), ..Default::default() };
     let (chunks, receiver) = mpsc::channel(QUEUE_CAPACITY);
-    let reading = tokio::spawn(blocking(move || write_chunks(&view, first, &chunks)));
+    let reader_task = tokio::spawn(blocking(move || write_chunks(&view, first, &chunks)));
     let call = client.snapshot(ReceiverStream::new(receiver));
     let response = tokio::time::timeout(SNAPSHOT_TIMEOUT, call).await;
     let response =
         response.unwrap_or_else(|_| Err(Status::deadline_exceeded("the snapshot took too long")));
     // The outer errors mean that the task was cancelled or has panicked.
-    if let Ok(Ok(Err(error))) = reading.await {
+    if let Ok(Ok(Err(error))) = reader_task.await {
         tracing::error!(%error, "the state could not be read for a snapshot");
     }
     let response = match response {
@@ -72,18 +72,19 @@ async fn pause_if_disk_full(address: &str, status: &Status) {
     }
 }
 
-/// Sends the state in chunks until its end, or until the receiver is dropped. Blocks the thread.
+/// Sends the state machine in chunks until its end, or until the receiver is dropped. Blocks the
+/// thread.
 fn write_chunks(
     view: &ReadTables,
     first: SnapshotChunk,
     chunks: &mpsc::Sender<SnapshotChunk>,
 ) -> Result<(), MvccError> {
-    let mut sent = send_chunk(chunks, first);
+    let mut is_connected = send_chunk(chunks, first);
     write_records(view, |data| {
-        sent = sent && send_chunk(chunks, SnapshotChunk { data, ..Default::default() });
-        sent
+        is_connected = is_connected && send_chunk(chunks, SnapshotChunk { data, ..Default::default() });
+        is_connected
     })?;
-    if sent {
+    if is_connected {
         // If this fails, the call has ended with an error.
         send_chunk(chunks, SnapshotChunk { done: true, ..Default::default() });
     }
@@ -112,8 +113,8 @@ pub async fn receive(
         .into();
     let meta: SnapshotMeta = serde_json::from_slice(&first.meta)
         .map_err(|e| Status::invalid_argument(format!("the snapshot's metadata: {e}")))?;
-    let stopped = |e: &dyn std::fmt::Display| Status::unavailable(e.to_string());
-    let mut data = raft.begin_receiving_snapshot().await.map_err(|e| stopped(&e))?;
+    let raft_stopped = |e: &dyn std::fmt::Display| Status::unavailable(e.to_string());
+    let mut data = raft.begin_receiving_snapshot().await.map_err(|e| raft_stopped(&e))?;
     loop {
         let next = tokio::time::timeout(CHUNK_TIMEOUT, rest.next()).await;
         let next = next.map_err(|_| Status::deadline_exceeded("the snapshot has stalled"))?;
@@ -125,7 +126,7 @@ pub async fn receive(
     }
     data.check_space().map_err(|e| disk_full(&e))?;
     let snapshot = Snapshot { meta, snapshot: data };
-    let response = raft.install_full_snapshot(vote, snapshot).await.map_err(|e| stopped(&e))?;
+    let response = raft.install_full_snapshot(vote, snapshot).await.map_err(|e| raft_stopped(&e))?;
     Ok(SnapshotResponse { vote: Some(response.vote.into()) })
 }
 

@@ -11,8 +11,8 @@ const MAX_BATCH_COMMANDS: usize = 1024;
 const MAX_BATCH_BYTES: usize = 1024 * 1024;
 /// With two batches, the leader writes one while the other is being replicated.
 const MAX_BATCHES_IN_FLIGHT: usize = 2;
-/// A smaller batch is held back until the batch in flight is complete. Raft sends entries one after
-/// the other, so one larger batch is faster than two small ones.
+/// A batch with fewer commands is held back until the batch in flight is complete. Raft sends
+/// entries one after the other, so one larger batch is faster than two small ones.
 pub(super) const MIN_BATCH_COMMANDS: usize = 32;
 
 /// Commands that wait to be proposed.
@@ -21,7 +21,7 @@ pub struct QueuedProposal {
     pub if_not_leader: IfNotLeader,
     pub bytes: usize,
     pub queued_at: Instant,
-    /// Released with the response; see [`super::QUEUE_KIB`].
+    /// These commands' share of [`super::QUEUE_KIB`]. Released when the response is sent.
     pub permit: OwnedSemaphorePermit,
     pub response: oneshot::Sender<ProposeResult>,
 }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, timeout};
 /// Timeout for a proposal, the same as in etcd.
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
-/// A proposal fails if its leader has not led for this time.
+/// A proposal fails once the voter that received it has not been the leader for this long.
 const LEADER_LOST_AFTER: Duration = Duration::from_millis(500);
 /// Time to wait while the log is too large. Shorter than [`PROPOSAL_TIMEOUT`], so that a voter that has forwarded the
 /// proposal receives the error.
@@ -24,7 +24,7 @@ const LOG_SPACE_TIMEOUT: Duration = Duration::from_secs(4);
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// While a permit exists, a transfer of the leadership waits.
+/// Held during a proposal. A transfer of the leadership waits until all permits are dropped.
 pub type ProposalPermit = OwnedRwLockReadGuard<()>;
 
 /// Proposes batches at the leader.
@@ -128,7 +128,8 @@ impl ProposalSender {
                 Ok(CommittedBatch { replies, term, index })
             }
             Err(status) if was_never_sent(&status) => Err(ProposeError::NoLeader),
-            // The voter has refused the envelope, so it has proposed nothing.
+            // The receiver has refused the message's header (wrong id, cluster or version), so it
+            // has proposed nothing.
             Err(status) if status.code() == tonic::Code::FailedPrecondition => {
                 Err(ProposeError::NoLeader)
             }
@@ -139,7 +140,7 @@ impl ProposalSender {
         }
     }
 
-    /// Waits for `done` while `leader` leads.
+    /// Waits for `done`. Fails after a timeout, or if `leader` loses its leadership.
     async fn while_leader<T>(
         &self,
         leader: Leader,
@@ -154,8 +155,8 @@ impl ProposalSender {
     }
 
     /// Waits until this voter has applied the write, so that a serializable read of the same client
-    /// sees it. Gives up after [`LEADER_TIMEOUT`], or when this voter is paused because its disk is
-    /// nearly full. That is not an error, since the write is committed anyway.
+    /// sees it. Gives up after [`LEADER_TIMEOUT`], or when replication to this voter is paused
+    /// because its disk is nearly full. That is not an error, since the write is committed anyway.
     async fn catch_up(&self, index: u64) {
         let mut progress = self.state.progress();
         let applied =

@@ -16,8 +16,8 @@ async fn count_accepted(proposer: &Proposer, commands: usize, bytes: usize) -> u
     let mut accepted = 0;
     for _ in 0..commands {
         // Dropping the future does not remove the command from the queue.
-        let proposed = pin!(proposer.propose(put(bytes)));
-        match futures::poll!(proposed) {
+        let proposal = pin!(proposer.propose(put(bytes)));
+        match futures::poll!(proposal) {
             Poll::Pending => accepted += 1,
             Poll::Ready(answer) => assert_eq!(answer.unwrap_err(), ProposeError::TooMany),
         }

@@ -37,8 +37,8 @@ openraft::declare_raft_types!(
 pub type Raft = openraft::Raft<Config>;
 pub type Entry = openraft::Entry<Config>;
 pub type LogId = openraft::LogId<u64>;
-/// A term and its leader or candidate. It is committed once a majority has granted it. A voter refuses
-/// requests with a lower vote than its own.
+/// A term and its leader or candidate. A vote is committed once a majority has granted it. A voter
+/// refuses requests with a lower vote than its own.
 pub type Vote = openraft::Vote<u64>;
 pub type Membership = openraft::StoredMembership<u64, Member>;
 pub type SnapshotMeta = openraft::SnapshotMeta<u64, Member>;

@@ -13,7 +13,7 @@ use openraft::{Config, SnapshotPolicy};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Opens the state, and creates the event buffer that receives its changes.
+/// Opens the state machine, and creates the event buffer that receives its changes.
 pub fn open_state(
     data_dir: &DataDir,
     tuning: &Tuning,
@@ -34,13 +34,13 @@ pub fn open_state(
     Ok((Arc::new(state), event_buffer))
 }
 
-/// Opens the log, and checks that it continues from the state.
+/// Opens the log, and checks that it has all entries after the last applied one.
 pub async fn open_log(data_dir: &DataDir, tuning: &Tuning, state: &State) -> Result<LogStore> {
     let path = data_dir.log_path();
     let mut log = LogStore::open(&path, tuning.log_cache)?;
     log.set_or_check_owner(&path, &data_dir.owner())?;
     log.ensure_continuity(&path, state.current().applied).await?;
-    // Entries stay in the log until the state contains them.
+    // Entries stay in the log until the state machine has applied them.
     let (progress, state_failed) = (state.progress(), state.failure_token());
     log.set_watermark(AppliedWatermark { progress, state_failed });
     // See `log::early_ack`.

@@ -65,7 +65,7 @@ pub async fn serve(
     let voter = VoterServer::new(node, &stop_token);
     let (peers, status) = (voter.peers.clone(), voter.status.clone());
     let leader_transfer = voter.leader_transfer.clone();
-    let stopped = peers.leadership.clone().wait_until_stopped();
+    let raft_stopped = peers.leadership.clone().wait_until_stopped();
     let cluster_level = peers.directory.cluster_level().clone();
     let (mut servers, mut tasks) = (JoinSet::new(), JoinSet::new());
     voter.serve(&mut servers, &mut tasks, &identity, ports, &stop_token)?;
@@ -76,7 +76,7 @@ pub async fn serve(
             Ok(())
         }
         error = cluster_level.wait_until_outdated() => Err(error.into()),
-        cause = stopped => Err(stop_reason(&cluster_level, cause)),
+        cause = raft_stopped => Err(stop_reason(&cluster_level, cause)),
         Some(join_result) = servers.join_next() => flatten(join_result),
         Some(join_result) = tasks.join_next() => flatten(join_result),
     };
@@ -109,7 +109,8 @@ async fn wait_for_disk_space(folder: &Path, tuning: &Tuning, shutdown: &Cancella
     true
 }
 
-/// The error after Raft has stopped.
+/// The error to report after Raft has stopped: that this version is too old for the cluster if it
+/// is, and otherwise `cause`.
 fn stop_reason(cluster_level: &ClusterLevel, cause: String) -> QuorumError {
     cluster_level.outdated_error().map_or(QuorumError::Raft { cause }, QuorumError::Level)
 }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// Proposals wait if the log has this many times the size at which it is purged.
+/// Proposals wait while the log is larger than its purge threshold times this factor.
 const BACKPRESSURE_FACTOR: u64 = 2;
 
 /// The services that both the peer port and the client port use.

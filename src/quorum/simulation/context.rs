@@ -25,7 +25,7 @@ pub struct Simulation {
     /// Free bytes on the voters' disks, by folder. Disks that are not listed have plenty.
     free_bytes: Mutex<BTreeMap<PathBuf, u64>>,
     /// Renames that a power cut can still undo.
-    renamed: Mutex<Vec<PendingRename>>,
+    pending_renames: Mutex<Vec<PendingRename>>,
     /// Number of renames, and how many of them a power cut undid.
     rename_counts: Mutex<(u32, u32)>,
 }
@@ -47,7 +47,7 @@ impl Simulation {
             files: Mutex::default(),
             power_switches: Mutex::default(),
             free_bytes: Mutex::default(),
-            renamed: Mutex::default(),
+            pending_renames: Mutex::default(),
             rename_counts: Mutex::default(),
         });
         CURRENT.set(Some(simulation.clone()));
@@ -103,7 +103,7 @@ impl Simulation {
         let content = files.remove(from).ok_or(io::ErrorKind::NotFound)?;
         let overwritten = files.insert(to.to_owned(), content);
         let (from, to) = (from.to_owned(), to.to_owned());
-        self.renamed.lock().unwrap().push(PendingRename { from, to, overwritten });
+        self.pending_renames.lock().unwrap().push(PendingRename { from, to, overwritten });
         self.rename_counts.lock().unwrap().0 += 1;
         Ok(())
     }
@@ -130,7 +130,7 @@ impl Simulation {
     pub fn sync_folder(&self, path: &Path) -> io::Result<()> {
         self.check_power(path)?;
         self.power(path).count_flush()?;
-        self.renamed.lock().unwrap().retain(|renamed| renamed.to.parent() != path.parent());
+        self.pending_renames.lock().unwrap().retain(|rename| rename.to.parent() != path.parent());
         Ok(())
     }
 
@@ -157,10 +157,10 @@ impl Simulation {
     pub fn lose_unflushed(&self, folder: &Path) {
         let mut files = self.files.lock().unwrap();
         let pending_renames = self
-            .renamed
+            .pending_renames
             .lock()
             .unwrap()
-            .extract_if(.., |renamed| renamed.to.starts_with(folder))
+            .extract_if(.., |rename| rename.to.starts_with(folder))
             .collect::<Vec<_>>();
         for PendingRename { from, to, overwritten } in pending_renames.into_iter().rev() {
             if self.percent(50) {

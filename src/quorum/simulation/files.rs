@@ -112,7 +112,7 @@ impl StorageBackend for OpenFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // A file that is closed or without power returns its error here, before the flush counts.
+        // Fail if the file is closed or the power is off, before `count_flush` counts this flush.
         drop(self.content()?);
         self.power.count_flush()?;
         let mut content = self.content()?;

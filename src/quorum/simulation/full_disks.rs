@@ -12,12 +12,12 @@ const MAX_WAIT: Duration = Duration::from_secs(10);
 const ROUNDS: usize = 120;
 
 async fn wait_until(what: &str, holds: impl Fn() -> bool) -> Result<(), String> {
-    let waited = timeout(MAX_WAIT, async {
+    let wait = timeout(MAX_WAIT, async {
         while !holds() {
             sleep(Duration::from_millis(5)).await;
         }
     });
-    waited.await.map_err(|_| format!("timed out while waiting until {what}"))
+    wait.await.map_err(|_| format!("timed out while waiting until {what}"))
 }
 
 fn leader(scenario: &Scenario) -> Option<usize> {
@@ -27,7 +27,7 @@ fn leader(scenario: &Scenario) -> Option<usize> {
 /// Fills each voter's disk in turn, including the leader's. The other voters continue, and the
 /// voter with the full disk catches up by itself once it has space.
 #[test]
-fn majority_continues_without_a_full_disk() {
+fn majority_continues_without_the_voter_whose_disk_is_full() {
     // Free MiB: slightly less than the reserve of 16 MiB, and none at all.
     for free in [15, 0] {
         let report = run_with_seed(3, async move |mut scenario: Scenario| {
@@ -69,8 +69,8 @@ fn writes_are_refused_when_no_majority_has_space() {
         let count = scenario.grpc_channels.len();
         // Less than the reserve, which is 16 MiB.
         (0..count).for_each(|index| scenario.leave_free_bytes(index, 12 * MIB));
-        let refused = async {
-            let no_space = |refused: &Status| refused.message().contains("space exceeded");
+        let until_refused = async {
+            let no_space = |status: &Status| status.message().contains("space exceeded");
             while !send_request(&scenario.grpc_channels[0], &put(1))
                 .await
                 .as_ref()
@@ -79,7 +79,7 @@ fn writes_are_refused_when_no_majority_has_space() {
                 sleep(Duration::from_millis(5)).await;
             }
         };
-        timeout(MAX_WAIT, refused).await.map_err(|_| "the writes are not refused")?;
+        timeout(MAX_WAIT, until_refused).await.map_err(|_| "the writes are not refused")?;
         // Reads also work after another election.
         let leader = leader(&scenario).ok_or("there is no leader")?;
         scenario.crash(leader);

@@ -24,23 +24,23 @@ fn log_size_stays_within_its_limit() {
             }
         });
         let largest = largest_log(&scenario, writers).await;
-        let written = WRITERS * WRITES_PER_WRITER * VALUE_BYTES;
-        println!("{written} bytes were written; the largest log had {largest} bytes");
-        assert!(largest <= max_log_size(), "{largest} of {written} written bytes");
+        let written_bytes = WRITERS * WRITES_PER_WRITER * VALUE_BYTES;
+        println!("{written_bytes} bytes were written; the largest log had {largest} bytes");
+        assert!(largest <= max_log_size(), "{largest} of {written_bytes} written bytes");
         Ok(())
     })
     .unwrap();
 }
 
-/// The test holds the write locks of the states, so that the logs cannot be purged. Each write
-/// waits for some seconds, and is then refused.
+/// The test holds the write lock of each voter's state machine, so that the logs cannot be purged.
+/// Each write waits for some seconds, and is then refused.
 #[test]
 fn writes_are_refused_while_the_log_cannot_be_purged() {
     run_with_seed(2, async |mut scenario: Scenario| {
         scenario.repair_and_start_all().await?;
-        let locks = scenario.lock_states().await;
+        let locks = scenario.lock_state_machines().await;
         let refusals = AtomicUsize::new(0);
-        let trying = writers(&scenario, async |grpc_channel, writer| {
+        let refused_writers = writers(&scenario, async |grpc_channel, writer| {
             let end = Instant::now() + Duration::from_secs(60);
             while Instant::now() < end {
                 let refused = send_request(&grpc_channel, &put(writer)).await.unwrap_err();
@@ -50,7 +50,7 @@ fn writes_are_refused_while_the_log_cannot_be_purged() {
                 sleep(Duration::from_millis(1)).await;
             }
         });
-        let largest = largest_log(&scenario, trying).await;
+        let largest = largest_log(&scenario, refused_writers).await;
         let refusals = refusals.into_inner();
         println!("the largest log had {largest} bytes; {refusals} writes were refused");
         assert!(largest > 2 * tuning().bytes_to_snapshot, "{largest}");
@@ -58,9 +58,9 @@ fn writes_are_refused_while_the_log_cannot_be_purged() {
         assert!(refusals > WRITERS, "{refusals}");
 
         drop(locks);
-        let accepted =
+        let retrying_writers =
             writers(&scenario, async |grpc_channel, writer| retry(&grpc_channel, writer).await);
-        let _: Vec<()> = accepted.collect().await;
+        let _: Vec<()> = retrying_writers.collect().await;
         while scenario.largest_log_size() > tuning().bytes_to_snapshot {
             sleep(Duration::from_millis(1)).await;
         }

@@ -123,10 +123,10 @@ fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
             .step_by(flush_step)
             .map(|flushes| run_with_cut_after(seed, flushes).unwrap())
             .collect();
-        let renamed = cuts.iter().position(|(_, renames)| *renames != (0, 0)).unwrap();
+        let first_after_rename = cuts.iter().position(|(_, renames)| *renames != (0, 0)).unwrap();
         // The flushes between the last cut before the rename and the first one after it.
-        let around = (0..100).skip((renamed - 1) * flush_step + 1).take(flush_step - 1);
-        cuts.extend(around.map(|flushes| run_with_cut_after(seed, flushes).unwrap()));
+        let skipped_flushes = (0..100).skip((first_after_rename - 1) * flush_step + 1).take(flush_step - 1);
+        cuts.extend(skipped_flushes.map(|flushes| run_with_cut_after(seed, flushes).unwrap()));
         assert!(cuts.iter().all(|(was_cut, _)| *was_cut), "seed {seed}: {cuts:?}");
         seen.extend(cuts.into_iter().map(|(_, renames)| renames));
         println!("seed {seed}: {seen:?}");

@@ -19,7 +19,7 @@ pub fn use_rng(rng: SeededRng) {
 /// `buffer` must have space for `length` bytes.
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
-    let written = RNG.try_with(|rng| match rng.try_borrow_mut() {
+    let seeded_result = RNG.try_with(|rng| match rng.try_borrow_mut() {
         Ok(mut rng) => rng.as_mut().map(|rng| {
             for offset in 0..length {
                 // SAFETY: `buffer` has space for `length` bytes.
@@ -29,8 +29,8 @@ unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> is
         }),
         Err(_) => None,
     });
-    match written {
-        Ok(Some(written)) => written,
+    match seeded_result {
+        Ok(Some(byte_count)) => byte_count,
         // SAFETY: the system call has the same requirement.
         _ => unsafe {
             nix::libc::syscall(nix::libc::SYS_getrandom, buffer, length, flags) as isize

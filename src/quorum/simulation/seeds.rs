@@ -116,7 +116,9 @@ fn stale_reads_are_detected() {
     expect_detected("reads", &["Linearizable", "RealTime"]);
 }
 
+/// The leader raises the cluster's level (version of the data format) without checking that all
+/// members support the new level.
 #[test]
-fn unconfirmed_level_raise_is_detected() {
+fn raising_the_format_level_without_support_of_all_members_is_detected() {
     expect_detected("levels", &["is outdated"]);
 }

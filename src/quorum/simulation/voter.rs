@@ -29,7 +29,7 @@ use tower::service_fn;
 
 const CLUSTER: &str = "simulated";
 
-/// The version is too old for the voter's data.
+/// The voter's version of mesoform is too old for the format of its data.
 #[derive(Debug)]
 pub struct LevelRefused;
 
@@ -48,8 +48,9 @@ pub struct SimulatedVoter {
 }
 
 impl SimulatedVoter {
-    /// Starts a voter with the data on its disk, and with a version that supports `levels`. `can_pause` tells whether
-    /// that version can pause while its disk is nearly full.
+    /// Starts a voter with the data on its disk, and with a version that supports the format
+    /// `levels`. `can_pause` tells whether that version supports pausing log replication while its
+    /// disk is nearly full.
     ///
     /// # Errors
     /// The version does not support the level (version of the data format) of the data.
@@ -129,7 +130,7 @@ impl SimulatedVoter {
         tokio::spawn(defragment(state, headroom, self.shutdown.clone()));
     }
 
-    /// Whether this voter is paused because its disk is nearly full.
+    /// Whether replication to this voter is paused because its disk is nearly full.
     pub fn is_paused(&self) -> bool {
         self.alarms.is_paused()
     }
@@ -170,8 +171,8 @@ impl SimulatedVoter {
     /// The fatal error of this voter's Raft, unless the power is off.
     pub fn failure(&self) -> Option<String> {
         let metrics = self.raft.metrics().borrow().clone();
-        let ended = metrics.running_state.err().filter(|_| !self.power.is_off());
-        ended.map(|fatal| format!("voter {}: {fatal}", self.index))
+        let fatal_error = metrics.running_state.err().filter(|_| !self.power.is_off());
+        fatal_error.map(|fatal| format!("voter {}: {fatal}", self.index))
     }
 }
 

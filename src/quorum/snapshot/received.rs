@@ -5,7 +5,8 @@ use std::io::{self, Write};
 
 /// Received bytes between two checks of the disk space.
 const CHECK_EVERY_BYTES: u64 = 1024 * 1024;
-/// The size of the installed state per received byte: most of the data is stored in two tables.
+/// An installed snapshot takes this many times its received size, since most of the data is stored
+/// in two tables.
 const STATE_SIZE_FACTOR: u64 = 2;
 
 /// A snapshot that another voter sends, in an unlinked temporary file.

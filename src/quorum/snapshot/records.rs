@@ -25,8 +25,8 @@ mod record {
 
     #[derive(Clone, PartialEq, prost::Message)]
     pub struct Header {
-        /// The state's level (version of the data format, see [`crate::levels`]), which a version
-        /// of mesoform must support to read the records.
+        /// The state machine's level (version of the data format, see [`crate::levels`]), which a
+        /// version of mesoform must support to read the records.
         #[prost(uint32, tag = "1")]
         pub format: u32,
         #[prost(int64, tag = "2")]

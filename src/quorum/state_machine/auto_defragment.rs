@@ -10,8 +10,9 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Pause after a defragmentation, which may have failed.
 const RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
-/// While the disk is nearly full, measures the unused part of the state's file. Defragments the
-/// file if there is too little space for writes although much of the file is unused. Never returns.
+/// While the disk is nearly full, measures the unused part of the state machine's file. Defragments
+/// the file if there is too little space for writes although much of the file is unused. Never
+/// returns.
 pub async fn defragment_when_full(
     alarms: Alarms,
     state: Arc<State>,

@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 type Result<T, E = DefragmentError> = std::result::Result<T, E>;
 
-/// A copy of the state in a new file, which replaces the state's file in the end. If this value is
-/// dropped before that, the new file is removed.
+/// A copy of the state machine in a new file, which replaces the state machine's file in the end.
+/// If this value is dropped before that, the new file is removed.
 pub struct DefragCopy {
     state: Arc<State>,
     path: PathBuf,
@@ -29,8 +29,8 @@ impl DefragCopy {
         Ok(Self { state, path, database: Some(database) })
     }
 
-    /// Returns a view of the state, and starts to record the entries that are applied from now on.
-    /// The caller must hold `write_lock`.
+    /// Returns a view of the state machine, and starts to record the entries that are applied from
+    /// now on. The caller must hold `write_lock`.
     pub fn start_recording(&self) -> Result<ReadTables> {
         let view = self.state.read()?;
         self.state.start_recording();
@@ -56,8 +56,8 @@ impl DefragCopy {
         Ok(self)
     }
 
-    /// Applies to the copy the entries that were applied to the state meanwhile. Returns the copy,
-    /// and whether there were any such entries.
+    /// Applies to the copy the entries that were applied to the state machine meanwhile. Returns
+    /// the copy, and whether there were any such entries.
     pub fn catch_up(self) -> Result<(Self, bool)> {
         let batches = self.state.take_recorded()?;
         if !batches.is_empty() {
@@ -68,7 +68,8 @@ impl DefragCopy {
         Ok((self, !batches.is_empty()))
     }
 
-    /// Replaces the state's file with the copy. Returns the old database. The caller must hold `write_lock`.
+    /// Replaces the state machine's file with the copy. Returns the old database. The caller must
+    /// hold `write_lock`.
     pub fn replace_original(self) -> Result<Arc<Database>> {
         let (mut copy, _) = self.catch_up()?;
         copy.copy_meta()?;
@@ -79,12 +80,12 @@ impl DefragCopy {
             copy.database = Some(database);
             return Err(error.into());
         }
-        // The copy now has the name of the state's file, so all later writes must go to the copy,
-        // even after an error.
+        // The copy now has the name of the state machine's file, so all later writes must go to the
+        // copy, even after an error.
         let old = copy.state.replace_database(Arc::new(database));
         if let Err(error) = files::sync_folder(&copy.state.path) {
             // After a power cut the rename may be undone, which would lose all later writes. So
-            // mark the state as failed, which refuses these writes.
+            // mark the state machine as failed, which refuses these writes.
             copy.state.failure_token().cancel();
             return Err(error.into());
         }
@@ -122,7 +123,7 @@ impl Drop for DefragCopy {
     }
 }
 
-/// The path of the copy while the state is at `path`.
+/// The path of the copy of the database at `path`.
 pub fn copy_path(path: &Path) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.new"))

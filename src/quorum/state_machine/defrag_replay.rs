@@ -6,7 +6,7 @@ use std::sync::{MutexGuard, PoisonError};
 const MAX_BYTES: usize = 64 * 1024 * 1024;
 
 /// The log entries that were applied since a defragmentation has started its copy. Applying them to
-/// the copy gives the same results, since a result depends only on the state and the entry.
+/// the copy gives the same results, since a result depends only on the state machine and the entry.
 #[derive(Default)]
 pub struct DefragReplay {
     batches: Vec<DecodedEntries>,
@@ -18,7 +18,7 @@ pub struct DefragReplay {
 #[derive(Clone, Copy)]
 enum LossReason {
     TooManyWrites,
-    /// A snapshot has replaced the state.
+    /// A snapshot has replaced the state machine.
     Replaced,
 }
 
@@ -62,7 +62,7 @@ impl State {
         }
     }
 
-    /// Must be called when a snapshot has replaced the state.
+    /// Must be called when a snapshot has replaced the state machine.
     pub(super) fn mark_replaced(&self) {
         if let Some(replay) = self.replay_buffer().as_mut() {
             *replay =
@@ -73,7 +73,7 @@ impl State {
     /// Checks that the recorded entries are complete.
     ///
     /// # Errors
-    /// Too much was written, or the state was replaced.
+    /// Too much was written, or the state machine was replaced.
     pub(super) fn check_recording(&self) -> Result<(), DefragmentError> {
         self.replay_buffer().as_ref().map_or(Ok(()), DefragReplay::check)
     }

@@ -1,11 +1,11 @@
-//! Defragments the state's database while it is in use.
+//! Defragments the state machine's database while it is in use.
 //!
-//! 1. The state is copied into a new file. Entries that are applied meanwhile are recorded.
-//! 2. The recorded entries are applied to the copy, the last of them while writes wait.
+//! 1. The state machine is copied into a new file. Entries that are applied meanwhile are recorded.
+//! 2. The recorded entries are applied to the copy, and writes are blocked during the last round.
 //! 3. The new file replaces the old one. Readers that are still active continue in the old file.
 //!
-//! If the process is killed, the file under the state's name is complete, and the next start removes an
-//! unfinished copy.
+//! If the process is killed, the file at the database's usual path is complete, and the next start
+//! removes an unfinished copy.
 
 use super::State;
 use super::defrag_copy::DefragCopy;
@@ -22,8 +22,8 @@ use tokio_util::sync::CancellationToken;
 /// Maximum number of rounds in which recorded entries are applied to the copy while writes
 /// continue.
 const CATCH_UP_ROUNDS: usize = 8;
-/// How often to check whether readers still use the old file. Its space is freed when the last
-/// reader ends.
+/// Maximum number of checks whether readers still use the old file. Its space is freed when the
+/// last reader ends.
 const READER_CHECKS: usize = 200;
 const READER_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
@@ -50,7 +50,7 @@ pub enum DefragmentError {
 
 type Result<T, E = DefragmentError> = std::result::Result<T, E>;
 
-/// Defragments the state's database. The work continues if the returned future is dropped.
+/// Defragments the state machine's database. The work continues if the returned future is dropped.
 ///
 /// # Errors
 /// See [`DefragmentError`].
@@ -60,11 +60,11 @@ pub async fn defragment(
     stop_token: CancellationToken,
 ) -> Result<()> {
     let exclusive = state.defragmenting.clone().lock_owned().await;
-    let done = tokio::spawn(async move {
+    let task = tokio::spawn(async move {
         let _exclusive = exclusive;
         Defragmentation { state, headroom, stop_token }.run().await
     });
-    done.await.unwrap_or_else(|e| Err(io::Error::other(e).into()))
+    task.await.unwrap_or_else(|e| Err(io::Error::other(e).into()))
 }
 
 impl State {
@@ -120,13 +120,13 @@ impl Defragmentation {
             copy.start_recording()?
         };
         let (stop_token, space) = (self.stop_token.clone(), self.headroom.clone());
-        let copied = self.run_blocking(move || {
+        let copy_task = self.run_blocking(move || {
             copy.copy(&view, || {
                 check_running(&stop_token)?;
                 Ok(space.check(0)?)
             })
         });
-        copied.await
+        copy_task.await
     }
 
     /// Runs `work` on a thread that may block.

@@ -73,7 +73,8 @@ impl DecodedEntries {
             && commands.next().is_none()
     }
 
-    /// Whether the time to apply each command is limited, whatever the number of keys in the state.
+    /// Whether the time to apply each command is limited, whatever the number of keys in the state
+    /// machine.
     pub fn takes_bounded_time(&self) -> bool {
         self.commands().all(takes_bounded_time)
     }

@@ -22,7 +22,7 @@ pub use usage::Size;
 /// block.
 pub trait ApplyListener: Send + Sync + 'static {
     fn changes_applied(&self, changes: Vec<crate::mvcc::Change>);
-    /// A snapshot has replaced the whole state, which is now at `revision`.
+    /// A snapshot has replaced the whole state machine, which is now at `revision`.
     fn snapshot_installed(&self, revision: i64);
 }
 

@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::OwnedMutexGuard;
 
-/// Implements openraft's traits for the state. Slow work runs on blocking threads.
+/// Implements openraft's traits for [`State`]. Slow work runs on blocking threads.
 #[derive(Clone)]
 pub struct StateMachine {
     state: Arc<State>,
@@ -63,7 +63,7 @@ impl StateMachine {
         }
     }
 
-    /// After an error Raft stops. The state must then wake all tasks that wait for its progress.
+    /// After an error Raft stops, so all tasks that wait for applied entries must be woken.
     fn mark_failed_on_error<T>(&self, done: &Result<T, StorageError>) {
         if done.is_err() {
             self.state.failure_token().cancel();
@@ -158,7 +158,7 @@ impl RaftSnapshotBuilder<Config> for SnapshotBuilder {
         blocking(self.0.clone(), ErrorSubject::Snapshot(None), ErrorVerb::Write, move |state| {
             let _lock = write_lock;
             let (meta, data) = state.snapshot()?;
-            // Raft may purge the log up to the snapshot, so the state must survive a crash.
+            // Raft may purge the log up to the snapshot, so the applied entries must be on disk.
             state.flush()?;
             Ok(Snapshot { meta, snapshot: Box::new(data) })
         })

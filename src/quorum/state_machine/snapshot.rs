@@ -26,13 +26,13 @@ impl State {
 
     /// Whether the log may have been purged, so that new voters need a snapshot.
     pub(super) fn has_snapshot(&self) -> mvcc::Result<bool> {
-        let built: Option<bool> = meta::get(self.read()?.meta(), meta::SNAPSHOT)?;
-        Ok(built.unwrap_or(false))
+        let has_snapshot: Option<bool> = meta::get(self.read()?.meta(), meta::SNAPSHOT)?;
+        Ok(has_snapshot.unwrap_or(false))
     }
 }
 
 impl State {
-    /// Replaces the state with a snapshot, in one transaction.
+    /// Replaces the state machine with a snapshot, in one transaction.
     pub(super) fn install(
         &self,
         snapshot_meta: &SnapshotMeta,
@@ -110,11 +110,11 @@ fn read_file(
     read_records(tables, &mut file, supported)
 }
 
-/// Methods that create the state of a new quorum from a backup or old data, before any service uses
-/// the state.
+/// Methods that create the state machine of a new quorum from a backup or old data, before any
+/// service uses the state machine.
 impl State {
-    /// Replaces the state with the records from the file's current position. Then adds `bump` to
-    /// the revision, and returns the new revision.
+    /// Replaces the state machine with the records from the file's current position. Then adds
+    /// `bump` to the revision, and returns the new revision.
     ///
     /// # Errors
     /// The records are damaged, or the storage failed.

@@ -16,16 +16,17 @@ use std::sync::{self, Arc, PoisonError, RwLock};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::CancellationToken;
 
-/// Number of applied batches after which the state is flushed. Until then the log can replay them, but the
-/// database reuses its free pages only after a flush.
+/// Number of applied batches after which the state machine is flushed. Unflushed batches can
+/// be replayed from the log, but the database reuses its free pages only after a flush.
 const MAX_UNFLUSHED_BATCHES: u32 = 1024;
-/// Size of applied commands after which the state is flushed. A flush must always fit into the disk space
-/// that `disk_space::Alarms` reserves.
+/// Size of applied commands after which the state machine is flushed. A flush must always fit into
+/// the disk space that `disk_space::Alarms` reserves.
 const MAX_UNFLUSHED_BYTES: usize = 4 * 1024 * 1024;
 /// Like [`MAX_UNFLUSHED_BYTES`], while the disk is nearly full.
 const MAX_UNFLUSHED_BYTES_LOW_DISK: usize = 512 * 1024;
 
-/// The replicated state in its database. Readers wait at most for one batch of small writes.
+/// The data of Raft's state machine, in a database. Readers wait at most for one batch of small
+/// writes.
 pub struct State {
     pub(super) path: PathBuf,
     pub(super) cache_bytes: usize,
@@ -64,10 +65,10 @@ impl State {
     }
 
     /// Like [`Self::open`], and sets the cluster's level (version of the data format, see
-    /// [`crate::levels`]) from the state.
+    /// [`crate::levels`]) from the state machine.
     ///
     /// # Errors
-    /// See [`Self::open`]; or this version does not support the state's level.
+    /// See [`Self::open`]; or this version does not support the state machine's level.
     pub fn open_with_level(
         path: &Path,
         cache_bytes: usize,
@@ -102,10 +103,10 @@ impl State {
         })
     }
 
-    /// Stores `owner` in a new state, or checks that the state belongs to it.
+    /// Stores `owner` in a new database, or checks that the database belongs to that owner.
     ///
     /// # Errors
-    /// The state belongs to another voter.
+    /// The database belongs to another voter.
     pub fn set_or_check_owner(&self, owner: &Owner) -> Result<()> {
         database::set_or_check_owner(&self.database(), &self.path, owner)
     }
@@ -153,7 +154,7 @@ impl State {
         self.progress.send_replace(progress);
     }
 
-    /// Sets the cluster's level after the state has applied it.
+    /// Sets the cluster's level after the state machine has applied it.
     pub(super) fn raise_level(&self, level: u32) {
         if level > self.cluster_level.level() {
             tracing::info!(level, "the cluster's level is raised");
@@ -238,20 +239,22 @@ impl State {
     }
 }
 
-/// Creates missing tables, so that readers find them. Returns the state's progress and level.
+/// Creates missing tables, so that readers find them. Returns the state machine's progress and
+/// level.
 fn create_tables(database: &Database) -> Result<(Progress, u32), MvccError> {
     let mut transaction = database.begin_write()?;
     transaction.set_quick_repair(true);
-    let prepared = {
+    let progress_and_level = {
         let tables = WriteTables::open(&transaction)?;
         let applied = meta::get(tables.meta(), meta::APPLIED)?;
         (Progress { applied, revision: tables.revision() }, mvcc::level(&tables)?)
     };
     transaction.commit()?;
-    Ok(prepared)
+    Ok(progress_and_level)
 }
 
-/// Refuses a state whose format level this version does not support, unless the state is empty.
+/// Refuses a state machine whose format level this version does not support, unless the state
+/// machine is empty.
 fn check_level(path: &Path, found: u32, progress: Progress, supported: LevelRange) -> Result<()> {
     if progress.applied.is_none() || supported.contains(found) {
         return Ok(());

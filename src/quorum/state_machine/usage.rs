@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// A measurement reads all pages of the database. So the next one starts only after this many times
-/// the duration of the last one.
+/// The interval between two measurements is at least the duration of the last one times this
+/// factor, since a measurement reads all pages of the database.
 const MEASURE_INTERVAL_FACTOR: u32 = 30;
 /// An upper bound for the bytes that a command adds to the file, per byte of the command: a value is stored in
 /// two tables, on pages whose sizes are powers of two.
@@ -16,7 +16,7 @@ const WRITE_AMPLIFICATION: u64 = 4;
 /// The unit of `st_blocks`.
 const BLOCK_BYTES: u64 = 512;
 
-/// The measured usage of the state's file.
+/// The measured usage of the state machine's file.
 #[derive(Default)]
 pub struct Usage {
     /// Total bytes of the commands that were applied since the process started.
@@ -43,7 +43,7 @@ struct Measurement {
     duration: Duration,
 }
 
-/// The size of the state in bytes.
+/// The size of the state machine in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Size {
     /// The disk space of the file.

@@ -24,7 +24,7 @@ struct Ring {
 }
 
 impl EventBuffer {
-    /// For a state whose newest revision is `revision`.
+    /// Creates an empty buffer for a state machine whose newest revision is `revision`.
     pub fn new(revision: i64) -> Self {
         let (newest, _) = watch::channel(revision);
         Self { ring: Mutex::new(Ring::empty(revision)), newest }
@@ -41,7 +41,7 @@ impl EventBuffer {
         self.newest.send_replace(newest);
     }
 
-    /// Must be called when a snapshot has replaced the state, which is now at `revision`.
+    /// Must be called when a snapshot has replaced the state machine, which is now at `revision`.
     pub fn reset(&self, revision: i64) {
         *self.ring() = Ring::empty(revision);
         self.newest.send_replace(revision);

@@ -29,7 +29,7 @@ const MAX_BATCH_RESPONSES: usize = 128;
 const MAX_BATCH_BYTES: usize = 64 * 1024;
 /// Shortest interval of progress notifications. A timer with an interval of zero would panic.
 const MIN_PROGRESS_INTERVAL: Duration = Duration::from_millis(100);
-/// The compacted revision of a state without a compaction.
+/// The compacted revision of a store that was never compacted.
 const NEVER_COMPACTED: i64 = -1;
 
 /// All watches of one gRPC stream.
@@ -147,12 +147,13 @@ impl WatchStream {
     }
 
     fn create(&mut self, request: &WatchCreateRequest) {
-        // The stream has sent events up to this revision, which may be older than the state.
+        // The stream has sent events up to this revision, which may be older than the store's
+        // revision.
         let revision = *self.newest.borrow();
         let next_revision = self.first_revision(request.start_revision, revision);
-        let created = self.watchers.create(request, next_revision);
-        let response = self.response(created.unwrap_or(NO_WATCH_ID), revision);
-        self.queued_responses.push_back(match created {
+        let create_result = self.watchers.create(request, next_revision);
+        let response = self.response(create_result.unwrap_or(NO_WATCH_ID), revision);
+        self.queued_responses.push_back(match create_result {
             Ok(_) => WatchResponse { created: true, ..response },
             Err(reason) => WatchResponse {
                 created: true,

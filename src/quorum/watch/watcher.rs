@@ -11,7 +11,7 @@ pub struct Watcher {
     pub next_revision: i64,
     pub prev_kv: bool,
     pub fragment: bool,
-    /// Whether the client wants regular responses without events.
+    /// Whether the client wants progress notifications (periodic responses without events).
     pub progress_notify: bool,
     pub last_sent: Instant,
     no_puts: bool,

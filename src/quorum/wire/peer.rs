@@ -187,8 +187,8 @@ pub struct WireVote {
     pub committed: bool,
 }
 
-/// The receiver and the levels of a message. The receiver checks that `target` is its own id, since
-/// another voter may use the address by now.
+/// The receiver and the format levels of a message. The receiver checks that `target` is its own
+/// id, since another voter may use the address by now.
 #[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct Envelope {
     /// The level in which the message is encoded.
@@ -269,7 +269,7 @@ pub struct AppendResponse {
     /// The `call` of the request.
     #[prost(uint64, tag = "7")]
     pub call: u64,
-    /// Whether the responder's version can pause while its disk is nearly full.
+    /// Whether the responder's version can pause log replication while its disk is nearly full.
     #[prost(bool, tag = "8")]
     pub can_pause: bool,
 }

@@ -148,7 +148,8 @@ async fn leader_with_closed_port_is_replaced_before_its_lease_ends() {
     tokio::select! {
         never = client.revoke_dead_leaders("master", address) => match never {},
         _ = async {
-            // The process ends once the other candidate has connected to it.
+            // Simulate the end of the leader's process: once the other candidate has connected,
+            // close the connection and the port.
             drop(with_timeout(listener.accept()).await.unwrap());
             drop(listener);
             become_leader(&client, "master", "two", MINUTE).await

@@ -22,7 +22,7 @@ pub async fn with_timeout<T>(future: impl Future<Output = T>) -> T {
     timeout(TEST_TIMEOUT, future).await.expect("timed out")
 }
 
-/// The election timeout. It is long, to avoid unexpected elections on a busy machine.
+/// Flags of etcd for a long election timeout, to avoid unexpected elections on a busy machine.
 const SLOW_ELECTIONS: [&str; 4] = ["--heartbeat-interval", "100", "--election-timeout", "2000"];
 
 /// The certificates of a cluster.

@@ -111,7 +111,7 @@ fn newer_token_replaces_older_one() {
 }
 
 #[test]
-fn unlisted_host_gets_names_only_from_its_plan() {
+fn token_grants_no_dns_names_or_addresses_to_an_unlisted_host() {
     let fixture = Fixture::new(&[Role::Agent]);
     let join_request = JoinRequest {
         host: "a1".into(),

@@ -46,9 +46,9 @@ fn newer_backup_is_refused_with_its_version() {
     let dir = tempfile::tempdir().unwrap();
     let mut bytes = read_all(&mut backup_at_newest_level(dir.path())).to_vec();
     let format_field = |level: u32| format!("\"format\":{level}").into_bytes();
-    let (own, later) = (format_field(NEWEST), format_field(NEWEST + 1));
-    let at = bytes.windows(own.len()).position(|window| window == own).unwrap();
-    bytes[at..at + later.len()].copy_from_slice(&later);
+    let (own_field, newer_field) = (format_field(NEWEST), format_field(NEWEST + 1));
+    let at = bytes.windows(own_field.len()).position(|window| window == own_field).unwrap();
+    bytes[at..at + newer_field.len()].copy_from_slice(&newer_field);
     let end = bytes.len() - 32;
     let digest: [u8; 32] = Sha256::digest(&bytes[..end]).into();
     bytes[end..].copy_from_slice(&digest);

@@ -20,7 +20,7 @@ fn entry(index: u64) -> Entry {
     }
 }
 
-/// Creates a voter whose log has five entries, of which its state contains two.
+/// Creates a voter whose log has five entries, of which its state machine contains two.
 async fn create_voter(settings: &QuorumSettings) {
     let mut data_dir = data_dir::DataDir::open(&settings.data_dir, "c").unwrap();
     let state = open_state(&data_dir.state_path());
@@ -60,19 +60,19 @@ async fn voter_data_are_unchanged_until_activation() {
     create_voter(&settings).await;
     let before = content(&settings);
     // This fails after the log was replayed.
-    let unknown = QuorumSettings { slot: 9, ..settings.clone() };
-    stage_own_data(&unknown, 1_000).unwrap_err();
+    let with_unknown_slot = QuorumSettings { slot: 9, ..settings.clone() };
+    stage_own_data(&with_unknown_slot, 1_000).unwrap_err();
     assert!(content(&settings) == before, "the failed attempt changed the voter's own data");
     assert_eq!(hidden_files(&settings), [STAGING_LOCK], "the failed attempt left files");
 
     let staged = stage_own_data(&settings, 1_000).unwrap();
     assert!(content(&settings) == before, "the voter's own data were changed");
-    let replaced = activate(&settings.data_dir, OVERWRITE).unwrap().unwrap();
-    assert!(content_in(&replaced) == before, "the replaced data were changed");
+    let replaced_dir = activate(&settings.data_dir, OVERWRITE).unwrap().unwrap();
+    assert!(content_in(&replaced_dir) == before, "the replaced data were changed");
     let data_dir = data_dir::DataDir::open(&settings.data_dir, "c").unwrap();
     assert_eq!((data_dir.node_id(), data_dir.cluster_id()), (staged.node_id, staged.cluster_id));
     let state = open_state(&data_dir.state_path());
-    // The state contains the whole log.
+    // The state machine contains the whole log.
     let view = state.read().unwrap();
     let kv = view.current().get(&b"k"[..]).unwrap().unwrap();
     assert_eq!(KeyValue::decode(kv.value()).unwrap().value.as_ref(), b"5");

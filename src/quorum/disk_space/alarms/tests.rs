@@ -8,8 +8,8 @@ const MIB: u64 = 1024 * 1024;
 /// The `can_pause` argument of [`Alarms::connect_raft`].
 const CAN_PAUSE: bool = true;
 
-/// Returns the alarms of voter 1, which is the only voter and has a reserve of 16 MiB, and a handle
-/// that sets its free bytes.
+/// Returns the alarms of voter 1, and a handle that sets its free bytes. It is the only voter, and
+/// keeps a reserve of 16 MiB free.
 fn alarms_with_free_space(free: u64) -> (Alarms, Arc<AtomicU64>) {
     let (alarms, free, _) = alarms_with_reusable_space(free);
     (alarms, free)
@@ -211,7 +211,7 @@ fn full_disk_message_names_voters_and_fix() {
                nearly full: free some space there, or compact";
     assert_eq!(problem(), all_disks_full);
     make_follower(&alarms);
-    let paused = BTreeMap::from([(1, DiskSpace::None)]);
+    let paused = BTreeMap::from([(1, DiskSpace::Critical)]);
     alarms.record_decision(FullDisks { paused, ..FullDisks::default() });
     let own = "accepts no writes, since /data is nearly full: free some space there; the other voters continue";
     assert_eq!(problem(), own);

@@ -108,8 +108,8 @@ fn range_is_sorted_and_filtered() {
         RangeRequest { min_mod_revision: 4, max_create_revision: 3, ..range("\0", "\0") };
     let response = store.range(&filtered).unwrap();
     assert_eq!((keys(&response).concat(), response.count), ("a".into(), 3));
-    let bare = store.range(&RangeRequest { keys_only: true, ..range("a", "") }).unwrap();
-    assert!(bare.kvs[0].value.is_empty());
+    let keys_only = store.range(&RangeRequest { keys_only: true, ..range("a", "") }).unwrap();
+    assert!(keys_only.kvs[0].value.is_empty());
 }
 
 #[test]

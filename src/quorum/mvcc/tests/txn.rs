@@ -80,10 +80,10 @@ fn key_can_be_created_and_deleted_in_one_revision() {
 }
 
 /// A log entry must have the same result on all voters. So the result depends on the cluster's
-/// level (version of the data format, see [`crate::levels`]), which the state contains, and not on
-/// the version of mesoform that applies the entry.
+/// level (version of the data format, see [`crate::levels`]), which the state machine contains, and
+/// not on the version of mesoform that applies the entry.
 #[test]
-fn negative_revision_reads_newest_below_level_3() {
+fn negative_revision_reads_newest_below_format_level_3() {
     let negative = RangeRequest { key: b("a"), revision: -1, ..Default::default() };
     let request = || success(vec![put_op("a", "2"), op(Request::RequestRange(negative.clone()))]);
     let mut store = Store::new();

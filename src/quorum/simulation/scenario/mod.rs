@@ -76,9 +76,9 @@ pub struct Scenario {
     /// The version that each voter runs at its next start, given as the levels (versions of the
     /// data format) that it supports.
     versions: Vec<LevelRange>,
-    /// The newest level that each voter has ever supported.
+    /// The newest format level that each voter has ever supported.
     newest_known_levels: Vec<u32>,
-    /// Whether each voter's version can pause while its disk is nearly full.
+    /// Whether each voter's version supports pausing log replication while its disk is nearly full.
     can_pause: Vec<bool>,
     /// An error message, set when the cluster has reached a level that some voter has never
     /// supported.
@@ -131,17 +131,17 @@ impl Scenario {
                 self.repair_and_start_all().await?;
             }
         }
-        let raised = async {
+        let until_raised = async {
             let is_newest = |voter: &SimulatedVoter| voter.level() == NEWEST;
             while !self.voters.iter().flatten().all(is_newest) {
                 sleep(Duration::from_millis(50)).await;
             }
         };
-        let raised = timeout(TEST_TIMEOUT, raised).await;
-        raised.map_err(|_| format!("the level is not raised\nfaults: {}", self.faults.join(", ")))
+        let result = timeout(TEST_TIMEOUT, until_raised).await;
+        result.map_err(|_| format!("the level is not raised\nfaults: {}", self.faults.join(", ")))
     }
 
-    /// Waits until the members are exactly the current voters.
+    /// Waits until the voting members are exactly the servers of this scenario.
     pub async fn await_voters(&self) -> Result<(), String> {
         let count = self.voters.len();
         let all_vote = async {
@@ -194,7 +194,7 @@ impl Scenario {
         SimulatedVoter::set_free_space(&self.simulation, &self.home, index, None);
     }
 
-    /// Whether a voter is paused because its disk is nearly full.
+    /// Whether replication to a voter is paused because its disk is nearly full.
     pub fn is_paused(&self, index: usize) -> bool {
         self.voters[index].as_ref().is_some_and(SimulatedVoter::is_paused)
     }
@@ -232,8 +232,8 @@ impl Scenario {
         self.voters[index].as_ref().is_some_and(|voter| !voter.power().is_off())
     }
 
-    /// Prevents all writes to the states, and snapshots, until the result is dropped.
-    pub async fn lock_states(&self) -> Vec<OwnedMutexGuard<()>> {
+    /// Prevents all writes to the state machines, and all snapshots, until the result is dropped.
+    pub async fn lock_state_machines(&self) -> Vec<OwnedMutexGuard<()>> {
         let mut locks = Vec::new();
         for voter in self.voters.iter().flatten() {
             locks.push(voter.state.write_lock.clone().lock_owned().await);
@@ -253,8 +253,8 @@ impl Scenario {
     }
 
     pub async fn start_voter(&mut self, index: usize) {
-        let started = self.start(index).await;
-        let voter = match started {
+        let start_result = self.start(index).await;
+        let voter = match start_result {
             Ok(voter) => voter,
             // The version does not support the level of the voter's data.
             Err(LevelRefused) => {

@@ -29,7 +29,7 @@ fn delete_and_compact(from: &'static str, to: &'static str, revision: i64) -> Ve
     vec![Kind::DeleteRange(delete), Kind::Compact(compact)]
 }
 
-/// A state with a lease and 200 keys, in a file that contained ten times as many.
+/// A state machine with a lease and 200 keys, in a file that contained ten times as many.
 async fn state_with_deleted_data(dir: &Path) -> (StateMachine, Arc<State>) {
     let (mut machine, state) = machine(dir);
     for (index, first) in (0..2000).step_by(500).enumerate() {
@@ -37,21 +37,21 @@ async fn state_with_deleted_data(dir: &Path) -> (StateMachine, Arc<State>) {
         machine.apply([entry(at, puts(first..first + 500, 8 * 1024))]).await.unwrap();
     }
     let lease = Kind::LeaseGrant(LeaseGrantRequest { ttl: 60, id: 7 });
-    let leased = Kind::Put(PutRequest { key: "l".into(), lease: 7, ..Default::default() });
-    machine.apply([entry(5, vec![lease, leased])]).await.unwrap();
+    let leased_put = Kind::Put(PutRequest { key: "l".into(), lease: 7, ..Default::default() });
+    machine.apply([entry(5, vec![lease, leased_put])]).await.unwrap();
     let revision = state.current().revision + 1;
     machine.apply([entry(6, delete_and_compact("k000200", "k999999", revision))]).await.unwrap();
     (machine, state)
 }
 
-/// The complete content of a state.
+/// The complete content of a state machine.
 #[derive(Debug, PartialEq)]
 struct StateContent {
     applied: Option<LogId>,
     hash: u32,
-    history: u32,
+    history_hash: u32,
     leases: Vec<(i64, i64)>,
-    leased: Vec<Bytes>,
+    leased_keys: Vec<Bytes>,
 }
 
 fn content_of(state: &State) -> StateContent {
@@ -59,9 +59,9 @@ fn content_of(state: &State) -> StateContent {
     StateContent {
         applied: state.applied().unwrap().0,
         hash: crate::mvcc::hash_all(&tables).unwrap(),
-        history: crate::mvcc::hash_history(&tables, 0).unwrap(),
+        history_hash: crate::mvcc::hash_history(&tables, 0).unwrap(),
         leases: crate::mvcc::leases(&tables).unwrap(),
-        leased: crate::mvcc::keys_of_lease(&tables, 7).unwrap(),
+        leased_keys: crate::mvcc::keys_of_lease(&tables, 7).unwrap(),
     }
 }
 
@@ -69,7 +69,7 @@ async fn defragment_state(state: &Arc<State>, headroom: Headroom) -> Result<(), 
     defragment(state.clone(), headroom, CancellationToken::new()).await
 }
 
-/// The names of all files, also of a hidden copy.
+/// The names of all files in `dir`, including the hidden file of a defragmentation.
 fn file_names(dir: &Path) -> Vec<String> {
     let names = fs::read_dir(dir).unwrap();
     names.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
@@ -134,7 +134,8 @@ async fn writes_during_defragmentation_are_kept() {
 async fn sigkill_during_defragmentation_keeps_the_state() {
     let dir = tempfile::tempdir().unwrap();
     let (mut machine, state) = state_with_deleted_data(dir.path()).await;
-    // Building a snapshot flushes the state. After a crash, later entries are applied again from the log.
+    // Building a snapshot flushes the state machine. After a crash, later entries are applied again
+    // from the log.
     machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     let flushed = content_of(&state);
     let check_after_kill = |expected: &StateContent, when: &str| {
@@ -147,7 +148,7 @@ async fn sigkill_during_defragmentation_keeps_the_state() {
         assert_eq!(file_names(next.path()), ["state.redb"], "{when}");
     };
     let copy_file = DefragCopy::create(state.clone()).unwrap();
-    check_after_kill(&flushed, "when the new file was made");
+    check_after_kill(&flushed, "after the new file was created");
     let view = copy_file.start_recording().unwrap();
     let steps = std::cell::Cell::new(0);
     let copy_file = copy_file.copy(&view, || {

@@ -108,13 +108,13 @@ async fn snapshot_carries_the_level() {
         let meta = source.get_snapshot_builder().await.build_snapshot().await.unwrap().meta;
         let mut data = target.begin_receiving_snapshot().await.unwrap();
         write_records(&source_state.read().unwrap(), |bytes| data.receive(&bytes).is_ok()).unwrap();
-        let installed = target.install_snapshot(&meta, data).await;
+        let install_result = target.install_snapshot(&meta, data).await;
         if known.newest() < level {
-            let error = installed.unwrap_err().to_string();
+            let error = install_result.unwrap_err().to_string();
             assert!(error.contains("the cluster is at level 2"), "{error}");
             assert_eq!((stored_level(&target_state), target_state.current().applied), (1, None));
         } else {
-            installed.unwrap();
+            install_result.unwrap();
             assert_eq!(
                 (stored_level(&target_state), target_state.cluster_level.level()),
                 (level, level)

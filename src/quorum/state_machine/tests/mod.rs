@@ -21,7 +21,7 @@ use std::path::Path;
 use std::sync::Arc;
 use tempfile::TempDir;
 
-/// The database cache of the state and of the log.
+/// The database cache of the state machine and of the log.
 const CACHE_BYTES: usize = 1 << 20;
 
 struct NoListener;
@@ -109,10 +109,10 @@ async fn installed_snapshot_gives_an_equal_state() {
     let (mut source, source_state) = machine(source_dir.path());
     let (mut target, target_state) = machine(target_dir.path());
     let lease = Kind::LeaseGrant(LeaseGrantRequest { ttl: 60, id: 7 });
-    let leased = Kind::Put(PutRequest { key: "l".into(), lease: 7, ..Default::default() });
+    let leased_put = Kind::Put(PutRequest { key: "l".into(), lease: 7, ..Default::default() });
     let large = put("large", vec![7; 700_000]);
     source
-        .apply([entry(1, vec![lease, leased, put("a", "1"), large, put("a", "2")])])
+        .apply([entry(1, vec![lease, leased_put, put("a", "1"), large, put("a", "2")])])
         .await
         .unwrap();
     target.apply([entry(1, vec![put("gone", "1")])]).await.unwrap();
@@ -200,11 +200,11 @@ async fn a_large_snapshot_is_sent_in_chunks_during_writes() {
         true
     })
     .unwrap();
-    let sent = start.elapsed();
+    let read_time = start.elapsed();
     target.install_snapshot(&snapshot.meta, received).await.unwrap();
     println!(
-        "{keys} keys, {bytes} bytes: read in {sent:?}, installed in {:?}",
-        start.elapsed() - sent
+        "{keys} keys, {bytes} bytes: read in {read_time:?}, installed in {:?}",
+        start.elapsed() - read_time
     );
     assert!(largest < 512 * 1024, "a chunk of {largest} bytes");
     assert_eq!(all_keys(&target_state).len(), keys);

@@ -39,9 +39,10 @@ async fn unflushed_writes_may_be_lost_but_snapshots_are_durable() {
     assert!(all_keys(&state).len() >= 2);
 }
 
-/// If a commit fails, the state refuses everything: the database lacks acknowledged writes.
+/// If a commit fails, the state machine refuses all reads and writes, since its database lacks
+/// acknowledged writes.
 #[tokio::test]
-async fn state_fails_after_a_failed_commit() {
+async fn state_machine_fails_after_a_failed_commit() {
     let dir = tempfile::tempdir().unwrap();
     let (mut machine, state) = machine(dir.path());
     machine.apply([entry(1, vec![put("a", "1")])]).await.unwrap();
@@ -53,9 +54,10 @@ async fn state_fails_after_a_failed_commit() {
     assert_eq!(state.current().applied, Some(log_id(1)));
 }
 
-/// The state fails, for example, if a defragmentation cannot fsync the rename of its new file.
+/// The state machine fails, for example, if a defragmentation cannot fsync the rename of its new
+/// file.
 #[tokio::test]
-async fn failed_state_applies_nothing() {
+async fn failed_state_machine_applies_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let (mut machine, state) = machine(dir.path());
     state.failure_token().cancel();

@@ -43,10 +43,11 @@ async fn snapshot_is_refused_when_the_disk_fills_up() {
 }
 
 #[tokio::test]
-async fn snapshot_too_large_for_the_state_is_refused() {
+async fn snapshot_is_refused_without_disk_space_to_install_it() {
     let dir = tempfile::tempdir().unwrap();
     let (mut machine, _) = machine_with(dir.path(), headroom(|| 16 * MIB));
-    // 8 MiB are available. The state needs twice the size of the snapshot: 8 MiB, and then 10 MiB.
+    // 8 MiB are available. An installation needs twice the size of the snapshot: 8 MiB for the
+    // first snapshot, and 10 MiB for the second.
     assert_eq!(receive(&mut machine, 16, || ()).await, (16, "complete".to_owned()));
     let (accepted, cause) = receive(&mut machine, 20, || ()).await;
     assert_eq!(accepted, 20);

@@ -52,7 +52,7 @@ async fn resumed_leader_serves_no_stale_reads() {
 
 /// Waits until a member other than `excluded` leads, and returns its index.
 async fn leader_except(cluster: &Cluster, excluded: Option<usize>) -> usize {
-    let found = async {
+    let find_leader = async {
         loop {
             for index in (0..cluster.len()).filter(|index| Some(*index) != excluded) {
                 let reported =
@@ -66,7 +66,7 @@ async fn leader_except(cluster: &Cluster, excluded: Option<usize>) -> usize {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(TEST_TIMEOUT, found).await.expect("there is no leader")
+    timeout(TEST_TIMEOUT, find_leader).await.expect("there is no leader")
 }
 
 async fn call(test_run: &TestRun, grpc_channel: &GrpcChannel, request: ClientRequest) {

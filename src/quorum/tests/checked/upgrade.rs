@@ -110,7 +110,7 @@ async fn reported_levels(cluster: &mut Cluster) -> Vec<u32> {
 /// Kills and restarts the leader just after it has logged that it raises the level. At that time,
 /// any number of members may have received the log entry that raises the level.
 async fn kill_member_that_raises_level(cluster: &mut Cluster) {
-    let logged = async {
+    let find_member = async {
         loop {
             let raising =
                 (0..cluster.len()).find(|index| cluster.has_logged(*index, LEVEL_RAISE_MESSAGE));
@@ -120,7 +120,7 @@ async fn kill_member_that_raises_level(cluster: &mut Cluster) {
             sleep(Duration::from_millis(2)).await;
         }
     };
-    let index = timeout(TEST_TIMEOUT, logged).await.expect("no member raises the level");
+    let index = timeout(TEST_TIMEOUT, find_member).await.expect("no member raises the level");
     cluster.kill(index);
     cluster.start(index);
 }
@@ -128,12 +128,12 @@ async fn kill_member_that_raises_level(cluster: &mut Cluster) {
 /// Waits until all members report the newest level.
 async fn await_newest_level(cluster: &mut Cluster) {
     cluster.wait_until_ready().await;
-    let raised = async {
+    let until_raised = async {
         while reported_levels(cluster).await.iter().any(|level| *level != NEWEST_LEVEL) {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(TEST_TIMEOUT, raised).await.expect("not all voters are at the newest level");
+    timeout(TEST_TIMEOUT, until_raised).await.expect("not all voters are at the newest level");
 }
 
 /// Restarts a member as the old version, first with its data and then without, and checks that the
@@ -141,8 +141,8 @@ async fn await_newest_level(cluster: &mut Cluster) {
 async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: LevelRange) {
     cluster.kill(index);
     cluster.start_with_levels(index, old);
-    let knows = format!("knows formats up to {}", old.newest());
-    expect_exit(cluster, index, &[&format!("is in format {NEWEST_LEVEL}"), &knows]).await;
+    let supported_formats = format!("knows formats up to {}", old.newest());
+    expect_exit(cluster, index, &[&format!("is in format {NEWEST_LEVEL}"), &supported_formats]).await;
 
     cluster.wipe(index);
     cluster.start_with_levels(index, old);
@@ -155,15 +155,15 @@ async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: 
 
 /// Waits until a member has exited, and checks that its log contains these strings.
 async fn expect_exit(cluster: &mut Cluster, index: usize, texts: &[&str]) {
-    let ended = async {
+    let until_exit = async {
         while !cluster.has_ended(index) {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    let ended = timeout(TEST_TIMEOUT, ended).await.is_ok();
+    let has_exited = timeout(TEST_TIMEOUT, until_exit).await.is_ok();
     for text in texts {
         assert!(
-            ended && cluster.has_logged(index, text),
+            has_exited && cluster.has_logged(index, text),
             "member {index}: {}",
             cluster.log_tail(index)
         );

@@ -181,11 +181,11 @@ impl Cluster {
         let mut running =
             self.running[usize::from(slot) - 1].take().expect("the member is not running");
         running.shutdown.cancel();
-        let ended = tokio::time::timeout(TEST_TIMEOUT, &mut running.voter).await;
-        ended.expect("the member does not stop").unwrap();
+        let join_result = tokio::time::timeout(TEST_TIMEOUT, &mut running.voter).await;
+        join_result.expect("the member does not stop").unwrap();
         let runtime = running.runtime.take().expect("the member is not running");
-        let ended = move || runtime.shutdown_timeout(TEST_TIMEOUT);
-        tokio::task::spawn_blocking(ended).await.unwrap();
+        let shut_down = move || runtime.shutdown_timeout(TEST_TIMEOUT);
+        tokio::task::spawn_blocking(shut_down).await.unwrap();
     }
 
     /// Creates a new key and certificate with this lifetime for a member.
@@ -302,7 +302,7 @@ async fn bind(address: SocketAddr) -> std::net::TcpListener {
     }
 }
 
-/// The same listener, registered in the current runtime.
+/// A clone of the listener, registered in the current runtime.
 fn reopen(port: &std::net::TcpListener) -> TcpListener {
     TcpListener::from_std(port.try_clone().unwrap()).unwrap()
 }

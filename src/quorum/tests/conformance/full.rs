@@ -74,8 +74,8 @@ async fn delete_and_compact_all(client: &mut Client) {
     client.kv.compact(request).await.unwrap();
 }
 
-/// Counts the keys. Retries on errors, since a mesoform voter may be paused for a moment if the
-/// other voters get disk space back before it does.
+/// Counts the keys. Retries on errors, since a mesoform voter refuses reads while its disk is
+/// nearly full and the other voters already have disk space again.
 async fn count(client: &mut Client) -> i64 {
     let start = Instant::now();
     loop {
@@ -190,22 +190,22 @@ async fn follower_recovers_from_a_full_disk() {
     fill_and_recover(Engine::a_follower_with(small_disks()).await).await;
 }
 
-/// A voter with a full disk pauses while the others are a majority. It answers like one without a
-/// leader, so that clients use another voter.
+/// Replication to a voter with a full disk is paused while the other voters are a majority. The
+/// voter then answers as if it had no leader, so that clients use another voter.
 #[tokio::test]
 async fn paused_voter_reports_no_leader() {
-    let full = Arc::new(Mutex::new(String::new()));
-    let name_of_full = full.clone();
+    let full_member_name = Arc::new(Mutex::new(String::new()));
+    let shared_name = full_member_name.clone();
     let free_space = FreeSpace::from_fn(1000 * MIB, move |folder| {
-        let name = name_of_full.lock().unwrap();
+        let name = shared_name.lock().unwrap();
         let is_full = folder.iter().any(|part| part == name.as_str());
         if is_full { 10 * MIB } else { 1000 * MIB }
     });
     let engine = Engine::a_follower_with(Tuning { free_space, ..Tuning::default() }).await;
     let id = engine.member_id().await;
     let members = engine.client().members().await;
-    let tested = members.into_iter().find(|member| member.id == id).unwrap();
-    *full.lock().unwrap() = tested.name;
+    let tested_member = members.into_iter().find(|member| member.id == id).unwrap();
+    *full_member_name.lock().unwrap() = tested_member.name;
     wait_until("the health check reports no leader", async || {
         let health = http_request(&engine, "GET", "/health?exclude=NOSPACE").await;
         health.status == 503 && health.body.contains("RAFT NO LEADER")

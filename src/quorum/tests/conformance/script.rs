@@ -1,7 +1,8 @@
 //! Reads and runs the files of requests and responses.
 //!
-//! `== title` begins a case. Requests are not indented, and responses follow with two spaces. For intended differences,
-//! both responses are marked, with a reason.
+//! `== title` begins a case. Requests are not indented, and responses follow with two spaces. For
+//! an intended difference, the lines of the response begin with `etcd: ` or `mesoform: `, and the
+//! line with the reason begins with `because: `.
 
 use super::common::TEST_TIMEOUT;
 use super::engine::Engine;
@@ -19,7 +20,7 @@ const ETCD_MARKER: &str = "etcd: ";
 const MESOFORM_MARKER: &str = "mesoform: ";
 const REASON_MARKER: &str = "because: ";
 
-/// The number of attempts with a follower, if there are elections.
+/// How many times a file is run against a follower, if elections disturb the runs.
 const ATTEMPTS: usize = 10;
 
 /// After this time a membership change is sent to etcd again. etcd's Raft drops a change that
@@ -81,8 +82,8 @@ pub async fn compare_without_elections(subject: &'static str) {
         let engine = Arc::new(Engine::a_follower().await);
         let before = engine.term().await;
         let compared_engine = engine.clone();
-        let compared = tokio::spawn(async move { compare(subject, &compared_engine).await }).await;
-        match compared {
+        let compare_result = tokio::spawn(async move { compare(subject, &compared_engine).await }).await;
+        match compare_result {
             Ok(()) => return,
             Err(error) if engine.term().await == before => {
                 std::panic::resume_unwind(error.into_panic());

@@ -247,7 +247,8 @@ fn lease(id: i64) -> String {
     if id > 1_000_000 { "some id".to_owned() } else { id.to_string() }
 }
 
-/// Shortens repeated bytes, and hides lease ids at the end that the server has chosen.
+/// Shows a key or value. Shortens a run of equal bytes to `x^1000`, and hides a trailing lease id
+/// that the server has chosen.
 fn bytes(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     if let Some((name, id)) = text.rsplit_once('/')

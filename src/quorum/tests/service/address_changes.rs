@@ -46,10 +46,10 @@ async fn voter_reports_its_new_address_to_the_leader() {
     // The moved member finds the leader even if its settings have another name for the leader.
     cluster.rename(3, "another");
     cluster.start(2).await;
-    let mut moved = cluster.client(2);
-    moved.ready().await;
-    moved.retry_put("a", "1").await;
-    assert!(peer_url(&mut moved, 2).await.ends_with(&port.address().to_string()));
+    let mut moved_member = cluster.client(2);
+    moved_member.ready().await;
+    moved_member.retry_put("a", "1").await;
+    assert!(peer_url(&mut moved_member, 2).await.ends_with(&port.address().to_string()));
 }
 
 /// After a crash, a member may start with old settings.
@@ -61,14 +61,14 @@ async fn voters_with_outdated_address_in_settings_still_reach_a_moved_member() {
     let port = Port::reserve();
     let before = cluster.set_peer_address(2, &port.address().to_string());
     cluster.start(2).await;
-    let mut moved = cluster.client(2);
-    moved.ready().await;
-    let readdressed = async {
-        while !peer_url(&mut moved, 2).await.ends_with(&port.address().to_string()) {
+    let mut moved_member = cluster.client(2);
+    moved_member.ready().await;
+    let until_new_address = async {
+        while !peer_url(&mut moved_member, 2).await.ends_with(&port.address().to_string()) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, readdressed)
+    tokio::time::timeout(TEST_TIMEOUT, until_new_address)
         .await
         .expect("the new address is not in the member list");
     cluster.set_peer_address(2, &before);
@@ -100,9 +100,9 @@ async fn all_voters_change_address_in_turn() {
     for (slot, _) in &ports {
         cluster.stop(*slot).await;
         cluster.start(*slot).await;
-        let mut moved = cluster.client(*slot);
-        moved.ready().await;
-        moved.retry_put("a", &slot.to_string()).await;
+        let mut moved_member = cluster.client(*slot);
+        moved_member.ready().await;
+        moved_member.retry_put("a", &slot.to_string()).await;
     }
     assert_eq!(cluster.client(1).get("a").await.unwrap().as_deref(), Some("3"));
 }

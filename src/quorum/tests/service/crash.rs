@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 const WRITERS: u64 = 8;
 const SETTINGS_VAR: &str = "MESOFORM_CRASH_SETTINGS";
 
-/// With these settings, the log is truncated and the state flushed many times a second.
+/// With these settings, the log is purged and the state machine is flushed many times a second.
 fn low_limits() -> Tuning {
     Tuning { entries_to_snapshot: 40, entries_to_keep: 5, ..Tuning::default() }
 }
@@ -29,12 +29,12 @@ fn voter_process() {
     let Some(file) = std::env::var_os(SETTINGS_VAR) else { return };
     let settings: QuorumSettings = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let served: Result<(), mesoform_quorum::QuorumError> = runtime.block_on(async {
+    let result: Result<(), mesoform_quorum::QuorumError> = runtime.block_on(async {
         let peer = TcpListener::bind(settings.listen_peer).await.unwrap();
         let client = TcpListener::bind(settings.listen_client).await.unwrap();
         mesoform_quorum::serve(settings, low_limits(), peer, client, CancellationToken::new()).await
     });
-    served.unwrap();
+    result.unwrap();
 }
 
 struct Voter(Child);

@@ -60,9 +60,9 @@ impl StoppedMember {
         let (peer, client) = (port().await.unwrap(), port().await.unwrap());
         let (settings, shutdown) = (self.0.settings(1), CancellationToken::new());
         let run = mesoform_quorum::serve(settings, Tuning::default(), peer, client, shutdown);
-        let ended = tokio::time::timeout(common::TEST_TIMEOUT, run).await;
+        let result = tokio::time::timeout(common::TEST_TIMEOUT, run).await;
         self.wait_until_closed().await;
-        ended.expect("the member should have refused to start").expect_err("expected an error")
+        result.expect("the member should have refused to start").expect_err("expected an error")
     }
 
     async fn expect_start(mut self) -> Self {
@@ -119,13 +119,13 @@ async fn changed_member_record_is_detected() {
         if text.contains("\"checksum\":") {
             let error = voter.start_error().await;
             let message = error.to_string();
-            let known = matches!(
+            let is_expected_error = matches!(
                 error,
                 QuorumError::DataDir { .. }
                     | QuorumError::OtherCluster { .. }
                     | QuorumError::NewerFormat { .. }
             );
-            assert!(known, "byte {position}: {message}");
+            assert!(is_expected_error, "byte {position}: {message}");
         } else {
             undetected += 1;
         }
@@ -139,15 +139,15 @@ async fn changed_member_record_is_detected() {
 async fn missing_file_is_reported() {
     let voter = StoppedMember::new().await;
     for name in ["voter.json", "log.redb", "state.redb"] {
-        let moved = voter.dir().with_extension("aside");
-        fs::rename(voter.file(name), &moved).unwrap();
+        let aside_path = voter.dir().with_extension("aside");
+        fs::rename(voter.file(name), &aside_path).unwrap();
         let error = voter.start_error().await;
         assert!(
             matches!(&error, QuorumError::MissingFile { path } if path.ends_with(name)),
             "{error}"
         );
         assert!(!voter.file(name).exists(), "{name} was created");
-        fs::rename(&moved, voter.file(name)).unwrap();
+        fs::rename(&aside_path, voter.file(name)).unwrap();
     }
     voter.expect_start().await;
 }

@@ -80,8 +80,8 @@ async fn older_version_refuses_newest_format() {
     let bind = || TcpListener::bind("127.0.0.1:0");
     let (peer, client) = (bind().await.unwrap(), bind().await.unwrap());
     let token = CancellationToken::new();
-    let served = mesoform_quorum::serve(cluster.settings(1), tuning, peer, client, token);
-    let error = served.await.unwrap_err();
+    let serve_future = mesoform_quorum::serve(cluster.settings(1), tuning, peer, client, token);
+    let error = serve_future.await.unwrap_err();
     assert!(matches!(error, QuorumError::NewerFormat { .. }), "{error}");
     assert!(error.to_string().contains("run the version that wrote it ("), "{error}");
 }

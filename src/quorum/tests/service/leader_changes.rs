@@ -33,7 +33,7 @@ async fn move_leader(client: &mut Client, target_id: u64) -> Result<(), Status> 
 /// Makes a member the leader, and returns the duration of the transfer. Retries on errors, since a transfer can time out
 /// on a busy machine.
 async fn transfer_to(cluster: &Cluster, to: u8) -> Duration {
-    let transferred = async {
+    let transfer = async {
         loop {
             let mut leader = cluster.client(cluster.leader_seen_by(to).await);
             let target = id_of(&mut leader, to).await;
@@ -44,7 +44,7 @@ async fn transfer_to(cluster: &Cluster, to: u8) -> Duration {
             }
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, transferred)
+    tokio::time::timeout(TEST_TIMEOUT, transfer)
         .await
         .expect("the member does not become the leader")
 }
@@ -69,22 +69,22 @@ async fn stop_leader_during_writes() -> Result<Duration, Status> {
     let mut client = cluster.client(follower);
     let leader_stopped = Arc::new(AtomicBool::new(false));
     let stopped = leader_stopped.clone();
-    let writing = tokio::spawn(async move {
+    let writer_task = tokio::spawn(async move {
         let (mut longest, mut accepted_puts) = (Duration::ZERO, 0);
         loop {
-            let last = stopped.load(Ordering::SeqCst);
+            let is_last_put = stopped.load(Ordering::SeqCst);
             let start = Instant::now();
             client.put(&format!("k{accepted_puts}"), "v").await?;
             longest = longest.max(start.elapsed());
             accepted_puts += 1;
-            if last {
+            if is_last_put {
                 return Ok::<_, Status>((longest, accepted_puts));
             }
         }
     });
     cluster.stop(leader).await;
     leader_stopped.store(true, Ordering::SeqCst);
-    let (longest, accepted_puts) = writing.await.unwrap()?;
+    let (longest, accepted_puts) = writer_task.await.unwrap()?;
     let mut client = cluster.client(follower);
     client.ready().await;
     assert_eq!(client.count().await.unwrap(), accepted_puts);
@@ -109,15 +109,15 @@ async fn leadership_moves_to_the_requested_voter() {
         (refused.code(), refused.message()),
         (Code::FailedPrecondition, "etcdserver: not leader")
     );
-    let mut leading = cluster.client(follower);
+    let mut new_leader = cluster.client(follower);
     let unknown_id = 1;
-    let refused = move_leader(&mut leading, unknown_id).await.unwrap_err();
+    let refused = move_leader(&mut new_leader, unknown_id).await.unwrap_err();
     assert_eq!(
         (refused.code(), refused.message()),
         (Code::FailedPrecondition, "etcdserver: bad leader transferee")
     );
     // A transfer to the current leader succeeds.
-    move_leader(&mut leading, target).await.unwrap();
+    move_leader(&mut new_leader, target).await.unwrap();
     transfer_to(&cluster, leader).await;
     assert_eq!(cluster.leader_seen_by(leader).await, leader);
 }
@@ -141,7 +141,7 @@ async fn watches_are_complete_and_ordered_across_leader_changes() {
     let first = writer.put("w", "first").await.unwrap();
     let mut watch = writer.watch("w", first).await;
     let puts = 60;
-    let writing = tokio::spawn(async move {
+    let writer_task = tokio::spawn(async move {
         for n in 0..puts {
             writer.retry_put("w", &n.to_string()).await;
         }
@@ -151,7 +151,7 @@ async fn watches_are_complete_and_ordered_across_leader_changes() {
     transfer_to(&cluster, follower).await;
     transfer_to(&cluster, leader).await;
     cluster.kill(leader);
-    let mut writer = writing.await.unwrap();
+    let mut writer = writer_task.await.unwrap();
     writer.retry_put("w", "last").await;
     let last = writer.status().await.header.unwrap().revision;
     let mut revisions = Vec::new();

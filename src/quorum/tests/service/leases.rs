@@ -37,7 +37,7 @@ async fn renew_and_check(
 
 /// Moves the leadership to another member, which may take several attempts.
 async fn change_leader(cluster: &Cluster) {
-    let moved = async {
+    let transfer = async {
         loop {
             let leader = cluster.leader_seen_by(1).await;
             let mut client = cluster.client(leader);
@@ -50,7 +50,7 @@ async fn change_leader(cluster: &Cluster) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, moved).await.expect("the leader does not change");
+    tokio::time::timeout(TEST_TIMEOUT, transfer).await.expect("the leader does not change");
 }
 
 #[tokio::test]

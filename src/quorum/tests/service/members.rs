@@ -40,7 +40,7 @@ async fn promote(client: &mut Client, slot: u8) -> Result<Vec<Member>, Status> {
 /// Removes a member. Retries if there was no leader, since the result is unknown then.
 async fn remove_with_retry(client: &mut Client, slot: u8) {
     let name = format!("h{slot}");
-    let removed = async {
+    let removal = async {
         while client.members().await.iter().any(|member| member.name == name) {
             if let Err(status) = remove(client, slot).await {
                 let may_retry = matches!(status.code(), Code::Unavailable | Code::NotFound);
@@ -49,7 +49,7 @@ async fn remove_with_retry(client: &mut Client, slot: u8) {
             }
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, removed).await.expect("the member is not removed");
+    tokio::time::timeout(TEST_TIMEOUT, removal).await.expect("the member is not removed");
 }
 
 async fn remove(client: &mut Client, slot: u8) -> Result<Vec<Member>, Status> {
@@ -60,14 +60,14 @@ async fn remove(client: &mut Client, slot: u8) -> Result<Vec<Member>, Status> {
 /// Waits until the member in `slot` is a learner, and promotes it.
 async fn add_voter(cluster: &Cluster, client: &mut Client, slot: u8) {
     cluster.client(slot).ready().await;
-    let promoted = async {
+    let promotion = async {
         while let Err(status) = promote(client, slot).await {
             let may_retry = matches!(status.code(), Code::FailedPrecondition | Code::Unavailable);
             assert!(may_retry, "{status}");
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, promoted).await.expect("the member does not get in sync");
+    tokio::time::timeout(TEST_TIMEOUT, promotion).await.expect("the member does not get in sync");
 }
 
 #[tokio::test]

@@ -28,7 +28,7 @@ async fn save_backup(client: &mut Client) -> File {
 
 /// Promotes learners until there are `voters` voting members.
 async fn promote_to(client: &mut Client, voters: usize) {
-    let promoted = async {
+    let promotion = async {
         loop {
             let members = client.members().await;
             if members.iter().filter(|member| !member.is_learner).count() == voters {
@@ -41,7 +41,7 @@ async fn promote_to(client: &mut Client, voters: usize) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(TEST_TIMEOUT, promoted).await.expect("learners are not promoted");
+    tokio::time::timeout(TEST_TIMEOUT, promotion).await.expect("learners are not promoted");
 }
 
 #[tokio::test]

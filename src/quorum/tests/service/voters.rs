@@ -115,8 +115,8 @@ async fn watches_start_at_any_revision_on_any_voter() {
     let compaction = mesoform_etcd::pb::CompactionRequest { revision: 5, physical: true };
     writer.kv.compact(compaction).await.unwrap();
     reader.get("x").await.unwrap();
-    let mut removed = reader.watch("w/", 3).await;
-    let response = removed.next().await;
+    let mut compacted_watch = reader.watch("w/", 3).await;
+    let response = compacted_watch.next().await;
     assert!(response.canceled);
     assert_eq!(response.compact_revision, 5);
 }
@@ -354,9 +354,9 @@ async fn members_have_equal_hashes() {
         client.get("k0").await.unwrap();
         for revision in [0, 8] {
             let request = HashKvRequest { revision };
-            let hashed = client.maintenance.hash_kv(request).await.unwrap().into_inner();
-            assert_eq!(hashed.compact_revision, 6);
-            hashes.push(hashed.hash);
+            let response = client.maintenance.hash_kv(request).await.unwrap().into_inner();
+            assert_eq!(response.compact_revision, 6);
+            hashes.push(response.hash);
         }
     }
     assert_eq!(hashes[..2], hashes[2..4]);

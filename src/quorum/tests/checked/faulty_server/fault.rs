@@ -1,4 +1,5 @@
-/// What a [`super::FaultyServer`] does wrong. "Sometimes" means for one in a number of requests or events.
+/// What a [`super::FaultyServer`] does wrong. "Sometimes" means at a fixed interval of requests or
+/// events.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ServerFault {
     /// No fault, to verify that the checkers find no violations in a correct server.

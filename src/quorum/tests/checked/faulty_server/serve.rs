@@ -33,7 +33,8 @@ pub struct SharedState {
 }
 
 impl FaultyServer {
-    /// Counts a request or event, and returns whether it is affected: one in `every`, if the server has this fault.
+    /// Whether to inject `fault` into this request or event. If the server has that fault, returns
+    /// true once in `every` calls.
     pub fn is_affected(&self, fault: ServerFault, every: u64) -> bool {
         self.fault == fault && self.count_request() % every == every - 1
     }
@@ -77,12 +78,12 @@ pub async fn serve(cluster: &Cluster, fault: ServerFault) -> RunningServer {
         .server_config(ClientCertificates::Required, &[b"h2"])
         .unwrap();
     let tls = TlsAcceptor::from(config);
-    let (accepted, incoming) = mpsc::channel(16);
+    let (connection_sender, incoming) = mpsc::channel(16);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             let _ = stream.set_nodelay(true);
             let Ok(stream) = tls.accept(stream).await else { continue };
-            if accepted.send(Ok::<_, std::io::Error>(stream)).await.is_err() {
+            if connection_sender.send(Ok::<_, std::io::Error>(stream)).await.is_err() {
                 return;
             }
         }

@@ -13,6 +13,7 @@ use tokio::time::sleep;
 pub struct LinkState {
     /// From the client to the server of the connection.
     pub outgoing: bool,
+    /// From the server to the client.
     pub incoming: bool,
     /// All connections are closed when this number changes.
     pub reset_count: u64,

@@ -15,11 +15,11 @@ pub async fn candidate(
 ) {
     while !test_run.stop.is_cancelled() {
         let name = format!("c{index}").into_bytes();
-        let elected = tokio::select! {
-            elected = coordination.campaign(ELECTION, name, TTL) => elected,
+        let campaign_result = tokio::select! {
+            result = coordination.campaign(ELECTION, name, TTL) => result,
             () = test_run.stop.cancelled() => return,
         };
-        let leadership = elected.expect("the campaign is not refused");
+        let leadership = campaign_result.expect("the campaign was refused");
         lead(&test_run, &leadership, &mut rng).await;
         if rng.percent(50) {
             leadership.resign().await;

@@ -14,11 +14,11 @@ enum Fault {
     Kill,
     KillAll,
     Pause,
-    /// Blocks what one member sends to one other.
+    /// Blocks the messages from one member to one other member.
     BlockOneWay,
-    /// Blocks all that a member sends.
+    /// Blocks all messages from a member.
     BlockOutgoing,
-    /// Blocks all that a member receives.
+    /// Blocks all messages to a member.
     BlockIncoming,
     /// Disconnects a minority of the members.
     Split,

@@ -22,6 +22,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// leases.
 const LONG_ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// A server under test, with a client for it.
 pub struct Engine {
     cluster: Cluster,
     etcd: Option<Etcd>,

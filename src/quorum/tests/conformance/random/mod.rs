@@ -129,13 +129,13 @@ impl Side {
         let last = self.show.header(deleted.header);
         let last_events: Vec<String> =
             self.watches.iter().map(|watch| last_event_of(watch, &last)).collect();
-        let ended = |events: &BTreeMap<usize, Vec<String>>| {
+        let is_complete = |events: &BTreeMap<usize, Vec<String>>| {
             last_events.iter().enumerate().all(|(id, last_event)| {
                 let received = events[&id].last().unwrap();
                 received.contains("canceled") || received.contains(last_event.as_str())
             })
         };
-        self.receive_until(ended).await;
+        self.receive_until(is_complete).await;
         self.events
     }
 
@@ -152,9 +152,9 @@ impl Side {
     }
 }
 
-/// A part of the text of the last event that a watch receives from [`Side::events`]. That function puts all keys, and
-/// deletes them in the revision `last`. So this is the deletion of the watch's last key, or the put before it if the
-/// watch filters deletions.
+/// A substring that identifies the last event that `watch` receives during [`Side::events`], which
+/// puts all keys and then deletes them in the revision `last`. The last event is the deletion of
+/// the watch's last key, or the put of that key if the watch filters out deletions.
 fn last_event_of(watch: &WatchCreateRequest, last: &str) -> String {
     let within = |key: &&&str| match watch.range_end.as_ref() {
         [] => key.as_bytes() == watch.key.as_ref(),

@@ -103,11 +103,11 @@ fn delete() -> impl Strategy<Value = DeleteRangeRequest> {
 
 fn range(base: i64) -> impl Strategy<Value = RangeRequest> {
     let bound = move || select(vec![0i64, 0, 0, 0, base + 5, base + 20, base + 50]);
-    let small = select(vec![0i64, 0, 1, 2, 3, -1, i64::MAX]);
+    let limit = select(vec![0i64, 0, 1, 2, 3, -1, i64::MAX]);
     let revision = prop_oneof![6 => select(vec![0i64, 0, 0, -1]), 4 => base + 1..base + 120];
     let rare = || prop::bool::weighted(0.2);
     (
-        (key(), end(), small, revision),
+        (key(), end(), limit, revision),
         (0i32..3, 0i32..5, rare(), rare(), any::<bool>()),
         (bound(), bound(), bound(), bound()),
     )
@@ -144,11 +144,11 @@ fn compare(base: i64) -> impl Strategy<Value = Compare> {
     ];
     // Some fields and values are invalid.
     let result = prop_oneof![9 => 0i32..4, 1 => select(vec![4, -1])];
-    let other = prop_oneof![9 => Just(None), 1 => (0i32..6).prop_map(Some)];
-    (key(), end(), result, wanted, other).prop_map(|(key, end, result, (target, wanted), other)| {
+    let other_target = prop_oneof![9 => Just(None), 1 => (0i32..6).prop_map(Some)];
+    (key(), end(), result, wanted, other_target).prop_map(|(key, end, result, (target, wanted), other_target)| {
         Compare {
             result,
-            target: other.unwrap_or(target as i32),
+            target: other_target.unwrap_or(target as i32),
             key: key.into(),
             target_union: Some(wanted),
             range_end: end.into(),

@@ -107,7 +107,7 @@ async fn compaction_frees_space_without_a_restart() {
     delete_and_compact(&mut client, "k").await;
     put_until_accepted(&mut client).await;
     assert!(alarms(&mut client).await.is_empty());
-    // Writes go on, and a restart finds all of them.
+    // Writes succeed again, and a restart finds all of them.
     let accepted_puts = fill(&mut client, "again").await;
     cluster.kill(1);
     cluster.start(1).await;
@@ -172,7 +172,7 @@ async fn full_disk_ends_the_process_without_data_loss() {
     let mut client = Client::connect(&cluster.operator_keys(), &address);
     let shutdown = CancellationToken::new();
     let run = mesoform_quorum::serve(settings, tuning, peer_port, client_port, shutdown);
-    let running = tokio::spawn(run);
+    let server_task = tokio::spawn(run);
     client.ready().await;
     let filler = disk.fill(80 * MIB);
     let mut accepted_puts = 0;
@@ -181,8 +181,8 @@ async fn full_disk_ends_the_process_without_data_loss() {
         accepted_puts += 1;
         assert!(accepted_puts < 1000);
     }
-    let ended = tokio::time::timeout(TEST_TIMEOUT, running).await.unwrap().unwrap();
-    let error = ended.unwrap_err();
+    let result = tokio::time::timeout(TEST_TIMEOUT, server_task).await.unwrap().unwrap();
+    let error = result.unwrap_err();
     assert!(matches!(error, QuorumError::Raft { .. }), "{error}");
     assert!(error.to_string().contains("No space left on device"), "{error}");
     fs::remove_file(filler).unwrap();
