@@ -17,6 +17,9 @@ const MAX_TEXT: u64 = 64 * 1024;
 pub fn observe(host: &Host, query: &StateQuery) -> Result<HostState> {
     let accounts = Accounts::read(&host.tree)?;
     let mut observed = HostState::default();
+    for (path, sha256) in &query.binaries {
+        host.tree.remember_own_sha256(path, sha256);
+    }
     for (path, detail) in &query.paths {
         let Some(entry) = host.tree.entry(path)? else { continue };
         let state = path_state(&host.tree, &accounts, path, &entry, detail)?;

@@ -38,6 +38,9 @@ pub struct StateQuery {
     /// than `sha256sum`.
     #[serde(skip)]
     pub checksums: BTreeMap<PathBuf, Checksum>,
+    /// The SHA-256 of each binary that the plan installs.
+    #[serde(skip)]
+    pub binaries: BTreeMap<PathBuf, String>,
 }
 
 /// A shortcut for hashing: a file with this CRC and size is assumed to have this SHA-256. Does not detect forgery.
@@ -93,9 +96,11 @@ impl StateQuery {
             Step::File { path, content, .. } => {
                 self.add_path(path, PathDetail::Text { wanted: sha256_hex(content) });
             }
-            Step::Binary { path, .. } | Step::Credential { path, .. } => {
+            Step::Binary { path, sha256, .. } => {
                 self.add_path(path, PathDetail::Hash);
+                self.binaries.insert(path.clone(), sha256.clone());
             }
+            Step::Credential { path, .. } => self.add_path(path, PathDetail::Hash),
             Step::Certificate { dir, role, .. } => self.add_certificate(dir, role),
             Step::Versions { dir, links, .. } => {
                 self.versions = Some(VersionPaths { dir: dir.clone(), links: links.clone() });

@@ -9,6 +9,7 @@ use ring::digest::{Context, SHA256};
 use std::fs::File;
 use std::io::Read;
 use std::os::fd::AsRawFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// Metadata of a path, as from `lstat`.
@@ -74,8 +75,19 @@ impl RootFs {
         }
     }
 
+    /// Makes [`Self::sha256`] return `sha256` without reading the file, if `path` is the executable of this process.
+    /// Its hash was verified at its installation, and Linux does not allow writes to a running executable.
+    pub fn remember_own_sha256(&self, path: &Path, sha256: &str) {
+        if self.open_for_reading(path).is_ok_and(|file| is_own_executable(&file)) {
+            self.own_sha256.get_or_init(|| sha256.to_owned());
+        }
+    }
+
     pub fn sha256(&self, path: &Path) -> Result<String> {
         let mut file = self.open_for_reading(path)?;
+        if let Some(sha256) = self.own_sha256.get().filter(|_| is_own_executable(&file)) {
+            return Ok(sha256.clone());
+        }
         let mut hash = Context::new(&SHA256);
         let mut buffer = vec![0; 128 * 1024];
         loop {
@@ -108,6 +120,13 @@ impl RootFs {
         let fd = openat(&location.folder, location.name.as_os_str(), flags, Mode::empty());
         Ok(fd.map_err(fail)?.into())
     }
+}
+
+fn is_own_executable(file: &File) -> bool {
+    let (Ok(file), Ok(own)) = (file.metadata(), std::fs::metadata("/proc/self/exe")) else {
+        return false;
+    };
+    (file.dev(), file.ino()) == (own.dev(), own.ino())
 }
 
 impl OpenParent {

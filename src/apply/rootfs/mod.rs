@@ -15,6 +15,7 @@ use nix::fcntl::{OFlag, open};
 use nix::sys::stat::Mode;
 use std::os::fd::OwnedFd;
 use std::path::Path;
+use std::sync::OnceLock;
 
 /// Ids of a user and a group. `None` keeps the current owner.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -33,6 +34,8 @@ pub struct RootFs {
     /// Whether this is the file system of this machine. Under any other root folder, symlinks are
     /// never followed, since they could lead out of that folder.
     is_system_root: bool,
+    /// The hash of this process's executable, once a plan has stated it.
+    own_sha256: OnceLock<String>,
     #[cfg(test)]
     pub fault: Option<Fault>,
 }
@@ -54,6 +57,7 @@ impl RootFs {
         Ok(Self {
             root: fd,
             is_system_root,
+            own_sha256: OnceLock::new(),
             #[cfg(test)]
             fault: None,
         })

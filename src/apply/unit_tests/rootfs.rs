@@ -1,6 +1,7 @@
 use crate::rootfs::{OwnerIds, RootFs};
 use std::fs;
 use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::Path;
 
 #[test]
 fn only_trusted_links_are_followed() {
@@ -77,4 +78,19 @@ fn deferred_flush_accepts_removed_files() {
     assert_eq!(fs::read(&paths[0]).unwrap(), b"new");
     assert_eq!(fs::metadata(&paths[0]).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(fs::read_dir(&root).unwrap().count(), 1, "no temporary file is left");
+}
+
+#[test]
+fn only_the_running_executable_is_not_hashed() {
+    let executable = std::env::current_exe().unwrap();
+    let tree = RootFs::in_folder(executable.parent().unwrap()).unwrap();
+    let path = Path::new("/").join(executable.file_name().unwrap());
+    tree.remember_own_sha256(&path, "stated");
+    assert_eq!(tree.sha256(&path).unwrap(), "stated");
+
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("other"), "content").unwrap();
+    let tree = RootFs::in_folder(folder.path()).unwrap();
+    tree.remember_own_sha256(Path::new("/other"), "stated");
+    assert_eq!(tree.sha256(Path::new("/other")).unwrap(), mesoform_plan::sha256_hex("content"));
 }

@@ -183,7 +183,8 @@ fn cache_path(path: &Path, sha256: &str) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// Caches the gzip form. If that fails, the next run compresses the binary again.
+/// Caches the gzip form. If that fails, the next run compresses the binary again. Unlike those of the crate `files`,
+/// the temporary file has a name by which [`remove_old_caches`] finds it after a run was killed.
 fn save(path: &Path, cache: &Path, gz: &[u8]) {
     let temporary = cache.with_extension(format!("gz.{}", std::process::id()));
     let write = || {
