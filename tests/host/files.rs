@@ -24,6 +24,8 @@ pub(super) fn write(host: &Host) {
     ] {
         put(&root, path, &text, 0o644);
     }
+    // sshd would run these scripts at each login.
+    let _ = fs::remove_dir_all(root.join("etc/update-motd.d"));
     authorize(host, &root);
     create_host_key(host, &root);
 }

@@ -8,8 +8,9 @@ use mesoform_plan::{Event, PathDetail, Reply, StartUnit, StateQuery};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Interval at which units are checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(60);
+/// Bounds of the pause between two checks of the units.
+const MIN_PAUSE: Duration = Duration::from_millis(60);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 /// Journal lines that an error shows.
 const JOURNAL_LINES: u32 = 30;
 
@@ -27,6 +28,7 @@ impl Session {
         self.begin_wave(&wave, &statuses)?;
         let since = Instant::now();
         loop {
+            let check_start = Instant::now();
             let statuses = self.machine.units(&names)?;
             for progress in wave.update(&statuses) {
                 self.report_progress(progress)?;
@@ -38,7 +40,7 @@ impl Session {
                 let (unit, status) = (&waiting.unit, &waiting.last_status);
                 return Err(self.timeout_error(unit, status, since.elapsed()));
             }
-            self.sleep_while_connected()?;
+            self.pause_after(check_start)?;
         }
     }
 
@@ -55,6 +57,7 @@ impl Session {
         }
         let since = Instant::now();
         loop {
+            let check_start = Instant::now();
             let statuses = self.machine.units(&loaded_units)?;
             let Some((unit, status)) = statuses.iter().find(|(_, status)| is_running(status))
             else {
@@ -63,7 +66,7 @@ impl Session {
             if since.elapsed() >= limit {
                 return Err(self.timeout_error(unit, status, since.elapsed()));
             }
-            self.sleep_while_connected()?;
+            self.pause_after(check_start)?;
         }
     }
 
@@ -138,12 +141,13 @@ impl Session {
         self.machine.journal(unit, JOURNAL_LINES).unwrap_or_default()
     }
 
-    /// Waits until the next check. Fails if the connection has ended.
-    fn sleep_while_connected(&self) -> Result<()> {
+    /// Sleeps for three times the duration of the last check, so that the checks leave the CPU of a slow host to its
+    /// services. Fails if the connection has ended.
+    fn pause_after(&self, check_start: Instant) -> Result<()> {
         if self.input.is_closed() {
             return Err(ApplyError::Closed);
         }
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep((check_start.elapsed() * 3).clamp(MIN_PAUSE, MAX_PAUSE));
         Ok(())
     }
 }

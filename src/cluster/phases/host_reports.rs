@@ -7,9 +7,18 @@ use crate::session::SessionError;
 use crate::{HostPaths, Reports, Service};
 use futures::StreamExt;
 use mesoform_transport::{Connection, Exit};
+use std::time::{Duration, Instant};
 
 /// The shell's exit code for "command not found".
 const COMMAND_NOT_FOUND: u32 = 127;
+/// Bounds of the pause between two queries of all hosts.
+const MIN_PAUSE: Duration = Duration::from_millis(100);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
+
+/// Sleeps for as long as the last query took, so that polling does not keep slow hosts busy.
+pub(super) async fn pause_after(query_start: Instant) {
+    tokio::time::sleep(query_start.elapsed().clamp(MIN_PAUSE, MAX_PAUSE)).await;
+}
 
 /// Returns the report of each host of the run, or the reason why there is none.
 pub(super) async fn query_all(run: &Run) -> Reports {

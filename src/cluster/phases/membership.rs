@@ -15,8 +15,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Interval at which the quorum is checked.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A step that the quorum still refuses after this time has failed.
 const REFUSAL_TIMEOUT: Duration = Duration::from_secs(20);
 /// A voter must be absent from the member list for this long before its data is moved aside. Other
@@ -126,6 +124,7 @@ pub(super) async fn make_changes(run: &mut Run) -> Result<(), RunError> {
     let mut attempts = StepAttempts::default();
     let wanted = wanted_voters(run);
     while !run.membership_changes.is_empty() {
+        let query_start = Instant::now();
         let quorum = query_members(run).await;
         // An empty list means that no voter answered, not that all changes are done.
         if !quorum.members.is_empty() {
@@ -148,7 +147,7 @@ pub(super) async fn make_changes(run: &mut Run) -> Result<(), RunError> {
         if begin.elapsed() > run.options.deadline {
             return Err(timeout_error(run));
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        host_reports::pause_after(query_start).await;
     }
     Ok(())
 }

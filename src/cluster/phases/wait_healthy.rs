@@ -6,9 +6,6 @@ use crate::run::{Run, RunError};
 use crate::{Health, HealthProblem, Reports, RunEvent, Service};
 use std::time::{Duration, Instant};
 
-/// Interval at which the hosts are queried.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
 /// If only permanent problems are left for this long, the run fails before its deadline. Shortly
 /// after a change, a problem may look permanent and still disappear.
 const PERMANENT_AFTER: Duration = Duration::from_secs(10);
@@ -58,6 +55,7 @@ async fn wait(
     // Last time at which there was a problem that waiting may solve.
     let mut last_temporary_problem = begin;
     loop {
+        let query_start = Instant::now();
         let health = check_health(run, &awaited).await;
         if health.is_healthy() {
             return Ok(());
@@ -74,7 +72,7 @@ async fn wait(
             let host = problem.host.clone().unwrap_or_else(|| "cluster".into());
             run.observer.on_event(RunEvent::Host { host, text: problem.message.clone() });
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        host_reports::pause_after(query_start).await;
     }
 }
 
