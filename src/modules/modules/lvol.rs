@@ -141,25 +141,19 @@ impl Size {
         [option.to_owned(), format!("{operator}{}{}", self.number, self.unit)]
     }
 
-    /// The size in MiB. As in LVM, units in upper case are powers of 1000.
+    /// The size in MiB. In the options of LVM, units are powers of 1024 in both letter cases.
     fn mebibytes(&self) -> f64 {
-        let unit = self.unit.chars().next().unwrap_or('m');
-        let (power, base): (i32, f64) = (
-            match unit.to_ascii_lowercase() {
-                'b' => -2,
-                'k' => -1,
-                'g' => 1,
-                't' => 2,
-                'p' => 3,
-                'e' => 4,
-                _ => 0,
-            },
-            if unit.is_ascii_uppercase() { 1000.0 } else { 1024.0 },
-        );
-        if unit.eq_ignore_ascii_case(&'s') {
-            return self.number * 512.0 / (1024.0 * 1024.0);
-        }
-        self.number * base.powi(power + 2) / (1024.0 * 1024.0)
+        let bytes_per_unit = match self.unit.to_ascii_lowercase().as_str() {
+            "b" => 1.0,
+            "s" => 512.0,
+            "k" => 1024.0,
+            "g" => 1024_f64.powi(3),
+            "t" => 1024_f64.powi(4),
+            "p" => 1024_f64.powi(5),
+            "e" => 1024_f64.powi(6),
+            _ => 1024_f64.powi(2),
+        };
+        self.number * bytes_per_unit / 1024_f64.powi(2)
     }
 }
 
@@ -286,6 +280,7 @@ mod tests {
     fn sizes_are_parsed() {
         let size = |text| Size::parse(text).unwrap();
         assert_eq!(size("1g").mebibytes(), 1024.0);
+        assert_eq!(size("10G").mebibytes(), 10240.0);
         assert_eq!(size("512").mebibytes(), 512.0);
         assert_eq!(size("2048k").mebibytes(), 2.0);
         assert_eq!(size("2048s").mebibytes(), 1.0);

@@ -136,8 +136,7 @@ impl PackageManager<'_> {
     /// Whether an output says that there was nothing to do. apk prints `OK:` after changes, too.
     fn is_unchanged(&self, text: &str) -> bool {
         self.no_change_markers.iter().any(|part| text.contains(part))
-            && !text.contains("Upgrading ")
-            && !text.contains("Installing ")
+            && !["Installing ", "Upgrading ", "Downgrading "].iter().any(|verb| text.contains(verb))
     }
 }
 
