@@ -24,7 +24,7 @@ pub fn read(fields: &mut Fields<'_>) -> RequestedAccounts {
     };
     if let Some(node) = fields.node("user") {
         let default_user = match &node.value {
-            Value::Text(name) => Some(User::with_name(name)),
+            Value::Text(name) => user_with_name(name, node.line, "user", fields),
             _ => User::read(node, "user", fields.errors),
         };
         all.retain(|user| !user.is_default);
@@ -123,11 +123,22 @@ fn read_users(node: &Node, fields: &Fields<'_>) -> Vec<User> {
             _ => {
                 let names = texts(item, &location, fields.errors).unwrap_or_default();
                 let names = names.iter().flat_map(|name| name.split(','));
-                users.extend(names.map(str::trim).filter(|n| !n.is_empty()).map(User::with_name));
+                let names = names.map(str::trim).filter(|name| !name.is_empty());
+                users.extend(names.filter_map(|n| user_with_name(n, item.line, &location, fields)));
             }
         }
     }
     users
+}
+
+/// A user that the document gives only by name. Reports an invalid name as an error.
+fn user_with_name(name: &str, line: usize, location: &str, fields: &Fields<'_>) -> Option<User> {
+    if !user::is_valid_name(name) {
+        let cause = format!("{location}: {name:?} is not a valid user name");
+        fields.errors.add(line, cause, user::VALID_NAMES);
+        return None;
+    }
+    Some(User::with_name(name))
 }
 
 struct UsersGroups(RequestedAccounts);

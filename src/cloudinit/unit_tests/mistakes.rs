@@ -168,3 +168,11 @@ fn header_is_found_despite_bom_crlf_blank_line_or_case() {
         assert!(document.modules().iter().any(|module| module.name() == "runcmd"), "{header:?}");
     }
 }
+
+#[test]
+fn users_that_are_only_named_need_valid_names() {
+    for setting in ["user: -r", "users: [default, -r]", "users: 'web, a b'"] {
+        let errors = errors(&format!("#cloud-config\n{setting}\n"));
+        assert!(errors.len() == 1 && errors[0].contains("is not a valid user name"), "{errors:?}");
+    }
+}
