@@ -204,8 +204,10 @@ mod tests {
 
     #[tokio::test]
     async fn only_https_release_urls_are_used() {
-        let remote = ReleaseServer { url: server(Vec::new()).0, cache: "/nowhere".into() };
+        let (url, requests) = server(Vec::new());
+        let remote = ReleaseServer { url, cache: "/nowhere".into() };
         let error = remote.download("x86_64", &|_| {}).await.unwrap_err().to_string();
         assert!(error.contains("http://127.0.0.1"), "{error}");
+        assert!(requests.lock().unwrap().is_empty());
     }
 }
