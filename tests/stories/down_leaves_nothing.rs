@@ -95,12 +95,12 @@ fn keep_data_removes_everything_else(cluster: &Cluster<'_>, web: &App<'_>, hosts
 }
 
 /// Waits until a host has booted completely, and lists its files.
-fn list_bare_host(host: &Host) -> FileListing {
+pub fn list_bare_host(host: &Host) -> FileListing {
     assert_eq!(host.run("systemctl is-system-running --wait").text(), "running");
     host.list_with_contents()
 }
 
-fn expect_bare(host: &Host, bare: &FileListing) {
+pub fn expect_bare(host: &Host, bare: &FileListing) {
     expect_no_traces(host);
     bare.expect_same(&host.list_with_contents());
     assert_eq!(host.run("getent passwd; getent group").text().matches("mesoform").count(), 0);

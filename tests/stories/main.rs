@@ -55,6 +55,7 @@ mod pushes_a_document;
 mod quorum_grows_and_shrinks;
 mod quorum_lost_and_recovered;
 mod quorum_rebuilt;
+mod release_is_upgraded;
 mod rig_boots;
 mod second_run_changes_nothing;
 mod services_restart;

@@ -1,0 +1,36 @@
+#!/bin/sh
+# Builds the static binary of the released commit into `target`, and prints its path. If it is already built, this only
+# prints the path. It needs the commit in the repository, and Rust's musl target.
+set -eu
+
+commit=c2e32be
+version=0.1.0
+triple=$(uname -m)-unknown-linux-musl
+here=$(cd "$(dirname "$0")/../.." && pwd)
+home=$here/target/oracles/release-$commit
+# `up` prefers a binary of this name beside itself to one in the checkout's `dist/`, which is of another commit.
+program=$home/mesoform-$version-$triple
+
+if [ ! -x "$program" ]; then
+    mkdir -p "$here/target/oracles"
+    exec 9>"$here/target/oracles/release.lock"
+    flock 9
+    if [ ! -x "$program" ]; then
+        rm -rf "$home"
+        mkdir "$home"
+        # The sources are outside the checkout, since cargo also reads `.cargo/config.toml` of all parent folders.
+        sources=$(mktemp -d)
+        trap 'rm -rf "$sources" "$home/build"' EXIT
+        git -C "$here" archive --output "$sources/sources.tar" "$commit"
+        tar -x -C "$sources" -f "$sources/sources.tar"
+        (
+            cd "$sources"
+            unset RUSTC_WORKSPACE_WRAPPER
+            export CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false
+            cargo build --locked --package mesoform --target "$triple" --target-dir "$home/build" >&2
+        )
+        strip -o "$program.new" "$home/build/$triple/debug/mesoform"
+        mv "$program.new" "$program"
+    fi
+fi
+echo "$program"

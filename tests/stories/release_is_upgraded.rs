@@ -1,0 +1,298 @@
+//! A cluster of the released version is upgraded, and the scripts of its operator keep working.
+//! `MESOFORM_RELEASE_BIN` is the binary of the release, which `tests/oracles/release.sh` builds.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use mesoform_tests::{App, Cluster, Host, Rig, Run, eventually};
+use serde_json::{Value, json};
+
+use crate::down_leaves_nothing::{expect_bare, list_bare_host};
+
+const TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The routes that return JSON, by the ports of masters, agents and schedulers.
+const ROUTES: &[(u16, &str)] = &[
+    (5050, "/state"),
+    (5050, "/master/state.json"),
+    (5050, "/state-summary"),
+    (5050, "/slaves"),
+    (5050, "/frameworks"),
+    (5050, "/tasks"),
+    (5050, "/version"),
+    (5050, "/metrics/snapshot"),
+    (5050, "/mesoform/status"),
+    (5051, "/state"),
+    (5051, "/slave(1)/state.json"),
+    (5051, "/mesoform/status"),
+    (8080, "/v2/apps?embed=apps.tasks"),
+    (8080, "/v2/apps/shop/web"),
+    (8080, "/v2/apps/shop/web/tasks"),
+    (8080, "/v2/apps/shop/web/versions"),
+    (8080, "/v2/apps/shop/*"),
+    (8080, "/v2/groups"),
+    (8080, "/v2/groups/shop"),
+    (8080, "/v2/tasks"),
+    (8080, "/v2/deployments"),
+    (8080, "/v2/queue"),
+    (8080, "/v2/info"),
+    (8080, "/v2/leader"),
+    (8080, "/metrics"),
+    (8080, "/mesoform/status"),
+];
+
+/// Fields of the release that are left out on purpose, since clients fail on them.
+const REMOVED_FIELDS: &[&str] = &[
+    // It was always empty, and clients cannot parse an empty `pid`.
+    ".frameworks[].pid",
+    // It was always `*`, and the Python client of Marathon rejects unknown fields.
+    ".queue[].role",
+];
+
+/// Fields that exist only at times: during an offer, after an election, or on a busy machine.
+const TRANSIENT_FIELDS: &[&str] = &[
+    ".offers[]",
+    ".offered_resources.ports",
+    ".reregistered_time",
+    ".statuses[].message",
+    ".statuses[].reason",
+    ".warnings[]",
+];
+
+/// Runs a version of mesoform with these arguments.
+type Mesoform<'a> = &'a dyn Fn(&[&str]) -> Run;
+
+#[test]
+fn release_is_upgraded() {
+    let Some((rig, binary)) = rig_and_release("release_is_upgraded") else { return };
+    let hosts = rig.hosts(["h1", "h2", "h3"]);
+    let bare = hosts.each_ref().map(list_bare_host);
+    let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");
+    let inventory = cluster.inventory().display().to_string();
+    let release = |args: &[&str]| rig.run(&binary, &[args, &["-i", &inventory]].concat());
+    let current = |args: &[&str]| cluster.run(args);
+
+    release(&["up"]).expect_success();
+    let web = create_apps(&cluster);
+    let tasks = web.expect_responding(3);
+    eventually("only the deployment of /waiting is left", TIMEOUT, || {
+        get(&cluster, "/v2/deployments").as_array().is_some_and(|all| all.len() == 1)
+    });
+    for (key, value) in [("story/a", "first"), ("story/b", "kept"), ("story/a", "second")] {
+        cluster.etcdctl(&hosts.each_ref(), &["put", key, value]).expect_success();
+    }
+    let credentials = cluster.credentials();
+    let keys = read_keys(&cluster, &hosts);
+    let apps = get(&cluster, "/v2/apps");
+    let deployments = get(&cluster, "/v2/deployments");
+    let fields = json_fields(&cluster, &hosts, &release);
+    rig.log(&format!("the release runs, and returns {} fields", fields.len()));
+
+    let prober = web.probe(&tasks);
+    cluster.up().expect_success().expect_output("restart unit mesoform-agent.service");
+    cluster.expect_healthy();
+    assert_eq!(web.expect_responding(3), tasks);
+    prober.expect_all_answered();
+    assert_eq!(cluster.credentials(), credentials);
+    assert_eq!(read_keys(&cluster, &hosts), keys);
+    for (path, before) in [("/v2/apps", &apps), ("/v2/deployments", &deployments)] {
+        expect_none(&format!("values of {path} have changed"), || {
+            changed_values(before, &get(&cluster, path), "")
+        });
+    }
+    cluster.up().expect_success().expect_output("0 changes on 3 hosts");
+    rig.log("the cluster is upgraded");
+
+    // The release does not store the statuses of a task, so only a new task has these fields.
+    web.scale(4).expect_status(200);
+    let scaled = web.expect_responding(4);
+    assert!(tasks.iter().all(|task| scaled.contains(task)), "{tasks:?} were replaced: {scaled:?}");
+    expect_none("fields of the release are missing", || {
+        let present = json_fields(&cluster, &hosts, &current);
+        fields.difference(&present).filter(|field| is_required(field)).cloned().collect()
+    });
+
+    for service in ["quorum", "master", "scheduler", "agent"] {
+        cluster.restart(service).expect_success();
+    }
+    assert_eq!(web.expect_responding(4), scaled);
+    // The agents end tasks whose executors are still those of the release.
+    web.scale(1).expect_status(200);
+    web.expect_responding(1);
+    eventually("the other tasks have ended", TIMEOUT, || {
+        hosts.iter().flat_map(Host::web_server_tasks).count() == 1
+    });
+
+    cluster.down().expect_success();
+    for (host, bare) in hosts.iter().zip(&bare) {
+        expect_bare(host, bare);
+    }
+}
+
+#[test]
+fn commands_and_flags_of_the_release_exist() {
+    let Some((rig, binary)) = rig_and_release("commands_and_flags_of_the_release_exist") else {
+        return;
+    };
+    let release = commands_and_flags(&|args: &[&str]| rig.run(&binary, args), &[]);
+    for known in ["--version", "up", "up -i", "up --inventory", "render --limit-bytes"] {
+        assert!(release.contains(known), "{known} was not found in the help: {release:#?}");
+    }
+    let current = commands_and_flags(&|args: &[&str]| rig.mesoform(args), &[]);
+    let missing: Vec<&String> = release.difference(&current).collect();
+    assert!(missing.is_empty(), "the help does not list {missing:#?}");
+}
+
+/// A rig and the path of the release's binary; `None` if the story is skipped.
+fn rig_and_release(story: &str) -> Option<(Rig, String)> {
+    let Ok(binary) = std::env::var("MESOFORM_RELEASE_BIN") else {
+        assert!(std::env::var_os("MESOFORM_LONG").is_none(), "MESOFORM_RELEASE_BIN is not set");
+        println!("SKIPPED {story}: MESOFORM_RELEASE_BIN is not set");
+        return None;
+    };
+    Some((Rig::new(story)?, binary))
+}
+
+/// Creates an app that fits on no agent, so that there is a deployment and an item in the queue.
+/// Returns a second app, with three instances. Its id creates the group `/shop`: the release has
+/// no other way to create a group.
+fn create_apps<'a>(cluster: &'a Cluster<'_>) -> App<'a> {
+    cluster.create_app("/waiting", &json!({ "cmd": "sleep 1000", "cpus": 1000 }));
+    let mut web = App::web("/shop/web", 3);
+    web["env"] = json!({ "COLOUR": "blue" });
+    web["labels"] = json!({ "team": "shop" });
+    web["constraints"] = json!([["hostname", "GROUP_BY"]]);
+    cluster.create_app("/shop/web", &web)
+}
+
+/// Reads a route of the schedulers.
+fn get(cluster: &Cluster<'_>, path: &str) -> Value {
+    let mut json = None;
+    eventually(&format!("a scheduler answers {path}"), TIMEOUT, || {
+        let answer = cluster.call_api("GET", path, None);
+        json = answer.ok().then(|| answer.json());
+        json.is_some()
+    });
+    json.unwrap()
+}
+
+/// The keys of the story, with their values and revisions.
+fn read_keys(cluster: &Cluster<'_>, hosts: &[Host; 3]) -> Value {
+    let args = ["get", "--prefix", "story/", "--write-out", "json"];
+    let got = cluster.etcdctl(&hosts.each_ref(), &args).expect_success();
+    let mut response: Value = serde_json::from_str(got.text()).unwrap();
+    assert_eq!(response["count"], 2, "{got}");
+    response["kvs"].take()
+}
+
+/// The paths of all fields that routes and commands return, such as `5050/state .slaves[].id`.
+/// The fields of all hosts are merged, since leaders return more than the others.
+fn json_fields(cluster: &Cluster<'_>, hosts: &[Host], mesoform: Mesoform<'_>) -> BTreeSet<String> {
+    let mut fields = BTreeSet::new();
+    for &(port, path) in ROUTES {
+        eventually(&format!("a host answers {path} on port {port}"), TIMEOUT, || {
+            let mut is_answered = false;
+            for host in hosts {
+                let answer = cluster.send(&cluster.request("GET", host, port, path));
+                if answer.ok() {
+                    add_fields(&answer.json(), &format!("{port}{path} "), &mut fields);
+                    is_answered = true;
+                }
+            }
+            is_answered
+        });
+    }
+    for (command, event) in [("status", "status"), ("up", "summary")] {
+        eventually(&format!("`{command}` succeeds"), TIMEOUT, || {
+            let run = mesoform(&[command, "--output", "json"]);
+            if run.success() {
+                let mut result = run.event(event);
+                if let Some(by_name) = result["hosts"].as_object().cloned() {
+                    result["hosts"] = Value::Array(by_name.values().cloned().collect());
+                }
+                add_fields(&result, &format!("{command} "), &mut fields);
+            }
+            run.success()
+        });
+    }
+    fields
+}
+
+fn add_fields(json: &Value, path: &str, fields: &mut BTreeSet<String>) {
+    match json {
+        Value::Object(object) => {
+            for (name, value) in object {
+                let field = format!("{path}.{name}");
+                add_fields(value, &field, fields);
+                fields.insert(field);
+            }
+        }
+        Value::Array(items) => {
+            for item in items {
+                add_fields(item, &format!("{path}[]"), fields);
+            }
+        }
+        _ => {}
+    }
+}
+
+fn is_required(field: &str) -> bool {
+    !REMOVED_FIELDS.iter().chain(TRANSIENT_FIELDS).any(|&part| field.contains(part))
+}
+
+/// The values of `before` that differ in `after`, whose objects may have more fields.
+fn changed_values(before: &Value, after: &Value, path: &str) -> Vec<String> {
+    match (before, after) {
+        (Value::Object(object), Value::Object(_)) => object
+            .iter()
+            .flat_map(|(name, value)| {
+                changed_values(value, &after[name.as_str()], &format!("{path}.{name}"))
+            })
+            .collect(),
+        (Value::Array(old), Value::Array(new)) if old.len() == new.len() => old
+            .iter()
+            .zip(new)
+            .flat_map(|(old, new)| changed_values(old, new, &format!("{path}[]")))
+            .collect(),
+        _ if before == after => Vec::new(),
+        _ => vec![format!("{path}: {before} became {after}")],
+    }
+}
+
+/// Waits until `find` returns nothing. After the timeout, fails with its last result.
+#[track_caller]
+fn expect_none(what: &str, mut find: impl FnMut() -> Vec<String>) {
+    let start = Instant::now();
+    eventually(what, TIMEOUT * 2, || {
+        let found = find();
+        assert!(found.is_empty() || start.elapsed() < TIMEOUT, "{what}: {found:#?}");
+        found.is_empty()
+    });
+}
+
+/// The subcommands and flags in the help of `command` and of its subcommands, such as `up` and
+/// `up --check`.
+fn commands_and_flags(mesoform: Mesoform<'_>, command: &[&str]) -> BTreeSet<String> {
+    let help = mesoform(&[command, &["--help"]].concat()).expect_success();
+    let mut found = BTreeSet::new();
+    let mut section = "";
+    for line in help.stdout.lines() {
+        let indent = line.len() - line.trim_start().len();
+        let mut words = line.split_whitespace().map(|word| word.trim_end_matches([',', '.']));
+        if indent == 0 && !line.is_empty() {
+            section = line;
+        } else if section == "Commands:" && indent == 2 {
+            if let Some(name) = words.next().filter(|name| *name != "help") {
+                let subcommand = [command, &[name]].concat();
+                found.insert(subcommand.join(" "));
+                found.extend(commands_and_flags(mesoform, &subcommand));
+            }
+        } else if indent <= 6 {
+            // Descriptions are indented further.
+            for flag in words.take_while(|word| word.starts_with('-')) {
+                found.insert([command, &[flag]].concat().join(" "));
+            }
+        }
+    }
+    found
+}
