@@ -78,7 +78,7 @@ fn to_json<S: Stored>(path: &Path, value: &S) -> Result<Vec<u8>, DiskError> {
 /// Creates `dir` and its parents, and sets its mode.
 pub fn create_directory(dir: &Path, mode: u32) -> Result<(), DiskError> {
     use std::os::unix::fs::PermissionsExt as _;
-    std::fs::create_dir_all(dir).map_err(DiskError::io("made", dir))?;
+    std::fs::create_dir_all(dir).map_err(DiskError::io("created", dir))?;
     std::fs::set_permissions(dir, std::fs::Permissions::from_mode(mode))
         .map_err(DiskError::io("given its mode", dir))
 }

@@ -23,7 +23,7 @@ pub enum SearchScope {
 /// Where to search for the binaries for hosts, in addition to the fixed places in [`Self::find`].
 #[derive(Debug, Clone, Copy)]
 pub struct Search<'a> {
-    pub named: &'a ExplicitBinaries,
+    pub explicit_binaries: &'a ExplicitBinaries,
     /// Where to download the binary if [`Self::scope`] allows it.
     pub remote: Option<&'a ReleaseServer>,
     pub scope: SearchScope,
@@ -45,7 +45,7 @@ impl Search<'_> {
         arch: &str,
         on_event: &(dyn Fn(BuildEvent) + Sync),
     ) -> Result<Artifact, ArtifactError> {
-        if let Some(named) = self.named.get(arch) {
+        if let Some(named) = self.explicit_binaries.get(arch) {
             return named;
         }
         let name = binary_name(arch);

@@ -9,8 +9,8 @@ pub type Result<T, E = CloudInitError> = std::result::Result<T, E>;
 /// A document cannot be applied.
 #[derive(Debug, Error)]
 pub enum CloudInitError {
-    #[error("{}: {doing} failed: {source}", path.display())]
-    Io { doing: &'static str, path: PathBuf, source: io::Error },
+    #[error("{}: {action} failed: {source}", path.display())]
+    Io { action: &'static str, path: PathBuf, source: io::Error },
     #[error(transparent)]
     Apply(#[from] ApplyError),
     /// A part of the document cannot be applied to this host in its present state.
@@ -22,11 +22,11 @@ pub enum CloudInitError {
 
 impl CloudInitError {
     pub(crate) fn io(
-        doing: &'static str,
+        action: &'static str,
         path: impl Into<PathBuf>,
     ) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
-        move |source| Self::Io { doing, path, source }
+        move |source| Self::Io { action, path, source }
     }
 
     pub(crate) fn host(
@@ -49,8 +49,8 @@ impl CloudInitError {
     /// The failure with its place, cause and remedy (if there is one), as sent to the operator.
     pub fn failure(&self) -> Failure {
         match self {
-            Self::Io { doing, path, source } => {
-                Failure::new(path.display().to_string(), format!("{doing} failed: {source}"), "")
+            Self::Io { action, path, source } => {
+                Failure::new(path.display().to_string(), format!("{action} failed: {source}"), "")
             }
             Self::Apply(error) => error.failure(),
             Self::Host { what, cause, remedy } => Failure::new(what, cause, remedy),

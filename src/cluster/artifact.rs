@@ -14,7 +14,7 @@ use std::path::PathBuf;
 /// Same as [`Search::find`].
 pub async fn find_artifact(
     arch: &str,
-    named: &ExplicitBinaries,
+    explicit_binaries: &ExplicitBinaries,
     url: Option<&ArtifactUrl>,
     scope: SearchScope,
     observer: &dyn RunObserver,
@@ -22,7 +22,7 @@ pub async fn find_artifact(
     // The hash of the binary is not known here, so a URL that needs it cannot be used.
     let url = url.and_then(|url| url.without_hash(arch));
     let remote = url.zip(cache_folder()).map(|(url, cache)| ReleaseServer { url, cache });
-    let search = Search { named, remote: remote.as_ref(), scope };
+    let search = Search { explicit_binaries, remote: remote.as_ref(), scope };
     search.find(arch, &build_reporter(observer)).await
 }
 

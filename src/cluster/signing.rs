@@ -1,13 +1,13 @@
-use mesoform_identity::{Authority, Grant, Role};
+use mesoform_identity::{Authority, CertificateSpec, Role};
 use mesoform_plan::{Failure, Plan, SigningRequest, Step};
 use std::collections::BTreeMap;
 
 /// The parameters of the certificates in a host's plan: host, names and lifetime, by role.
-pub fn certificate_grants(plan: &Plan) -> BTreeMap<Role, Grant> {
+pub fn certificate_grants(plan: &Plan) -> BTreeMap<Role, CertificateSpec> {
     let certificates = plan.steps.iter().filter_map(|step| match step {
         Step::Certificate { role, host, dns, ips, .. } => {
             let (role, dns, ips) = (role.parse().ok()?, dns.clone(), ips.clone());
-            Some((role, Grant { dns, ips, ..Grant::new(role, host) }))
+            Some((role, CertificateSpec { dns, ips, ..CertificateSpec::new(role, host) }))
         }
         _ => None,
     });
@@ -32,6 +32,6 @@ pub fn sign_request(
     };
     let role = role.parse().map_err(|_| refuse(format!("unknown role {role}")))?;
     let (dns, ips) = (dns.clone(), ips.clone());
-    let grant = Grant { dns, ips, ..Grant::new(role, host) };
+    let grant = CertificateSpec { dns, ips, ..CertificateSpec::new(role, host) };
     authority.sign(&request.csr_pem, &grant).map_err(|e| refuse(e.to_string()))
 }

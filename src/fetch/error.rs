@@ -60,7 +60,7 @@ pub enum Cause {
     #[error("cannot use the fetch cache {}: {source}", path.display())]
     Cache { path: PathBuf, source: io::Error },
     #[error("cannot switch to the task's user {uid}: {source}")]
-    Rights { uid: u32, source: io::Error },
+    SwitchUser { uid: u32, source: io::Error },
     #[error("cannot start a thread to write the files: {0}")]
     Thread(io::Error),
     #[error("fetching was cancelled")]

@@ -74,7 +74,7 @@ impl Sandbox {
             let switched = owner.map_or(Ok(()), Owner::apply_to_this_thread);
             let result = match (switched, owner) {
                 (Err(source), Some(Owner { uid, .. })) => {
-                    Err(Cause::Rights { uid: uid.as_raw(), source })
+                    Err(Cause::SwitchUser { uid: uid.as_raw(), source })
                 }
                 _ => {
                     // Poisoning is harmless: a panic leaves the folder in the same state as an incomplete archive.

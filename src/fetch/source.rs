@@ -34,7 +34,7 @@ impl Source {
                 absolute.ok_or_else(|| "needs an absolute path: file:///path".to_owned())
             }
             "ftp" | "ftps" | "sftp" => Err(format!(
-                "{scheme} is not supported; offer the file over https, or fetch it in the command"
+                "{scheme} is not supported; serve the file over HTTPS, or fetch it in the command"
             )),
             "s3" | "s3a" | "s3n" | "gs" => Err(format!(
                 "{scheme} is not supported; use a signed https URL of the object, or fetch it in the command"
@@ -119,7 +119,7 @@ mod tests {
         let cause = |uri| Source::parse(uri).unwrap_err();
         assert!(cause("hdfs://n/app.tgz").starts_with("hdfs is not supported; use the http URL"));
         assert!(cause("s3://b/app.tgz").starts_with("s3 is not supported; use a signed https URL"));
-        assert!(cause("ftp://h/app.tgz").starts_with("ftp is not supported; offer the file over"));
+        assert!(cause("ftp://h/app.tgz").starts_with("ftp is not supported; serve the file over"));
         assert!(cause("app.tgz").contains("absolute path"));
         assert!(cause("file://app.tgz").contains("absolute path"));
         assert!(cause("https://").starts_with("is not a valid URL"));

@@ -35,7 +35,7 @@ pub struct Change {
     /// [`Tracker::healthy`] differs from before.
     pub changed: bool,
     /// Too many consecutive failures: the task must be killed.
-    pub exhausted: bool,
+    pub must_kill: bool,
 }
 
 impl Tracker {
@@ -76,7 +76,7 @@ impl Tracker {
             }
         }
         let max = self.timing.max_failures;
-        Change { changed: self.healthy != before, exhausted: max > 0 && self.failures >= max }
+        Change { changed: self.healthy != before, must_kill: max > 0 && self.failures >= max }
     }
 
     /// Schedules the next probe without changing the state. Call this if the due probe had no result.

@@ -2,7 +2,7 @@ use crate::grant::random_serial;
 use crate::key_request::verified_key;
 use crate::peer::{CA_NAME_PREFIX, check_cluster, cluster_of};
 use crate::{
-    ApprovedRequest, Grant, IdentityError, JoinClaims, KeyRequest, MasterCa, Result, Role, Secret,
+    ApprovedRequest, CertificateSpec, IdentityError, JoinClaims, KeyRequest, MasterCa, Result, Role, Secret,
     files, inspect, write_public, write_secret, x509,
 };
 use jiff::{SignedDuration, Timestamp};
@@ -175,7 +175,7 @@ impl Authority {
     /// # Errors
     /// The request is malformed, not signed with its own key or not P-256; a name is invalid; or the root's key
     /// is missing.
-    pub fn sign(&self, csr_pem: &str, grant: &Grant) -> Result<String> {
+    pub fn sign(&self, csr_pem: &str, grant: &CertificateSpec) -> Result<String> {
         self.sign_approved(&ApprovedRequest { key: verified_key(csr_pem)?, grant: grant.clone() })
     }
 
@@ -221,14 +221,14 @@ impl Authority {
         dns: Vec<String>,
         ips: Vec<IpAddr>,
     ) -> Result<PkiPaths> {
-        self.issue(dir, &Grant { dns, ips, ..Grant::new(Role::Enroller, "operator") })
+        self.issue(dir, &CertificateSpec { dns, ips, ..CertificateSpec::new(Role::Enroller, "operator") })
     }
 
     /// Creates a key and a certificate in `dir`: `ca.crt`, `ROLE.crt` and `ROLE.key`.
     ///
     /// # Errors
     /// A name in `grant` is invalid, or a file cannot be written.
-    pub fn issue(&self, dir: &Path, grant: &Grant) -> Result<PkiPaths> {
+    pub fn issue(&self, dir: &Path, grant: &CertificateSpec) -> Result<PkiPaths> {
         let paths = PkiPaths::in_dir(dir, grant.role.as_str());
         let request = KeyRequest::generate()?;
         let chain = self.sign(&request.csr_pem, grant)?;
@@ -251,7 +251,7 @@ impl Authority {
         if !self.can_sign() || self.has_valid_operator_certificate(dir) {
             return Ok(paths);
         }
-        self.issue(dir, &Grant::new(Role::Operator, "operator"))
+        self.issue(dir, &CertificateSpec::new(Role::Operator, "operator"))
     }
 
     /// Whether the operator's certificate in `dir` is usable, and has more than half its lifetime left.

@@ -26,7 +26,7 @@ const DNS_NAME_MAX: usize = 253;
 
 /// The content of a certificate that a CA is to sign, except for the public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Grant {
+pub struct CertificateSpec {
     pub role: Role,
     pub host: String,
     /// The host's DNS names. `localhost` is not added automatically.
@@ -36,7 +36,7 @@ pub struct Grant {
     pub lifetime: Duration,
 }
 
-impl Grant {
+impl CertificateSpec {
     /// A grant without names or addresses, with the role's default lifetime.
     pub fn new(role: Role, host: impl Into<String>) -> Self {
         let lifetime = if role == Role::Issuer { ISSUER_LIFETIME } else { LIFETIME };
@@ -108,7 +108,7 @@ pub(crate) fn random_serial() -> Result<SerialNumber> {
 /// A certificate request that was checked and may be signed.
 #[derive(Debug)]
 pub struct ApprovedRequest {
-    pub grant: Grant,
+    pub grant: CertificateSpec,
     pub(crate) key: PublicKey,
 }
 

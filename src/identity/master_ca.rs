@@ -68,7 +68,7 @@ impl MasterCa {
     }
 
     /// When the CA expires. No certificate that it signs is valid longer.
-    pub fn end(&self) -> Timestamp {
+    pub fn expires_at(&self) -> Timestamp {
         self.end
     }
 

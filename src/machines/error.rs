@@ -40,9 +40,9 @@ pub enum MachineError {
     UndefinedMachines(Vec<String>),
     #[error("the image {} has no {missing}; use a root file system with systemd, systemd-networkd and sshd, for example from debootstrap", image.display())]
     Image { image: PathBuf, missing: &'static str },
-    #[error("{machine} does not start: {cause}; its console output:\n{console}")]
+    #[error("{machine} failed to start: {cause}; its console output:\n{console}")]
     Boot { machine: String, cause: String, console: String },
-    #[error("{machine} does not stop: {cause}")]
+    #[error("{machine} failed to stop: {cause}")]
     Stop { machine: String, cause: String },
     #[error("all networks from 10.213.0.0/24 to 10.213.255.0/24 are in use on this machine")]
     NoNetwork,

@@ -4,7 +4,7 @@
 use crate::consensus::{Candidate, Leader};
 use crate::core::Core;
 use crate::engine::EngineHandle;
-use mesoform_mesos::agent_protocol::SILENT_HOST_TIMEOUT;
+use mesoform_mesos::agent_protocol::UNRESPONSIVE_HOST_TIMEOUT;
 use std::convert::Infallible;
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -45,9 +45,9 @@ pub async fn detect_silent_host(former: Option<Candidate>, engine: EngineHandle)
     std::future::pending().await
 }
 
-/// Whether the host of `address` does not answer for [`SILENT_HOST_TIMEOUT`]. A refused connection counts as an answer.
+/// Whether the host of `address` does not answer for [`UNRESPONSIVE_HOST_TIMEOUT`]. A refused connection counts as an answer.
 async fn is_silent(address: &str) -> bool {
-    let deadline = Instant::now() + SILENT_HOST_TIMEOUT;
+    let deadline = Instant::now() + UNRESPONSIVE_HOST_TIMEOUT;
     loop {
         match timeout_at(deadline, TcpStream::connect(address)).await {
             Err(_) => return true,

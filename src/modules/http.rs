@@ -211,7 +211,7 @@ impl Request {
             return Ok(HttpResponse { url: self.url.clone(), ..response });
         }
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(ModuleError::io("cannot begin", "the request"))?;
+        let runtime = runtime.map_err(ModuleError::io("cannot start", "the async runtime"))?;
         let response = self.send_over_http(write);
         let response = runtime.block_on(async {
             let Some(deadline) = self.deadline else { return response.await };

@@ -74,8 +74,15 @@ pub enum Step {
     /// Neither a user nor a group of this name exists.
     UserAbsent { name: String },
     /// Removes old versions from `dir`, which has one folder per version. Keeps the versions that a
-    /// symlink in `links` points to or that are running, and the `spare` newest of the rest.
-    Versions { dir: PathBuf, links: PathBuf, spare: usize },
+    /// symlink in `links` points to or that are running, and the `unused_to_keep` newest of the
+    /// rest.
+    Versions {
+        dir: PathBuf,
+        links: PathBuf,
+        // `spare` is the serialized name.
+        #[serde(rename = "spare")]
+        unused_to_keep: usize,
+    },
     /// Packages of the distribution. If one of the files in `unless` exists, the host has an
     /// alternative, and no package is installed. Packages may start services during their
     /// installation, so the settings of those services come in earlier steps.

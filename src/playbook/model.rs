@@ -160,7 +160,9 @@ pub struct Task {
     pub name: Option<String>,
     pub action: Action,
     /// The action's name as it is written in the playbook, possibly with a collection prefix.
-    pub written: String,
+    // `written` is the serialized name.
+    #[serde(rename = "written")]
+    pub action_as_written: String,
     /// The arguments, with their templates not rendered yet.
     pub args: Map<String, Value>,
     pub role: Option<usize>,
@@ -292,7 +294,7 @@ impl Task {
             location: location.clone(),
             name: Some(name.to_owned()),
             action: Action::Module(action.to_owned()),
-            written: action.to_owned(),
+            action_as_written: action.to_owned(),
             args,
             role: None,
             when: Vec::new(),
@@ -336,6 +338,6 @@ impl Task {
 
     /// The name that task lines show, before templates are rendered.
     pub fn title(&self) -> &str {
-        self.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(&self.written)
+        self.name.as_deref().filter(|name| !name.is_empty()).unwrap_or(&self.action_as_written)
     }
 }

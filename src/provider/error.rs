@@ -30,7 +30,7 @@ pub enum ProviderError {
         remedy: Option<&'static str>,
     },
     #[error(
-        "{service}: the answer to {request} cannot be read: {cause}; check that the URL is the one of its API"
+        "{service}: the answer to {request} cannot be read: {cause}; check the API URL in the inventory"
     )]
     Malformed { service: &'static str, request: String, cause: String },
     #[error("{service} could not create all machines: {cause}{}", advice(*remedy))]

@@ -1,7 +1,7 @@
 //! Creates, finds and deletes machines at cloud providers, as described in an inventory.
 //!
 //! ```text
-//! Inventory ──orders──▶ Fleet ──find──▶ Found ──create──▶ Devices with addresses ──log_in──▶ Devices with new host keys
+//! Inventory ──orders──▶ Fleet ──find──▶ FleetMachines ──create──▶ Devices with addresses ──log_in──▶ Devices with new host keys
 //! ```
 //!
 //! To add a provider, see [`Provider`].
@@ -23,7 +23,7 @@ mod user_state;
 
 pub use device::{Action, Device, Event, NewDevice, Purchase, QueuedOrder, State};
 pub use error::{FleetConfigError, FleetError, ProviderError};
-pub use fleet::{Estimate, Fleet, Found, Timing};
+pub use fleet::{Estimate, Fleet, FleetMachines, Timing};
 pub use hetzner::Hetzner;
 pub use host_key::{HostKey, OneTimeKey};
 pub use http::{Client, Endpoint, Remedies, Retries};

@@ -53,7 +53,7 @@ pub enum QuorumError {
     )]
     OtherOwner { path: PathBuf, found: u64, wanted: u64 },
     #[error(
-        "{}: the state ends with entry {applied}, but the log lacks the entries {first} to {last}, so one of the two files is damaged or too old; restore the right file, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
+        "{}: the last applied entry is {applied}, but the log lacks the entries {first} to {last}, so one of the two files is damaged or too old; restore the right file, or move the whole data directory away: the voter then joins again under a new id and receives the data from the other voters",
         path.display()
     )]
     Gap { path: PathBuf, applied: u64, first: u64, last: u64 },
@@ -77,7 +77,7 @@ pub enum QuorumError {
     )]
     Staging { path: PathBuf, cause: String },
     #[error(
-        "{}: no new quorum can be created from this: {cause}; nothing was changed; name another voter, or restore a backup",
+        "{}: cannot create a new quorum from this data: {cause}; nothing was changed; name another voter, or restore a backup",
         path.display()
     )]
     Salvage { path: PathBuf, cause: String },

@@ -40,7 +40,7 @@ pub enum TransportError {
     )]
     HostKeyChanged { host: String, shown: Box<PresentedKey>, old: Box<RecordedKey> },
     #[error(
-        "{host}: its host key is {}, but its labels at the cloud provider have another one. Either the host was \
+        "{host}: its host key is {}, but the provider's labels record a different host key. Either the host was \
          reinstalled, or somebody intercepts the connection. Nothing was sent. `mesoform hosts reinstall {host}` \
          reinstalls it with a known key", shown.fingerprint
     )]

@@ -1,4 +1,4 @@
-use mesoform_identity::{Authority, Grant, LIFETIME, Role};
+use mesoform_identity::{Authority, CertificateSpec, LIFETIME, Role};
 use mesoform_settings::PkiPaths;
 use std::net::Ipv4Addr;
 use std::path::Path;
@@ -19,5 +19,5 @@ pub fn issue_for(
 ) -> PkiPaths {
     std::fs::create_dir_all(dir).unwrap();
     let ips = vec![Ipv4Addr::LOCALHOST.into()];
-    authority.issue(dir, &Grant { ips, lifetime, ..Grant::new(role, host) }).unwrap()
+    authority.issue(dir, &CertificateSpec { ips, lifetime, ..CertificateSpec::new(role, host) }).unwrap()
 }

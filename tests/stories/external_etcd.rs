@@ -79,7 +79,7 @@ fn external_etcd() {
     cluster.expect_healthy();
     rig.log(&format!("etcd is back; {} answers, all good", prober.expect_all_answered()));
 
-    let problem = "the cluster's client certificate for etcd ended on";
+    let problem = "the cluster's client certificate for etcd expired on";
     certificate_is_replaced(&cluster, &etcd, &hosts, &etcd.expired_certificate(), problem);
     let problem = "the quorum has no consensus";
     certificate_is_replaced(&cluster, &etcd, &hosts, &etcd.foreign_certificate(), problem);

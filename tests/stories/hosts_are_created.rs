@@ -163,7 +163,7 @@ fn hosts_are_created_despite_errors() {
     metal.replace_next_reported_key(WRONG_KEY);
     let up = cluster.run(&["up", "--replace-failed"]).expect_unreachable();
     up.expect_output("was lost")
-        .expect_output("its labels at the cloud provider have another one")
+        .expect_output("the provider's labels record a different host key")
         .expect_output("these machines exist and cost money: m1;")
         .expect_no_output(Metal::TOKEN);
     assert_eq!(metal.hostnames(), ["m1"]);

@@ -57,7 +57,7 @@ pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events
             let healthy = result.is_ok();
             events.send(Event::Health(Health { healthy, message: message.clone() })).await;
         }
-        if change.exhausted {
+        if change.must_kill {
             let failures = tracker.consecutive_failures();
             let message = format!("unhealthy: {message} ({failures} in a row)");
             let failure = Failure { reason: FailureReason::Unhealthy, message };

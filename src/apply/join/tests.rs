@@ -176,7 +176,7 @@ fn wrong_join_answers_are_refused() {
     let good = fixture.answer(&request).unwrap();
     let other_ca = Authority::create("prod").unwrap();
     let agent = request.requests[&Role::Agent].clone();
-    let grant = mesoform_identity::Grant::new(Role::Agent, "h1");
+    let grant = mesoform_identity::CertificateSpec::new(Role::Agent, "h1");
     let with_agent_chain = |chain: String| {
         let mut answer = good.clone();
         answer.chains.insert(Role::Agent, chain);

@@ -2,7 +2,7 @@ use super::*;
 use crate::runs::RunFolder;
 use crate::unit_tests::TestHost;
 use mesoform_identity::{
-    Authority, Grant, KeyRequest, MasterCa, approve_renewal, inspect_file, write_secret,
+    Authority, CertificateSpec, KeyRequest, MasterCa, approve_renewal, inspect_file, write_secret,
 };
 use std::fs;
 use std::time::Duration;
@@ -25,14 +25,14 @@ impl Fixture {
         let (test_host, root) = (TestHost::new(), Authority::create("prod").unwrap());
         fs::create_dir_all(test_host.at(PKI)).unwrap();
         let masters_pki = tempfile::tempdir().unwrap();
-        let issuer = root.issue(masters_pki.path(), &Grant::new(Role::Issuer, "m1")).unwrap();
+        let issuer = root.issue(masters_pki.path(), &CertificateSpec::new(Role::Issuer, "m1")).unwrap();
         Self { test_host, issuer: MasterCa::load(&issuer).unwrap(), root }
     }
 
     fn install_certificate(&self, role: Role, lifetime: Duration) -> PkiPaths {
         let dns = vec!["h1.example".to_owned()];
         self.root
-            .issue(&self.test_host.at(PKI), &Grant { dns, lifetime, ..Grant::new(role, "h1") })
+            .issue(&self.test_host.at(PKI), &CertificateSpec { dns, lifetime, ..CertificateSpec::new(role, "h1") })
             .unwrap()
     }
 
@@ -116,23 +116,23 @@ fn wrong_certificates_are_refused() {
     let before = read_pair(&due);
     let other_ca = Authority::create("prod").unwrap();
     let sign_with =
-        |grant: Grant| move |csr: &str, root: &Authority| root.sign(csr, &grant).unwrap();
+        |grant: CertificateSpec| move |csr: &str, root: &Authority| root.sign(csr, &grant).unwrap();
     let dns = vec!["h1.example".to_owned()];
-    let correct = || Grant { dns: dns.clone(), ..Grant::new(Role::Agent, "h1") };
+    let correct = || CertificateSpec { dns: dns.clone(), ..CertificateSpec::new(Role::Agent, "h1") };
     let cases: [(SignFn, &Authority, &str); 5] = [
         (
-            Box::new(sign_with(Grant { host: "h2".into(), ..correct() })),
+            Box::new(sign_with(CertificateSpec { host: "h2".into(), ..correct() })),
             &fixture.root,
             "it was issued for prod/agent/h2",
         ),
         (
-            Box::new(sign_with(Grant { role: Role::Operator, ..correct() })),
+            Box::new(sign_with(CertificateSpec { role: Role::Operator, ..correct() })),
             &fixture.root,
             "prod/operator/h1",
         ),
-        (Box::new(sign_with(Grant { dns: vec![], ..correct() })), &fixture.root, "DNS names"),
+        (Box::new(sign_with(CertificateSpec { dns: vec![], ..correct() })), &fixture.root, "DNS names"),
         (
-            Box::new(sign_with(Grant { lifetime: 5 * DAY, ..correct() })),
+            Box::new(sign_with(CertificateSpec { lifetime: 5 * DAY, ..correct() })),
             &fixture.root,
             "expires no later",
         ),

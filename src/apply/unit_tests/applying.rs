@@ -1,6 +1,6 @@
 use super::test_host::{TestHost, apply_on, directory, file, link, names, plan, unit, user};
 use crate::{CertifiedKey, Machine, PlanSecrets};
-use mesoform_identity::{Authority, Grant, Identity, KeyRequest, Role};
+use mesoform_identity::{Authority, CertificateSpec, Identity, KeyRequest, Role};
 use mesoform_plan::{Outcome, Ownership, Plan, Secret, Step, sha256_hex, state_query};
 use mesoform_settings::PkiPaths;
 use nix::errno::Errno;
@@ -219,7 +219,7 @@ fn only_unused_versions_are_removed() {
     link_to_version("b", "/proc/17/exe");
     let wanted = |unused_to_keep| {
         let (dir, links) = ("/opt/versions".into(), "/opt/bin".into());
-        plan(vec![Step::Versions { dir, links, spare: unused_to_keep }])
+        plan(vec![Step::Versions { dir, links, unused_to_keep }])
     };
     assert_eq!(test_host.apply(&wanted(3)), Outcome::Done { changed: 0 });
     let changes = test_host.pending_changes(&wanted(0));
@@ -344,7 +344,7 @@ fn interrupted_certificate_change_is_repeated() {
 
 /// A key with its certificate, for the step of [`certificate_plan`].
 fn signed_key(ca: &Authority) -> PlanSecrets {
-    let mut grant = Grant::new(Role::Master, "node1");
+    let mut grant = CertificateSpec::new(Role::Master, "node1");
     grant.dns = vec!["node1".into()];
     let request = KeyRequest::generate().unwrap();
     let chain_pem = ca.sign(&request.csr_pem, &grant).unwrap();

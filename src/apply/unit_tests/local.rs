@@ -1,6 +1,6 @@
 use super::test_host::plan;
 use crate::apply_local;
-use mesoform_identity::{Authority, Grant, Identity, Role};
+use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
 use mesoform_plan::{Ownership, Plan, Secret, SigningRequest, Step, sha256_hex};
 use mesoform_settings::PkiPaths;
 use std::path::Path;
@@ -46,7 +46,7 @@ fn local_cluster_is_applied() {
         apply_local(&local_plan(&dir, &ca), &secrets, |request: &SigningRequest| {
             signature_count += 1;
             let role: Role = request.role.parse()?;
-            let mut grant = Grant::new(role, &request.host);
+            let mut grant = CertificateSpec::new(role, &request.host);
             (grant.dns, grant.ips) = (request.dns.clone(), request.ips.clone());
             ca.sign(&request.csr_pem, &grant)
         })

@@ -2,7 +2,7 @@
 
 use super::applying::{CERTIFICATE_STEP, certificate_plan};
 use super::test_host::{Client, TestHost, failure, file, names, plan, small_plan};
-use mesoform_identity::{Authority, Grant, Identity, Role};
+use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
 use mesoform_plan::{
     DocumentRequest, Event, Language, Outcome, Reply, Request, Secret, SignedChain, Step,
 };
@@ -127,7 +127,7 @@ fn signed_certificates_are_checked_and_installed() {
     let sign = |operator: &mut Client, ca: &Authority, csr: Option<String>| {
         let (_, reply) = operator.apply("r1", &wanted);
         let Reply::Requests { run_id, requests } = reply else { panic!("{reply:?}") };
-        let mut grant = Grant::new(Role::Master, &requests[0].host);
+        let mut grant = CertificateSpec::new(Role::Master, &requests[0].host);
         grant.dns = requests[0].dns.clone();
         let csr = csr.unwrap_or(requests[0].csr_pem.clone());
         let chain_pem = ca.sign(&csr, &grant).unwrap();
@@ -145,7 +145,7 @@ fn signed_certificates_are_checked_and_installed() {
     }
     let (_, reply) = operator.apply("r1", &other_ca);
     let Reply::Requests { run_id, requests } = reply else { panic!("{reply:?}") };
-    let chain_pem = ca.sign(&requests[0].csr_pem, &Grant::new(Role::Master, "node1")).unwrap();
+    let chain_pem = ca.sign(&requests[0].csr_pem, &CertificateSpec::new(Role::Master, "node1")).unwrap();
     let chains = vec![SignedChain { step: CERTIFICATE_STEP, chain_pem }];
     let other_fingerprint = failure(operator.request(Request::Certificates { run_id, chains }).1);
     assert!(other_fingerprint.contains("has another fingerprint"), "{other_fingerprint}");

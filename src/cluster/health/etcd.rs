@@ -89,7 +89,7 @@ impl Health {
             return;
         }
         let (day, is_expired) = (expires_at.strftime("%Y-%m-%d"), expires_at <= now);
-        let verb = if is_expired { "ended" } else { "ends" };
+        let verb = if is_expired { "expired" } else { "expires" };
         let message = format!("the cluster's client certificate for etcd {verb} on {day}");
         let remedy = "replace the files in mesoform_quorum_cert_file and mesoform_quorum_key_file, \
             then run `mesoform up`";

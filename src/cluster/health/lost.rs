@@ -75,8 +75,8 @@ pub(super) fn unreachable_majority(spec: &ClusterSpec, views: &Views) -> Option<
         return None;
     }
     let message = format!(
-        "the quorum has no consensus: {} of its {} voters must run, but the hosts of {} cannot be \
-         asked",
+        "the quorum has no consensus: {} of its {} voters must run, but the hosts of {} are \
+         unreachable",
         spec.majority(),
         voters.len(),
         unreachable.join(", ")

@@ -92,7 +92,7 @@ impl PlanBuilder<'_> {
         steps.extend(extras::units(self, &host_context, accounts)?);
         steps.extend(renewal::steps(self, &host_context, accounts)?);
         let (dir, links) = (paths.opt.join("versions"), paths.bin.clone());
-        steps.push(Step::Versions { dir, links, spare: SPARE_VERSIONS });
+        steps.push(Step::Versions { dir, links, unused_to_keep: SPARE_VERSIONS });
         Ok(self.plan(host, steps))
     }
 

@@ -121,7 +121,7 @@ fn move_aside(dir: &Path) -> Result<PathBuf, OperatorDirError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mesoform_identity::{Grant, KeyRequest, Role};
+    use mesoform_identity::{CertificateSpec, KeyRequest, Role};
     use std::time::Duration;
 
     /// Values of `new_password`.
@@ -130,11 +130,11 @@ mod tests {
 
     /// The files on the host of a master in the cluster of `operator_dir`.
     fn master_files(operator_dir: &OperatorDir) -> MasterFiles {
-        master_files_with(operator_dir, Grant::new(Role::Issuer, "h1"))
+        master_files_with(operator_dir, CertificateSpec::new(Role::Issuer, "h1"))
     }
 
     /// Same as [`master_files`], but issues the master's CA certificate with `grant`.
-    fn master_files_with(operator_dir: &OperatorDir, grant: Grant) -> MasterFiles {
+    fn master_files_with(operator_dir: &OperatorDir, grant: CertificateSpec) -> MasterFiles {
         let request = KeyRequest::generate().unwrap();
         MasterFiles {
             ca_pem: operator_dir.authority.certificate_pem().to_owned(),
@@ -174,7 +174,7 @@ mod tests {
     fn expired_master_ca_is_refused() {
         let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let created = OperatorDir::open_or_create(first.path(), "c").unwrap();
-        let expired = Grant { lifetime: Duration::ZERO, ..Grant::new(Role::Issuer, "h1") };
+        let expired = CertificateSpec { lifetime: Duration::ZERO, ..CertificateSpec::new(Role::Issuer, "h1") };
         let files = master_files_with(&created, expired);
         let error =
             OperatorDir::adopt(second.path(), "c", &files, KEEP_PASSWORD).unwrap_err().to_string();

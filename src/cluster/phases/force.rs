@@ -56,7 +56,7 @@ impl NewClusterPreview {
         let names: Vec<&str> = stopped.iter().map(|(host, _)| host.as_str()).collect();
         Err(RunError::Refused(format!(
             "{0} may have more data than {1}, but does not run; start it to find out (`mesoform \
-             restart quorum`, which may also restore consensus), or give its additional data up \
+             restart quorum`, which may also restore consensus), or discard its additional data \
              with --without {2}",
             names.join(", "),
             self.host,
@@ -72,7 +72,7 @@ impl NewClusterPreview {
         let names: Vec<&str> = running.iter().map(|(host, _)| host.as_str()).collect();
         Err(RunError::Refused(format!(
             "{0} does not run and may have less data than {1}; name {best} instead, or start {0} \
-             to find out (`mesoform restart quorum`), or give up the additional data of others \
+             to find out (`mesoform restart quorum`), or discard the additional data of others \
              with --without {2}",
             self.host,
             all.join(" and "),
@@ -90,7 +90,7 @@ impl NewClusterPreview {
         let names: Vec<&str> = ahead.iter().map(|(host, _)| host.as_str()).collect();
         Err(RunError::Refused(format!(
             "{} has less data than {}, so acknowledged writes would be lost; name {best} instead, \
-             or give up the additional data of others with --without {}",
+             or discard the additional data of others with --without {}",
             describe(&self.host, &self.data),
             all.join(" and "),
             names.join(",")
@@ -242,9 +242,9 @@ mod tests {
             ("h3", quorum_data("1a", Some((8, 91)))),
         ]);
         let message = lost_data_error(&more, &[]).unwrap();
-        insta::assert_snapshot!(message, @"h1 (quorum 1a at revision 7, log up to 90) has less data than h2 (quorum 1a at revision 9, log up to 92) and h3 (quorum 1a at revision 8, log up to 91), so acknowledged writes would be lost; name h2 instead, or give up the additional data of others with --without h2,h3");
+        insta::assert_snapshot!(message, @"h1 (quorum 1a at revision 7, log up to 90) has less data than h2 (quorum 1a at revision 9, log up to 92) and h3 (quorum 1a at revision 8, log up to 91), so acknowledged writes would be lost; name h2 instead, or discard the additional data of others with --without h2,h3");
         assert!(lost_data_error(&more, &["h2"]).unwrap().ends_with(
-            "name h3 instead, or give up the additional data of others with --without h3"
+            "name h3 instead, or discard the additional data of others with --without h3"
         ));
         assert_eq!(lost_data_error(&more, &["h2", "h3"]), None);
         for longer in [Some((7, 91)), Some((8, 89))] {
@@ -274,7 +274,7 @@ mod tests {
         assert_eq!(message_for(&all, &[]), None);
         // A running voter may have more data than a stopped one.
         let message = message_for(&NewClusterPreview { data, ..h2_stopped }, &[]).unwrap();
-        insta::assert_snapshot!(message, @"h1 does not run and may have less data than h3 (quorum 1a at revision 7, log up to 90); name h3 instead, or start h1 to find out (`mesoform restart quorum`), or give up the additional data of others with --without h3");
+        insta::assert_snapshot!(message, @"h1 does not run and may have less data than h3 (quorum 1a at revision 7, log up to 90); name h3 instead, or start h1 to find out (`mesoform restart quorum`), or discard the additional data of others with --without h3");
         for other in [quorum_data("2b", None), VoterData::default()] {
             assert_eq!(message_for(&preview(&[("h2", other)]), &[]), None);
         }

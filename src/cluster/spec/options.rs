@@ -140,7 +140,7 @@ impl Default for Options {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use mesoform_mesos::agent_protocol::{CONNECT_TIMEOUT, SILENT_HOST_TIMEOUT};
+    use mesoform_mesos::agent_protocol::{CONNECT_TIMEOUT, UNRESPONSIVE_HOST_TIMEOUT};
     use std::time::Duration;
 
     /// `docs/design/services.md` explains the steps of the failover that this test adds up.
@@ -159,7 +159,7 @@ mod tests {
             Duration::from_millis(timing.election_timeout * 3 / 2 + timing.leadership_ttl);
         // Agents may try to reach the dead master twice: from their list, and after a redirect.
         let others_registered = CONNECT_TIMEOUT * 2;
-        let agent_lost = master_elected + SILENT_HOST_TIMEOUT.max(others_registered);
+        let agent_lost = master_elected + UNRESPONSIVE_HOST_TIMEOUT.max(others_registered);
         assert!(agent_lost + overhead <= Duration::from_secs(15), "{agent_lost:?}");
     }
 }

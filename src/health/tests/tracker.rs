@@ -31,7 +31,7 @@ fn run(tracker: &mut Tracker, results: &str) -> String {
             Some(true) => "healthy",
             Some(false) => "unhealthy",
         };
-        let change_text = match (change.changed, change.exhausted) {
+        let change_text = match (change.changed, change.must_kill) {
             (_, true) => "kill",
             (true, false) => health,
             (false, false) => "-",
@@ -102,7 +102,7 @@ proptest! {
             let counts = succeeded || now >= timing.grace;
             failures = if ok { 0 } else { failures + u32::from(counts) };
             prop_assert_eq!(tracker.consecutive_failures(), failures);
-            prop_assert_eq!(change.exhausted, !ok && max_failures > 0 && failures >= max_failures);
+            prop_assert_eq!(change.must_kill, !ok && max_failures > 0 && failures >= max_failures);
             prop_assert_eq!(change.changed, before != tracker.healthy());
             prop_assert!(tracker.next_probe() > now, "there is a pause even if the interval is 0");
             last = now;

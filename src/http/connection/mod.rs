@@ -1,14 +1,14 @@
 //! One accepted connection, from the handshake to its end.
 
-mod backlog;
 mod context;
 mod overloaded;
 mod pacing;
+mod pending_responses;
 mod response_body;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use backlog::PendingResponses;
+pub(crate) use pending_responses::PendingResponses;
 pub(crate) use context::ServerContext;
 
 use crate::Encrypted;

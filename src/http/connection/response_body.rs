@@ -1,4 +1,4 @@
-use super::backlog::{PendingResponses, BufferedBody};
+use super::pending_responses::{PendingResponses, BufferedBody};
 use super::pacing::{Pace, Pacer};
 use crate::monitor::OpenRequest;
 use axum::body::{Body, Bytes};

@@ -82,7 +82,7 @@ impl MiddlewareState {
                 error_response(StatusCode::REQUEST_TIMEOUT, "the request body timed out")
             }
             BodyOutcome::OverBudget => {
-                let message = "the request bodies of all clients are too large together; try again in a few seconds";
+                let message = "the server's memory limit for request bodies is reached; try again in a few seconds";
                 error_response(StatusCode::SERVICE_UNAVAILABLE, message)
             }
         };

@@ -129,7 +129,7 @@ enum BodyError {
     TimedOut,
     #[error("the request body is too large")]
     TooLarge,
-    #[error("the request bodies of all clients are too large together")]
+    #[error("the server's memory limit for request bodies is reached")]
     OverBudget,
 }
 

@@ -117,7 +117,7 @@ impl JoinClaims {
     }
 
     /// When the token expires.
-    pub fn end(&self) -> Timestamp {
+    pub fn expires_at(&self) -> Timestamp {
         Timestamp::from_second(self.expires_at).unwrap_or(Timestamp::MIN)
     }
 }

@@ -167,7 +167,7 @@ fn expired_tokens_are_forgotten() {
     let join_request = request(&root, &one, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, now()).unwrap(), now()).unwrap();
     // A use is kept for 7 days (the maximum lifetime of a token) plus 24 h.
-    let late = one.end() + SignedDuration::from_hours(24 * 9);
+    let late = one.expires_at() + SignedDuration::from_hours(24 * 9);
     let other = JoinClaims { expires_at: late.as_second() + 3600, host: "h2".into(), ..claims() };
     let join_request = request(&root, &other, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, late).unwrap(), late).unwrap();

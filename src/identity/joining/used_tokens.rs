@@ -36,7 +36,7 @@ pub struct TokenUse {
 impl TokenUse {
     pub fn new(join: &VerifiedJoin, now: Timestamp) -> Self {
         let unlisted_host = join.address.map(|address| UnlistedHost::new(join, address));
-        let end = join.claims.end();
+        let end = join.claims.expires_at();
         let older_tokens_expire_at = now.saturating_add(MAX_TOKEN_LIFETIME).unwrap_or(end);
         Self {
             host: join.host.clone(),

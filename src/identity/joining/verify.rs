@@ -1,7 +1,7 @@
 use super::{JoinClaims, JoinRefusal, JoinServer};
 use crate::key_request::verified_key;
 use crate::peer::{check_host, cluster_of};
-use crate::{ApprovedRequest, Grant, IdentityError, Result, Role, x509};
+use crate::{ApprovedRequest, CertificateSpec, IdentityError, Result, Role, x509};
 use jiff::Timestamp;
 use rcgen::PublicKeyData;
 use ring::digest::{Context, SHA256};
@@ -124,8 +124,8 @@ impl TokenVerifier {
             let (found, wanted) = (claims.cluster.clone(), self.cluster.clone());
             return Err(JoinRefusal::OtherCluster { found, wanted });
         }
-        if now >= claims.end() {
-            return Err(JoinRefusal::Expired(claims.end()));
+        if now >= claims.expires_at() {
+            return Err(JoinRefusal::Expired(claims.expires_at()));
         }
         if claims.server != self.server {
             return Err(JoinRefusal::OtherServer(claims.server));
@@ -150,11 +150,11 @@ impl JoinClaims {
     /// The content of the certificate for `role`. A master's CA gets no DNS names or addresses,
     /// since no server uses its certificate. For a host that is not in the inventory, the names and
     /// addresses are added later, from the host's plan.
-    fn grant(&self, role: Role, request: &JoinRequest) -> Grant {
-        let grant = Grant::new(role, &request.host);
+    fn grant(&self, role: Role, request: &JoinRequest) -> CertificateSpec {
+        let grant = CertificateSpec::new(role, &request.host);
         match role == Role::Issuer || self.unlisted_hosts.is_some() {
             true => grant,
-            false => Grant { dns: self.dns.clone(), ips: self.ips.clone(), ..grant },
+            false => CertificateSpec { dns: self.dns.clone(), ips: self.ips.clone(), ..grant },
         }
     }
 }

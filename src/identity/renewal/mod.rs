@@ -5,7 +5,7 @@ mod tests;
 
 use crate::key_request::verified_key;
 use crate::{
-    ApprovedRequest, CertInfo, Grant, IdentityError, LIFETIME, MasterCa, RENEW_BEFORE, Role,
+    ApprovedRequest, CertInfo, CertificateSpec, IdentityError, LIFETIME, MasterCa, RENEW_BEFORE, Role,
 };
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -49,13 +49,13 @@ pub enum RenewalRefusal {
     #[error("only `mesoform up` can renew a certificate with the role {0}")]
     Role(Role),
     #[error("this certificate expired on {0}; `mesoform up` creates a new one")]
-    Ended(Timestamp),
+    Expired(Timestamp),
     #[error("this certificate is valid from {0} on; check the clocks")]
     NotYetValid(Timestamp),
     #[error("this certificate is valid until {0}, so it is too early to renew it")]
     TooEarly(Timestamp),
     #[error(
-        "this master's CA ends on {0}, so a new certificate would end then too; `mesoform up` renews both"
+        "this master's CA expires on {0}, so a new certificate would expire then too; `mesoform up` renews both"
     )]
     CaExpiresTooSoon(Timestamp),
     #[error(transparent)]
@@ -93,10 +93,10 @@ pub fn approve_renewal(
     if !Role::RENEWABLE.contains(&presented.role) {
         return Err(RenewalRefusal::Role(presented.role));
     }
-    check_time(presented, authority.end(), now)?;
+    check_time(presented, authority.expires_at(), now)?;
     let key = verified_key(csr_pem)?;
     let (dns, ips) = (presented.dns.clone(), presented.ips.clone());
-    let grant = Grant { dns, ips, ..Grant::new(presented.role, &presented.host) };
+    let grant = CertificateSpec { dns, ips, ..CertificateSpec::new(presented.role, &presented.host) };
     Ok(ApprovedRequest { grant, key })
 }
 
@@ -106,7 +106,7 @@ fn check_time(
     now: Timestamp,
 ) -> Result<(), RenewalRefusal> {
     if now >= presented.not_after {
-        return Err(RenewalRefusal::Ended(presented.not_after));
+        return Err(RenewalRefusal::Expired(presented.not_after));
     }
     if now < presented.not_before {
         return Err(RenewalRefusal::NotYetValid(presented.not_before));

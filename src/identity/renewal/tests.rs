@@ -34,7 +34,7 @@ fn master_ca(root: &Authority) -> MasterCa {
 }
 
 fn files(root: &Authority, dir: &std::path::Path, role: Role) -> PkiPaths {
-    root.issue(dir, &Grant::new(role, "m1")).unwrap()
+    root.issue(dir, &CertificateSpec::new(role, "m1")).unwrap()
 }
 
 /// A certificate that expires `days` days after `now`.
@@ -102,7 +102,7 @@ fn renewal_is_refused_for_other_roles_clusters_and_times() {
     for days_left in [0, -1, -400] {
         assert!(matches!(
             refused(&certificate(Role::Agent, now, days_left)),
-            RenewalRefusal::Ended(_)
+            RenewalRefusal::Expired(_)
         ));
     }
     let early = CertInfo { not_before: now + 1.hours(), ..certificate(Role::Agent, now, 10) };
@@ -135,19 +135,19 @@ fn renewed_certificate_expires_with_the_master_ca() {
     for (days_before_ca_expiry, is_approved) in
         [(60, true), (22, true), (20, false), (3, false), (-5, false)]
     {
-        let now = fixture.master_ca.end() - (days_before_ca_expiry * 24).hours();
+        let now = fixture.master_ca.expires_at() - (days_before_ca_expiry * 24).hours();
         let csr = KeyRequest::generate().unwrap().csr_pem;
         match approve_renewal(&presented(now), &csr, &fixture.master_ca, now) {
             Ok(approved) => {
                 let chain = fixture.master_ca.sign(&approved, now).unwrap();
                 let info = inspect(&chain, fixture.root.certificate_pem()).unwrap();
                 assert!(
-                    is_approved && info.not_after == fixture.master_ca.end(),
+                    is_approved && info.not_after == fixture.master_ca.expires_at(),
                     "{days_before_ca_expiry}"
                 );
             }
             Err(RenewalRefusal::CaExpiresTooSoon(end)) => {
-                assert!(!is_approved && end == fixture.master_ca.end())
+                assert!(!is_approved && end == fixture.master_ca.expires_at())
             }
             Err(other) => panic!("{days_before_ca_expiry}: {other}"),
         }
@@ -192,7 +192,7 @@ fn certificates_of_a_ca_below_a_master_ca_are_refused() {
     let approved = fixture.approve_renewal(&certificate(Role::Agent, fixture.now, 10)).unwrap();
     let sub_ca_key = KeyPair::generate().unwrap();
     let request = KeyRequest::renew(&crate::Secret::new(sub_ca_key.serialize_pem())).unwrap();
-    let grant = Grant::new(Role::Issuer, "evil");
+    let grant = CertificateSpec::new(Role::Issuer, "evil");
     let key = verified_key(&request.csr_pem).unwrap();
     let sub_ca = fixture.master_ca.sign(&ApprovedRequest { grant, key }, fixture.now).unwrap();
     let sub_ca_issuer = rcgen::Issuer::from_ca_cert_pem(&sub_ca, sub_ca_key).unwrap();

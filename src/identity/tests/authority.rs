@@ -28,7 +28,7 @@ fn only_the_key_of_a_request_is_used() {
     params.subject_alt_names.push(SanType::URI(uri));
     let key = KeyPair::generate().unwrap();
     let csr = params.serialize_request(&key).unwrap().pem().unwrap();
-    let chain = authority.sign(&csr, &Grant::new(Role::Agent, "h1")).unwrap();
+    let chain = authority.sign(&csr, &CertificateSpec::new(Role::Agent, "h1")).unwrap();
     let info = inspect(&chain, authority.certificate_pem()).unwrap();
     assert_eq!((info.role, info.host.as_str()), (Role::Agent, "h1"));
     assert!(info.dns.is_empty() && info.ips.is_empty());
@@ -119,7 +119,7 @@ fn renewal_keeps_the_key_and_changes_the_certificate() {
 #[test]
 fn certificate_expires_no_later_than_its_root() {
     let authority = Authority::create("demo").unwrap();
-    let forever = Grant { lifetime: Duration::MAX, ..grant(Role::Agent) };
+    let forever = CertificateSpec { lifetime: Duration::MAX, ..grant(Role::Agent) };
     let request = KeyRequest::generate().unwrap();
     let chain = authority.sign(&request.csr_pem, &forever).unwrap();
     let info = inspect(&chain, authority.certificate_pem()).unwrap();
@@ -232,6 +232,6 @@ fn invalid_names_are_refused() {
     }
     let authority = Authority::create("demo").unwrap();
     let request = KeyRequest::generate().unwrap();
-    let grant = Grant::new(Role::Agent, "h1/../h2");
+    let grant = CertificateSpec::new(Role::Agent, "h1/../h2");
     assert!(matches!(authority.sign(&request.csr_pem, &grant), Err(IdentityError::Name { .. })));
 }

@@ -73,7 +73,7 @@ fn errors_name_the_file() {
     let error = error_text(&good);
     assert!(error.contains("chmod 600"), "{error}");
     fs::set_permissions(&own.key, fs::Permissions::from_mode(0o600)).unwrap();
-    let expired = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
+    let expired = CertificateSpec { lifetime: Duration::ZERO, ..grant(Role::Agent) };
     authority.issue(dirs[0].path(), &expired).unwrap();
     let error = error_text(&good);
     assert!(error.contains("agent.crt: this certificate expired"), "{error}");

@@ -5,11 +5,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-fn grant(role: Role) -> Grant {
-    Grant {
+fn grant(role: Role) -> CertificateSpec {
+    CertificateSpec {
         dns: vec!["localhost".into(), "h1.example".into()],
         ips: vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
-        ..Grant::new(role, "h1")
+        ..CertificateSpec::new(role, "h1")
     }
 }
 

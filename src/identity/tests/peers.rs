@@ -57,7 +57,7 @@ impl Pair {
 async fn connections_survive_certificate_renewal() {
     let authority = Authority::create("demo").unwrap();
     let dirs = [(); 4].map(|()| tempfile::tempdir().unwrap());
-    let short = |role| Grant { lifetime: Duration::from_secs(6), ..grant(role) };
+    let short = |role| CertificateSpec { lifetime: Duration::from_secs(6), ..grant(role) };
     let [master, agent, old_master, old_agent] =
         [(0, Role::Master), (1, Role::Agent), (2, Role::Master), (3, Role::Agent)]
             .map(|(at, role)| authority.issue(dirs[at].path(), &short(role)).unwrap());
@@ -191,7 +191,7 @@ fn only_complete_uris_are_identities() {
 
 /// Like `install`, but the certificate was renewed by a master.
 fn renew(authority: &Authority, dir: &Path, role: Role) -> PkiPaths {
-    let issuer = authority.issue(dir, &Grant::new(Role::Issuer, "m1")).unwrap();
+    let issuer = authority.issue(dir, &CertificateSpec::new(Role::Issuer, "m1")).unwrap();
     let issuer = MasterCa::load(&issuer).unwrap();
     let paths = install(authority, dir, role);
     let info = inspect_file(&paths.cert, &paths.ca).unwrap();

@@ -56,7 +56,7 @@ fn unusable_certificate_is_not_loaded() {
     let authority = Authority::create("demo").unwrap();
     let key = reloading(&install(&authority, dir.path(), Role::Agent));
     let (start, old) = (Instant::now(), key.current_at(Instant::now()));
-    let expired = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
+    let expired = CertificateSpec { lifetime: Duration::ZERO, ..grant(Role::Agent) };
     authority.issue(dir.path(), &expired).unwrap();
     assert_eq!(
         key.current_at(start + RELOAD_WAIT).cert,

@@ -39,7 +39,7 @@ fn mismatched_files_are_refused() {
 fn expired_certificate_error_names_the_fix() {
     let dir = tempfile::tempdir().unwrap();
     let authority = Authority::create("demo").unwrap();
-    let expired = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
+    let expired = CertificateSpec { lifetime: Duration::ZERO, ..grant(Role::Agent) };
     let error = Identity::load(&authority.issue(dir.path(), &expired).unwrap()).unwrap_err();
     assert!(matches!(error, IdentityError::Expired { .. }), "{error}");
     assert!(error.to_string().contains("mesoform up"), "{error}");

@@ -32,7 +32,7 @@ pub(super) fn output(
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     // Start a new process group, so that child processes can be killed with the script.
     command.process_group(0);
-    let child = command.spawn().map_err(|error| format!("the script does not start: {error}"))?;
+    let child = command.spawn().map_err(|error| format!("cannot start the script: {error}"))?;
     let pid = child.id();
     let (sender, receiver) = mpsc::channel();
     thread::spawn(move || drop(sender.send(wait(child))));

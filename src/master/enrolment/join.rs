@@ -159,10 +159,10 @@ impl<T: TokenStore> JoinHandler<T> {
     ) -> Result<JoinResponse, JoinError> {
         let authority = MasterCa::load(&self.issuer).map_err(unavailable)?;
         // After this error, the host tries another master.
-        if authority.end() <= now {
+        if authority.expires_at() <= now {
             return Err(JoinError::Unavailable(format!(
                 "this master's own CA expired on {}",
-                authority.end()
+                authority.expires_at()
             )));
         }
         for (role, approved) in &verified_join.approved {

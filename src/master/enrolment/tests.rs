@@ -1,7 +1,7 @@
 use super::token_store::ClaimError;
 use super::*;
 use mesoform_identity::{
-    Authority, Grant, JoinClaims, JoinRequest, JoinResponse, KeyRequest, UsedTokens, VerifiedJoin,
+    Authority, CertificateSpec, JoinClaims, JoinRequest, JoinResponse, KeyRequest, UsedTokens, VerifiedJoin,
     inspect, inspect_file, pinned_client_config, write_public,
 };
 use std::path::Path;
@@ -23,7 +23,7 @@ impl Harness {
     async fn new() -> Self {
         let (root, dir) = (Authority::create("test").unwrap(), TempDir::new().unwrap());
         let master = issue(&root, dir.path(), &grant(Role::Master, "m1", 90 * DAY));
-        let issuer = issue(&root, dir.path(), &Grant::new(Role::Issuer, "m1"));
+        let issuer = issue(&root, dir.path(), &CertificateSpec::new(Role::Issuer, "m1"));
         let settings = RenewalSettings { listen: "127.0.0.1:0".parse().unwrap(), issuer };
         let identity = Identity::load(&master).unwrap();
         let enrolment = EnrolmentServer::bind(&settings, &identity, 64).await.unwrap();
@@ -35,7 +35,7 @@ impl Harness {
         Self { root, dir, address, _shutdown: shutdown.drop_guard() }
     }
 
-    fn client(&self, grant: &Grant) -> reqwest::Client {
+    fn client(&self, grant: &CertificateSpec) -> reqwest::Client {
         let paths = issue(&self.root, &self.dir.path().join("client"), grant);
         let tls = Identity::load(&paths).unwrap().client_config(&[b"http/1.1"]).unwrap();
         let builder = reqwest::Client::builder().tls_backend_preconfigured((*tls).clone());
@@ -51,7 +51,7 @@ impl Harness {
         client.post(url).header("content-type", "application/json").body(body).send().await
     }
 
-    async fn renew(&self, grant: &Grant) -> (u16, String) {
+    async fn renew(&self, grant: &CertificateSpec) -> (u16, String) {
         let response = self.send_renewal(&self.client(grant), request()).await.unwrap();
         (response.status().as_u16(), response.text().await.unwrap())
     }
@@ -63,12 +63,12 @@ fn request() -> String {
 }
 
 /// What a certificate contains: the role, the names and addresses of the host, and its lifetime.
-fn grant(role: Role, host: &str, lifetime: Duration) -> Grant {
+fn grant(role: Role, host: &str, lifetime: Duration) -> CertificateSpec {
     let ips = vec!["127.0.0.1".parse().unwrap()];
-    Grant { dns: vec![format!("{host}.example")], ips, lifetime, ..Grant::new(role, host) }
+    CertificateSpec { dns: vec![format!("{host}.example")], ips, lifetime, ..CertificateSpec::new(role, host) }
 }
 
-fn issue(root: &Authority, dir: &Path, grant: &Grant) -> PkiPaths {
+fn issue(root: &Authority, dir: &Path, grant: &CertificateSpec) -> PkiPaths {
     std::fs::create_dir_all(dir).unwrap();
     root.issue(dir, grant).unwrap()
 }
@@ -267,7 +267,7 @@ async fn a_host_joins_with_its_token_once() {
 #[tokio::test]
 async fn a_master_with_an_expired_ca_signs_nothing() {
     let harness = Harness::new().await;
-    let expired = Grant { lifetime: Duration::ZERO, ..Grant::new(Role::Issuer, "m1") };
+    let expired = CertificateSpec { lifetime: Duration::ZERO, ..CertificateSpec::new(Role::Issuer, "m1") };
     issue(&harness.root, harness.dir.path(), &expired);
     let request = harness.join_request(&harness.claims(), &[Role::Agent]);
     let (status, message) = harness.join(&request).await;

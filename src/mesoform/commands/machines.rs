@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{ClusterSpec, HostSpec, RunError, RunEvent, RunObserver, resolve};
 use mesoform_inventory::{Host, Inventory};
-use mesoform_provider::{Device, Estimate, Fleet, FleetError, Found, State, Timing};
+use mesoform_provider::{Device, Estimate, Fleet, FleetError, FleetMachines, State, Timing};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ const LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The machines of a cluster.
 pub struct Machines {
     pub fleet: Arc<Fleet>,
-    pub found: Found,
+    pub found: FleetMachines,
 }
 
 /// How `up` treats machines that are missing or failed.
@@ -240,7 +240,7 @@ impl Machines {
     /// benchmarks (RFC 2544). The existing hosts can then be compared with their plans, which
     /// contain the addresses of the other hosts.
     pub fn put_placeholders(spec: &mut ClusterSpec) {
-        // `Found::placeholder_lines` gives this address to hosts whose address is unknown.
+        // `FleetMachines::placeholder_lines` gives this address to hosts whose address is unknown.
         let is_unknown = |host: &&mut HostSpec| host.address == format!("{}.invalid", host.name);
         for (number, host) in (1_u16..).zip(spec.hosts.iter_mut().filter(is_unknown)) {
             let [high, low] = number.to_be_bytes();
@@ -314,7 +314,7 @@ pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyh
     }
     let found = tokio::time::timeout(LIST_TIMEOUT, fleet.find()).await.ok().and_then(Result::ok);
     let hosts =
-        |found: Found| found.devices().map(|(_, device)| device.labels.host.clone()).collect();
+        |found: FleetMachines| found.devices().map(|(_, device)| device.labels.host.clone()).collect();
     error_after_changes(&error, found.map(hosts)).into()
 }
 

@@ -8,4 +8,4 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// After an election, the new leading master marks the agent on the former leader's host as unreachable if that host does
 /// not answer within this time.
-pub const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(4);
+pub const UNRESPONSIVE_HOST_TIMEOUT: Duration = Duration::from_secs(4);

@@ -41,7 +41,7 @@ impl RangeSet {
     }
 
     /// Whether `value` is in the set.
-    pub fn has(&self, value: u64) -> bool {
+    pub fn contains_value(&self, value: u64) -> bool {
         let after = self.0.partition_point(|(begin, _)| *begin <= value);
         after.checked_sub(1).is_some_and(|i| self.0[i].1 >= value)
     }

@@ -68,7 +68,7 @@ proptest! {
         prop_assert_eq!(a.contains(&b), left.is_superset(&right));
         prop_assert_eq!(a.overlaps(&b), !left.is_disjoint(&right));
         prop_assert_eq!(a.len(), left.len() as u64);
-        prop_assert!((0..70).all(|n| a.has(n) == left.contains(&n)));
+        prop_assert!((0..70).all(|n| a.contains_value(n) == left.contains(&n)));
         for set in [&union, &rest] {
             let ranges: Vec<_> = set.iter().collect();
             prop_assert!(ranges.windows(2).all(|w| w[0].1 + 1 < w[1].0));

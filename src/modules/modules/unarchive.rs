@@ -248,7 +248,7 @@ impl<'a> Unpacker<'a> {
             return Ok(());
         }
         let name = path.display();
-        let message = format!("the archive is unsafe: {name} is below a link of the archive");
+        let message = format!("the archive is unsafe: {name} is inside a symlink from the archive");
         Err(ModuleError::new(message))
     }
 

@@ -54,7 +54,7 @@ fn hard_links_do_not_copy_files_from_outside() {
     let folder = folder();
     let entries = [(Symlink, "a", "../etc"), (Link, "copy", "a/shadow")];
     let result = unpack(folder.path(), &entries, json!({}));
-    let message = "the archive is unsafe: a/shadow is below a link of the archive";
+    let message = "the archive is unsafe: a/shadow is inside a symlink from the archive";
     assert_eq!(result["msg"], message, "{result:?}");
     assert!(!folder.path().join("out/copy").exists());
 }

@@ -50,7 +50,7 @@ impl ExpectedState<'_> {
             Step::Certificate { dir, role, .. } => self.apply_certificate(step, dir, role),
             Step::Unit { name, enabled, inputs } => self.apply_unit(name, *enabled, inputs),
             Step::UnitAbsent { name } => self.apply_unit_absent(name),
-            Step::Versions { dir, spare, .. } => self.apply_versions(dir, *spare),
+            Step::Versions { dir, unused_to_keep, .. } => self.apply_versions(dir, *unused_to_keep),
             Step::Packages { names, unless } => self.apply_packages(names, unless),
             Step::EngineSettings { registries } => self.apply_engine_settings(registries),
             Step::Engine { settings } => self.apply_engine(*settings),

@@ -2,7 +2,7 @@ use super::changes;
 use crate::{Change, ChangeKind, FileKind, HostState, Ownership, PathState, Plan, Step, UnitState};
 use crate::{fingerprint, sha256_hex};
 use jiff::{Timestamp, ToSpan};
-use mesoform_identity::{Authority, Grant, KeyRequest, Role};
+use mesoform_identity::{Authority, CertificateSpec, KeyRequest, Role};
 use proptest::prelude::*;
 use std::path::{Path, PathBuf};
 
@@ -214,7 +214,7 @@ fn certificate_plan(ca: &Authority, dns: &str) -> Plan {
 
 /// A host with a valid certificate, on which nothing of `plan` has to change.
 fn host_with_certificate(ca: &Authority, plan: &Plan) -> Host {
-    let mut grant = Grant::new(Role::Master, "node1");
+    let mut grant = CertificateSpec::new(Role::Master, "node1");
     grant.dns = vec!["node1".into()];
     grant.ips = vec!["10.0.0.5".parse().unwrap()];
     let chain = ca.sign(&KeyRequest::generate().unwrap().csr_pem, &grant).unwrap();
@@ -304,7 +304,7 @@ fn versions_plan(current: &str) -> Plan {
             path: "/opt/bin/mesoform".into(),
             target: format!("/opt/versions/{current}/mesoform").into(),
         },
-        Step::Versions { dir: "/opt/versions".into(), links: "/opt/bin".into(), spare: 2 },
+        Step::Versions { dir: "/opt/versions".into(), links: "/opt/bin".into(), unused_to_keep: 2 },
     ])
 }
 

@@ -7,16 +7,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 impl ExpectedState<'_> {
-    /// Removes old versions. Keeps the symlinked versions, the `spare` newest of the rest, and any
-    /// version that is running. A running version still counts towards `spare`, so that the exit of
+    /// Removes old versions. Keeps the symlinked versions, the `unused_to_keep` newest of the rest, and any
+    /// version that is running. A running version still counts towards `unused_to_keep`, so that the exit of
     /// its process causes no change in the next run.
-    pub(super) fn apply_versions(&mut self, dir: &Path, spare: usize) -> Vec<Difference> {
+    pub(super) fn apply_versions(&mut self, dir: &Path, unused_to_keep: usize) -> Vec<Difference> {
         let linked = self.linked_versions(dir);
         let versions = &self.host.versions;
         let mut others: Vec<(&String, &i64)> =
             versions.installed.iter().filter(|(name, _)| !linked.contains(*name)).collect();
         others.sort_by_key(|(name, installed_at)| (Reverse(**installed_at), Reverse(*name)));
-        let excess = others.into_iter().skip(spare).map(|(name, _)| name);
+        let excess = others.into_iter().skip(unused_to_keep).map(|(name, _)| name);
         let unused: Vec<String> =
             excess.filter(|name| !versions.running.contains(*name)).cloned().collect();
         let remove = |name: &String| {

@@ -182,16 +182,16 @@ impl Builder<'_, '_> {
         let is_known = |name: &str| {
             known.contains(&name) || [RAW, VARIABLE_PARAMS].contains(&name) || is_template(name)
         };
-        let Task { location, written, .. } = task;
+        let Task { location, action_as_written, .. } = task;
         for name in task.args.keys().filter(|name| !is_known(name)) {
             let closest = closest_name(name, known.iter().copied());
             let hint = closest.map(|name| format!("; did you mean '{name}'?")).unwrap_or_default();
             if may_be_skipped || self.is_legacy_dialect() {
                 self.loader
-                    .warn_once(format!("{location}: {written}: '{name}' has no effect{hint}"));
+                    .warn_once(format!("{location}: {action_as_written}: '{name}' has no effect{hint}"));
             } else {
                 let cause = format!("unsupported parameter for ({action}) module: {name}{hint}");
-                let (location, module) = (location.clone(), written.clone());
+                let (location, module) = (location.clone(), action_as_written.clone());
                 self.loader.errors.push(PlaybookError::Arguments { location, module, cause });
             }
         }
@@ -251,7 +251,7 @@ impl Builder<'_, '_> {
             location: node.location.clone(),
             name: text("name"),
             action,
-            written: call.name_as_written,
+            action_as_written: call.name_as_written,
             args,
             role: inner.role,
             loop_spec,

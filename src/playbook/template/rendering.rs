@@ -102,7 +102,7 @@ impl Rendering {
             return Error::new(ErrorKind::InvalidOperation, failure);
         }
         details.request.get_or_insert(request);
-        Error::new(ErrorKind::InvalidOperation, "the answer is not there yet")
+        Error::new(ErrorKind::InvalidOperation, "waiting for the controller's answer")
     }
 
     /// Converts an error of minijinja. Missing answers and errors in variables are reported even if minijinja has

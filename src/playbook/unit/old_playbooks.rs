@@ -141,7 +141,7 @@ fn old_keywords_set_the_method_of_become() {
         );
         let site = Site::new(&[("site.yml", &play)]);
         let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
-        let task = playbook.plays[0].program.tasks.iter().find(|task| task.written == "ping");
+        let task = playbook.plays[0].program.tasks.iter().find(|task| task.action_as_written == "ping");
         let settings = &task.unwrap().settings;
         assert_eq!(settings["become_method"], method, "{keyword}");
         assert_eq!(settings["become"], true, "{keyword}");

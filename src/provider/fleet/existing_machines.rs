@@ -1,14 +1,14 @@
 //! Changes and deletes machines.
 
 use super::account_orders::AccountOrders;
-use super::{Fleet, Found, report};
+use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::{Action, Device, FleetError, Labels, ProviderError, State};
 use mesoform_cluster::RunObserver;
 
 impl Fleet {
     /// Hosts whose machine failed, or whose user-data failed before the first login.
-    pub async fn failed(&self, found: &Found) -> Vec<String> {
+    pub async fn failed(&self, found: &FleetMachines) -> Vec<String> {
         let mut failed = Vec::new();
         for (account, host, device) in found.hosts() {
             if device.state == State::Failed || self.accounts[account].has_failed(device).await {
@@ -24,9 +24,9 @@ impl Fleet {
     /// The provider refuses the request.
     pub async fn delete_failed(
         &self,
-        found: Found,
+        found: FleetMachines,
         observer: &dyn RunObserver,
-    ) -> Result<Found, FleetError> {
+    ) -> Result<FleetMachines, FleetError> {
         let failed = self.failed(&found).await;
         for host in &failed {
             report(observer, host, "deleting the failed machine".to_owned());
@@ -38,7 +38,7 @@ impl Fleet {
     /// # Errors
     /// The provider refuses the request, there is no such machine, or the machines were created
     /// from another operator's folder.
-    pub async fn delete(&self, found: &Found, host: &str) -> Result<(), FleetError> {
+    pub async fn delete(&self, found: &FleetMachines, host: &str) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         let deleted = account.provider.delete(device).await;
         self.record_result(&deleted);
@@ -50,7 +50,7 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider refuses, or the machines were created from another folder.
-    pub async fn delete_all(&self, found: &Found, devices: &[Device]) -> Result<(), FleetError> {
+    pub async fn delete_all(&self, found: &FleetMachines, devices: &[Device]) -> Result<(), FleetError> {
         self.check_cluster_id(found)?;
         let mut results = Vec::new();
         for (account, device) in found.devices().filter(|(_, device)| devices.contains(device)) {
@@ -82,7 +82,7 @@ impl Fleet {
 
     /// # Errors
     /// The provider refuses the request, or there is no such machine.
-    pub async fn act(&self, found: &Found, host: &str, action: Action) -> Result<(), FleetError> {
+    pub async fn act(&self, found: &FleetMachines, host: &str, action: Action) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         if action != Action::Reinstall {
             let result = account.provider.act(device, action, account.keys(device)).await;

@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 
 /// The machines that providers list for a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Found {
+pub struct FleetMachines {
     /// The machine of each host, with the index of the machine's account.
     hosts: BTreeMap<String, (usize, Device)>,
     /// Hosts of the inventory without a machine.
@@ -16,7 +16,7 @@ pub struct Found {
     surplus: Vec<(usize, Device)>,
 }
 
-impl Found {
+impl FleetMachines {
     /// Adds the machines of an account. `hosts` are the hosts that the account should have.
     pub(super) fn add(&mut self, account: usize, hosts: &[&str], mut devices: Vec<Device>) {
         // The provider may list a machine on two pages if another machine was created between the
@@ -121,7 +121,7 @@ pub(super) mod tests {
 
     #[test]
     fn each_host_gets_its_working_machine() {
-        let mut found = Found::default();
+        let mut found = FleetMachines::default();
         let devices = vec![
             device("1", "h1", State::Failed),
             device("2", "h1", State::Active),
@@ -146,7 +146,7 @@ pub(super) mod tests {
 
     #[test]
     fn accounts_may_share_a_project() {
-        let mut found = Found::default();
+        let mut found = FleetMachines::default();
         let devices = ["h1", "h2", "old"].map(|host| device(host, host, State::Active));
         found.add(0, &["h1"], devices.to_vec());
         found.add(1, &["h2"], devices.to_vec());

@@ -12,7 +12,7 @@ mod state_file;
 
 pub use creation::Timing;
 pub use estimates::Estimate;
-pub use found::Found;
+pub use found::FleetMachines;
 
 use crate::order::orders;
 use crate::{Device, Event, FleetConfigError, FleetError, ProviderError};
@@ -64,9 +64,9 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider does not respond, or refuses the request.
-    pub async fn find(&self) -> Result<Found, FleetError> {
+    pub async fn find(&self) -> Result<FleetMachines, FleetError> {
         let id = self.file.read()?.id;
-        let mut found = Found::default();
+        let mut found = FleetMachines::default();
         for (index, account) in self.accounts.iter().enumerate() {
             let hosts: Vec<&str> = account.orders.iter().map(|order| order.host.as_str()).collect();
             let devices = account.devices(&self.spec.name, &id).await?;
@@ -102,13 +102,13 @@ impl Fleet {
     ///
     /// # Errors
     /// There is no such machine.
-    pub fn machine<'a>(&'a self, found: &'a Found, name: &str) -> Result<&'a Device, FleetError> {
+    pub fn machine<'a>(&'a self, found: &'a FleetMachines, name: &str) -> Result<&'a Device, FleetError> {
         self.device(found, name).map(|(_, device)| device)
     }
 
     /// # Errors
     /// The provider refuses, or there is no such machine.
-    pub async fn events(&self, found: &Found, host: &str) -> Result<Vec<Event>, FleetError> {
+    pub async fn events(&self, found: &FleetMachines, host: &str) -> Result<Vec<Event>, FleetError> {
         let (account, device) = self.device(found, host)?;
         Ok(account.provider.events(device).await?)
     }
@@ -119,7 +119,7 @@ impl Fleet {
     ///
     /// # Errors
     /// The folder cannot be written to.
-    pub fn adopt(&self, found: &Found, master: &str) -> Result<(), FleetError> {
+    pub fn adopt(&self, found: &FleetMachines, master: &str) -> Result<(), FleetError> {
         let _lock = self.file.lock()?;
         let state = self.file.read()?;
         let ids: BTreeSet<&str> =
@@ -138,7 +138,7 @@ impl Fleet {
 
     /// Fails if the operator's folder has no cluster id, but machines exist: they may belong to another cluster with the
     /// same name.
-    fn check_cluster_id(&self, found: &Found) -> Result<(), FleetError> {
+    fn check_cluster_id(&self, found: &FleetMachines) -> Result<(), FleetError> {
         let hosts: Vec<&str> = found.devices().map(|(_, one)| one.labels.host.as_str()).collect();
         if !self.file.read()?.id.is_empty() || hosts.is_empty() {
             return Ok(());
@@ -150,7 +150,7 @@ impl Fleet {
     /// Same as [`Self::device`], but fails if the machines may belong to another cluster.
     fn owned_device<'a>(
         &'a self,
-        found: &'a Found,
+        found: &'a FleetMachines,
         host: &str,
     ) -> Result<(&'a AccountOrders, &'a Device), FleetError> {
         self.check_cluster_id(found)?;
@@ -159,7 +159,7 @@ impl Fleet {
 
     fn device<'a>(
         &'a self,
-        found: &'a Found,
+        found: &'a FleetMachines,
         host: &str,
     ) -> Result<(&'a AccountOrders, &'a Device), FleetError> {
         let missing = || FleetError::NoMachine { host: host.to_owned() };

@@ -4,7 +4,7 @@ use super::account_orders::AccountOrders;
 use super::creation::{Creation, Step};
 use super::readiness::{self, Failure, Readiness};
 use super::state_file::{self, FleetState};
-use super::{Fleet, Found, report};
+use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::setup::SetupDocuments;
 use crate::{FleetError, NewDevice, ProviderError, login};
@@ -29,10 +29,10 @@ impl Fleet {
     /// A provider refuses, a machine failed, or the machines were created from another folder.
     pub async fn create(
         &self,
-        found: &Found,
+        found: &FleetMachines,
         binaries: &ExplicitBinaries,
         observer: &dyn RunObserver,
-    ) -> Result<Found, FleetError> {
+    ) -> Result<FleetMachines, FleetError> {
         self.check_cluster_id(found)?;
         let _lock = self.file.lock()?;
         let mut state = self.file.read()?;
@@ -171,7 +171,7 @@ impl Fleet {
     }
 
     /// Waits until all machines are running and have addresses.
-    async fn wait(&self, observer: &dyn RunObserver) -> Result<Found, FleetError> {
+    async fn wait(&self, observer: &dyn RunObserver) -> Result<FleetMachines, FleetError> {
         let begin = Instant::now();
         let mut has_waited = false;
         loop {
@@ -210,7 +210,7 @@ impl Fleet {
     /// Reports each failure with the latest events of the machine.
     async fn report_failures(
         &self,
-        found: &Found,
+        found: &FleetMachines,
         failures: Vec<Failure>,
         observer: &dyn RunObserver,
     ) -> FleetError {
@@ -233,10 +233,10 @@ impl Fleet {
     /// The login to a machine failed.
     pub async fn log_in(
         &self,
-        found: Found,
+        found: FleetMachines,
         connections: &BTreeMap<String, TargetOptions>,
         observer: &dyn RunObserver,
-    ) -> Result<Found, FleetError> {
+    ) -> Result<FleetMachines, FleetError> {
         let new = found.hosts().filter(|(_, _, device)| device.labels.keys.permanent.is_none());
         let new = new.filter_map(|(account, host, device)| {
             let AccountOrders { provider, orders, .. } = &self.accounts[account];

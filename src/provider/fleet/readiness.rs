@@ -1,6 +1,6 @@
 //! Decides whether new machines are ready. No IO.
 
-use super::Found;
+use super::FleetMachines;
 use crate::{Device, State};
 use jiff::{SignedDuration, Timestamp};
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub(super) struct Failure {
 /// Checks the machines of `hosts`, and reports the state of each.
 pub(super) fn check<'a>(
     hosts: impl Iterator<Item = &'a str>,
-    found: &Found,
+    found: &FleetMachines,
     elapsed: Duration,
     limit: Duration,
     now: Timestamp,
@@ -38,7 +38,7 @@ pub(super) fn check<'a>(
         let mut failed = |cause: String| failures.push(Failure { host: host.to_owned(), cause });
         let Some((_, device)) = found.get(host) else {
             failed(
-                "its machine has disappeared; providers take back machines whose installation fails, and those of the spot \
+                "its machine has disappeared; providers delete machines whose installation fails, and those of the spot \
                  market when the price exceeds mesoform_metal_spot_price; the next `mesoform up` orders another one"
                     .to_owned(),
             );
@@ -92,7 +92,7 @@ mod tests {
         let check = |created: &str| {
             let mut off = device("1", "h1", State::Off);
             off.created = Some(created.parse().unwrap());
-            let mut found = Found::default();
+            let mut found = FleetMachines::default();
             found.add(0, &["h1"], vec![off]);
             let now = "2026-01-01T00:10:00Z".parse().unwrap();
             super::check(["h1"].into_iter(), &found, Duration::ZERO, limit, now, |_, _| {})

@@ -18,7 +18,7 @@ pub(super) fn for_status(status: u16, path: &str) -> Option<&'static str> {
         404 | 410 if is_for_machine => "the machine was deleted; run the command again",
         404 | 410 => "check the project and the URL in the inventory",
         429 => "wait some minutes, then run the command again",
-        500..=599 => "the provider has a fault; run the command again later",
+        500..=599 => "the provider reports a server error; run the command again later",
         _ => return None,
     })
 }

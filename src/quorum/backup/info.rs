@@ -15,7 +15,8 @@ pub struct BackupInfo {
     /// The index of the last applied log entry.
     pub applied: u64,
     /// When the backup was created, as a Unix timestamp. `made` is the name in backup files.
-    pub made: u64,
+    #[serde(rename = "made")]
+    pub created_at: u64,
     /// The version of mesoform that wrote the backup.
     pub version: String,
 }

@@ -91,8 +91,8 @@ fn catch_up(state: &State, log: &LogStore) -> Result<(), String> {
         let found = entries.iter().map(|entry| entry.log_id.index);
         if let Some(missing) = first_missing(next, found) {
             return Err(format!(
-                "the log goes to entry {last}, but has no entry {missing}, and the state ends with \
-                 entry {}",
+                "the log goes to entry {last}, but has no entry {missing}, and the last applied \
+                 entry is {}",
                 next.saturating_sub(1)
             ));
         }

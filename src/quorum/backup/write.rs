@@ -55,7 +55,7 @@ fn header(view: &ReadTables, cluster: &str, cluster_id: u64) -> mvcc::Result<Byt
         cluster_id: format!("{cluster_id:x}"),
         revision: view.revision(),
         applied: applied.map_or(0, |id| id.index),
-        made: SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(),
+        created_at: SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
     let json = serde_json::to_vec(&info).map_err(|e| MvccError::Damaged(e.to_string()))?;

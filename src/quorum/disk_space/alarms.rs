@@ -273,7 +273,7 @@ impl AlarmState {
                 true => {
                     tracing::warn!(
                         %folder,
-                        "the disk is nearly full: this voter pauses, and the others continue"
+                        "the disk is nearly full: replication to this voter is paused, and the others continue"
                     )
                 }
                 false => tracing::info!(%folder, "this voter has disk space again and continues"),

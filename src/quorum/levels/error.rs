@@ -8,19 +8,19 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
 pub enum LevelError {
     #[error(
-        "the cluster is at level {level}, but this version of mesoform ({VERSION}) knows {known}; run the version that the other voters run, or a later one"
+        "the cluster uses format level {level}, but this version of mesoform ({VERSION}) supports {known}; run the version that the other voters run, or a later one"
     )]
     VersionTooOld { level: u32, known: LevelRange },
     #[error(
-        "the cluster is at level {level}, but this version of mesoform ({VERSION}) knows {known}; first run an intermediate version on all voters until it has raised the cluster's level"
+        "the cluster uses format level {level}, but this version of mesoform ({VERSION}) supports {known}; first run an intermediate version on all voters until it has raised the cluster's level"
     )]
     VersionTooNew { level: u32, known: LevelRange },
     #[error(
-        "{who} knows {theirs}, but the cluster is at level {level}; run a version of mesoform there that knows this level, such as the version of this voter ({VERSION})"
+        "{who} supports {theirs}, but the cluster uses format level {level}; run a version of mesoform there that supports this level, such as the version of this voter ({VERSION})"
     )]
     MemberIncompatible { who: String, theirs: LevelRange, level: u32 },
     #[error(
-        "{who} knows {theirs}, but this voter {own}; run versions of mesoform that have a level in common, for example version {VERSION} on both"
+        "{who} supports {theirs}, but this voter {own}; run versions of mesoform that have a level in common, for example version {VERSION} on both"
     )]
     NoCommonLevel { who: String, theirs: LevelRange, own: LevelRange },
     #[error("the cluster's level {level} cannot be stored: {cause}")]

@@ -95,8 +95,8 @@ fn unknown_level_marks_the_voter_outdated() {
     let error = old.check_sender(new.sender_levels()).unwrap_err();
     assert_eq!(error, LevelError::VersionTooOld { level: 3, known: LevelRange::up_to(2) });
     assert_eq!(old.outdated_error(), Some(error.clone()));
-    assert!(error.to_string().contains("at level 3"), "{error}");
-    assert!(error.to_string().contains("knows levels 1 to 2"), "{error}");
+    assert!(error.to_string().contains("uses format level 3"), "{error}");
+    assert!(error.to_string().contains("supports levels 1 to 2"), "{error}");
     let error = new.check_sender(old.sender_levels()).unwrap_err();
     assert!(matches!(error, LevelError::MemberIncompatible { level: 3, .. }), "{error}");
 }
@@ -107,10 +107,10 @@ fn missing_common_level_is_an_error() {
     let (old, _old_dir) = cluster_level(LevelRange::up_to(2));
     let unknown_level = SenderLevels { cluster: 0, ..new.sender_levels() };
     let error = old.check_sender(unknown_level).unwrap_err().to_string();
-    assert!(error.contains("knows levels 3 to 4, but the cluster is at level 1"), "{error}");
+    assert!(error.contains("supports levels 3 to 4, but the cluster uses format level 1"), "{error}");
     let old_encoding = SenderLevels { protocol: 1, known: LevelRange::up_to(4), cluster: 3 };
     let error = new.check_sender(old_encoding).unwrap_err().to_string();
-    assert!(error.contains("knows level 1, but this voter levels 3 to 4"), "{error}");
+    assert!(error.contains("supports level 1, but this voter levels 3 to 4"), "{error}");
     assert!(matches!(
         old.check_sender(new.sender_levels()),
         Err(LevelError::VersionTooOld { level: 3, .. })

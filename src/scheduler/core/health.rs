@@ -199,7 +199,7 @@ impl Health {
         let scheduled = self.scheduled.get_mut(&key)?;
         let change = match &probed.result {
             Some(result) => scheduled.tracker.record(result, now.monotonic),
-            None => Change { changed: false, exhausted: false },
+            None => Change { changed: false, must_kill: false },
         };
         let interval = scheduled.probe.check.interval_seconds;
         let interval = Duration::from_secs(u64::from(interval));

@@ -54,7 +54,7 @@ impl Core {
             }
         }
         // Exhausted: `maxConsecutiveFailures` checks in a row have failed.
-        if let Some(instance) = instance.filter(|i| change.exhausted && i.goal == Goal::Running) {
+        if let Some(instance) = instance.filter(|i| change.must_kill && i.goal == Goal::Running) {
             let cause = probed.result.as_ref().and_then(|result| result.as_ref().err());
             self.record_unhealthy(&instance, cause.map_or("", String::as_str), now);
             self.stop_instance(&instance, Goal::Replaced, output);

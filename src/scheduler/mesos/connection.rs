@@ -140,7 +140,7 @@ impl FrameworkConnection {
                 event = subscription.next() => event,
                 () = call_queue.call_failed.notified() => None,
                 () = &mut other_leader => {
-                    tracing::info!(master, "another master leads; subscribing there");
+                    tracing::info!(master, "the leading master has changed; subscribing again");
                     None
                 }
             };

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse as _, Response};
 use axum::{Json, Router, routing::post};
 use http::StatusCode;
 use mesoform_http::HttpServer;
-use mesoform_identity::{Authority, Grant, Identity, Role};
+use mesoform_identity::{Authority, CertificateSpec, Identity, Role};
 use mesoform_mesos::agent_protocol::{
     Fenced, FencingToken, MasterMessage, MasterMessageKind, Pong, QuorumId, Report, StatusUpdate,
     Subscribe,
@@ -55,7 +55,7 @@ impl Cluster {
     fn pki(&self, role: Role, host: &str) -> PkiPaths {
         let dir = self.dir.path().join(format!("pki-{host}"));
         std::fs::create_dir_all(&dir).unwrap();
-        let mut grant = Grant::new(role, host);
+        let mut grant = CertificateSpec::new(role, host);
         grant.ips = vec![[127, 0, 0, 1].into()];
         self.authority.issue(&dir, &grant).unwrap()
     }

@@ -19,7 +19,7 @@ fn unreachable_voters_need_another_remedy_than_a_restart() {
         .extend([("m2".to_owned(), unreachable()), ("m3".to_owned(), Ok(HostReport::default()))]);
     assert!(message(&reports).ends_with(RESTART_QUORUM), "{}", message(&reports));
     reports.insert("m3".into(), unreachable());
-    insta::assert_snapshot!(message(&reports), @"the quorum has no consensus: 2 of its 3 voters must run, but the hosts of m2, m3 cannot be asked; repair these hosts; only if they are lost for good, `mesoform restart quorum --force-new-cluster m1` starts a new quorum with the data of m1, and first lists what may be lost");
+    insta::assert_snapshot!(message(&reports), @"the quorum has no consensus: 2 of its 3 voters must run, but the hosts of m2, m3 are unreachable; repair these hosts; only if they are lost for good, `mesoform restart quorum --force-new-cluster m1` starts a new quorum with the data of m1, and first lists what may be lost");
 }
 
 #[test]

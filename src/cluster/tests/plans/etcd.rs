@@ -5,7 +5,7 @@
 use mesoform_cluster::{
     BinaryRef, ClusterSpec, EtcdFiles, PlanBuilder, Service, SpecErrors, ignored_settings, resolve,
 };
-use mesoform_identity::{Authority, Grant, KeyRequest, Role, write_public, write_secret};
+use mesoform_identity::{Authority, CertificateSpec, KeyRequest, Role, write_public, write_secret};
 use mesoform_inventory::{ExtraVars, Inventory};
 use mesoform_plan::{Plan, Step};
 use mesoform_settings::{MasterSettings, SchedulerSettings, parse};
@@ -155,7 +155,7 @@ impl EtcdCertificates {
 
     fn sign(&self, name: &str) {
         let request = KeyRequest::generate().unwrap();
-        let chain = self.authority.sign(&request.csr_pem, &Grant::new(Role::Agent, "x")).unwrap();
+        let chain = self.authority.sign(&request.csr_pem, &CertificateSpec::new(Role::Agent, "x")).unwrap();
         write_public(&self.path(&format!("{name}.crt")), chain.as_bytes()).unwrap();
         write_secret(&self.path(&format!("{name}.key")), request.key_pem.expose().as_bytes())
             .unwrap();

@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use mesoform_http::{Caller, Encrypted, HttpServer, Limits, credential_line, require_roles};
-use mesoform_identity::{Authority, Grant, Identity, Role, write_secret};
+use mesoform_identity::{Authority, CertificateSpec, Identity, Role, write_secret};
 use mesoform_settings::{HttpSettings, Scheme};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -37,7 +37,7 @@ impl Cluster {
     fn identity_on(&self, host: &str, role: Role) -> Identity {
         let dir = self.dir.path().join(host);
         std::fs::create_dir_all(&dir).unwrap();
-        let grant = Grant { ips: vec![Ipv4Addr::LOCALHOST.into()], ..Grant::new(role, host) };
+        let grant = CertificateSpec { ips: vec![Ipv4Addr::LOCALHOST.into()], ..CertificateSpec::new(role, host) };
         Identity::load(&self.authority.issue(&dir, &grant).unwrap()).unwrap()
     }
 

@@ -64,7 +64,7 @@ pub fn text(
                 let role = role.map(|role| format!("{} : ", role.name)).unwrap_or_default();
                 let tags: BTreeSet<&str> = task.tags.iter().map(String::as_str).collect();
                 let tags = tags.into_iter().collect::<Vec<_>>().join(", ");
-                let title = name.unwrap_or(&task.written);
+                let title = name.unwrap_or(&task.action_as_written);
                 text.push_str(&format!("      {role}{title}\tTAGS: [{tags}]\n"));
             }
         }
@@ -82,6 +82,6 @@ pub fn text(
 /// role, which the lists do not show.
 fn written_name(task: &Task) -> Option<&str> {
     let role = task.args.get("name").filter(|_| task.action.name() == "include_role");
-    let default = role.map(|role| format!("{} : {}", task.written, text_of(role)));
+    let default = role.map(|role| format!("{} : {}", task.action_as_written, text_of(role)));
     task.name.as_deref().filter(|name| !name.is_empty() && Some(*name) != default.as_deref())
 }

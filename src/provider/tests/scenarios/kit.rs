@@ -3,7 +3,7 @@
 use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{RunEvent, RunObserver, resolve};
 use mesoform_inventory::{ExtraVars, Inventory};
-use mesoform_provider::{Action, Fleet, FleetError, Found, Provider, Retries, Timing, orders};
+use mesoform_provider::{Action, Fleet, FleetError, FleetMachines, Provider, Retries, Timing, orders};
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -96,18 +96,18 @@ impl Operator {
     }
 
     /// Creates the missing machines, like `mesoform up`.
-    pub async fn create(&self) -> Result<Found, FleetError> {
+    pub async fn create(&self) -> Result<FleetMachines, FleetError> {
         let fleet = self.fleet();
         let found = fleet.find().await?;
         fleet.create(&found, &ExplicitBinaries::default(), &self.events).await
     }
 
     /// Stores the host keys of new machines in their labels, like `mesoform up`.
-    pub async fn log_in(&self, found: Found) -> Found {
+    pub async fn log_in(&self, found: FleetMachines) -> FleetMachines {
         self.try_log_in(found).await.unwrap()
     }
 
-    pub async fn try_log_in(&self, found: Found) -> Result<Found, FleetError> {
+    pub async fn try_log_in(&self, found: FleetMachines) -> Result<FleetMachines, FleetError> {
         let hosts = resolve(&self.inventory()).unwrap().hosts;
         let connections = hosts.into_iter().map(|host| (host.name, host.connection)).collect();
         self.fleet().log_in(found, &connections, &self.events).await

@@ -1,6 +1,6 @@
 use crate::kit::{ACTIONS, KEY, Operator};
 use jiff::{SignedDuration, Timestamp};
-use mesoform_provider::{Action, Found};
+use mesoform_provider::{Action, FleetMachines};
 use mesoform_tests::clouds::{ApiFault, Metal, Prism};
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ pub fn inventory(url: &str) -> String {
     )
 }
 
-pub fn address_count(found: &Found) -> usize {
+pub fn address_count(found: &FleetMachines) -> usize {
     found.hosts().filter(|(_, _, device)| device.public.is_some()).count()
 }
 
@@ -302,7 +302,7 @@ async fn the_cluster_of_the_master_is_adopted() {
     assert_eq!(both.surplus().count(), 1);
     fleet.adopt(&both, "m2").unwrap();
     let adopted = fleet.find().await.unwrap();
-    let ids = |found: &Found| found.devices().map(|(_, one)| one.id.clone()).collect::<Vec<_>>();
+    let ids = |found: &FleetMachines| found.devices().map(|(_, one)| one.id.clone()).collect::<Vec<_>>();
     assert_eq!(ids(&adopted), ids(&created));
 }
 

@@ -93,9 +93,9 @@ async fn log_with_a_gap_is_refused() {
         let error = stage_own_data(&settings, 1_000).unwrap_err().to_string();
         let path = settings.data_dir.join(data_dir::LOG).display().to_string();
         let expected = [
-            format!("{path}: no new quorum can be created from this"),
+            format!("{path}: cannot create a new quorum from this data"),
             format!("goes to entry 5, but has no entry {missing}"),
-            "the state ends with entry 2".to_owned(),
+            "the last applied entry is 2".to_owned(),
             "restore a backup".to_owned(),
         ];
         assert!(expected.iter().all(|expected| error.contains(expected)), "{error}");

@@ -111,7 +111,7 @@ async fn snapshot_carries_the_level() {
         let install_result = target.install_snapshot(&meta, data).await;
         if known.newest() < level {
             let error = install_result.unwrap_err().to_string();
-            assert!(error.contains("the cluster is at level 2"), "{error}");
+            assert!(error.contains("the cluster uses format level 2"), "{error}");
             assert_eq!((stored_level(&target_state), target_state.current().applied), (1, None));
         } else {
             install_result.unwrap();

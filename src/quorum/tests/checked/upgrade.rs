@@ -146,7 +146,7 @@ async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: 
 
     cluster.wipe(index);
     cluster.start_with_levels(index, old);
-    let message = format!("the cluster is at level {NEWEST_LEVEL}, but this version of mesoform");
+    let message = format!("the cluster uses format level {NEWEST_LEVEL}, but this version of mesoform");
     expect_exit(cluster, index, &[&message, "run the version that the other voters run"]).await;
     cluster.wipe(index);
     cluster.start_with_levels(index, new_version());

@@ -156,6 +156,6 @@ fn check_timing(app: &AppDefinition, problems: &mut Problems) {
 fn check_size(app: &AppDefinition, problems: &mut Problems) {
     let bytes = app.size();
     if bytes > MAX_BYTES {
-        problems.add("/", format!("is {bytes} bytes large; the limit is {MAX_BYTES}"));
+        problems.add("/", format!("is {bytes} bytes long; the limit is {MAX_BYTES}"));
     }
 }

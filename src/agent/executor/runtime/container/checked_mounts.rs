@@ -159,7 +159,7 @@ impl Drop for CheckedMounts {
     fn drop(&mut self) {
         let folder = self.folder.clone();
         if let Err(error) = in_host_namespace(move || unmount(&folder)) {
-            tracing::warn!(%error, "{}: mounts for a container stay there", self.folder.display());
+            tracing::warn!(%error, "{}: cannot unmount the container's volumes", self.folder.display());
         }
     }
 }
