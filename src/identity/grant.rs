@@ -24,9 +24,9 @@ pub const BACKDATE: Duration = Duration::from_secs(5 * 60);
 const COMMON_NAME_MAX: usize = 64;
 const DNS_NAME_MAX: usize = 253;
 
-/// What the CA grants to the owner of a key: the content of a certificate, except for the key.
+/// The content of a certificate that a CA is to sign, except for the public key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Grant {
+pub struct CertificateSpec {
     pub role: Role,
     pub host: String,
     /// The host's DNS names. `localhost` is not added automatically.
@@ -36,7 +36,7 @@ pub struct Grant {
     pub lifetime: Duration,
 }
 
-impl Grant {
+impl CertificateSpec {
     /// A grant without names or addresses, with the role's default lifetime.
     pub fn new(role: Role, host: impl Into<String>) -> Self {
         let lifetime = if role == Role::Issuer { ISSUER_LIFETIME } else { LIFETIME };
@@ -105,10 +105,10 @@ pub(crate) fn random_serial() -> Result<SerialNumber> {
     Ok(SerialNumber::from_slice(&bytes))
 }
 
-/// A request that was checked and may be signed.
+/// A certificate request that was checked and may be signed.
 #[derive(Debug)]
 pub struct ApprovedRequest {
-    pub grant: Grant,
+    pub grant: CertificateSpec,
     pub(crate) key: PublicKey,
 }
 

@@ -68,14 +68,14 @@ impl MasterCa {
     }
 
     /// When the CA expires. No certificate that it signs is valid longer.
-    pub fn end(&self) -> Timestamp {
+    pub fn expires_at(&self) -> Timestamp {
         self.end
     }
 
     /// Signs a certificate. Returns it with this CA's certificate (PEM).
     ///
     /// # Errors
-    /// A name in the grant is invalid.
+    /// A name for the certificate is invalid.
     pub fn sign(&self, approved: &ApprovedRequest, now: Timestamp) -> Result<String> {
         let (now, end) = (SystemTime::from(now), SystemTime::from(self.end));
         let params = approved.grant.params_at(now, &self.cluster, end)?;

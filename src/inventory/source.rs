@@ -1,4 +1,5 @@
 use crate::InventoryErrorKind;
+use mesoform_files::folder_of;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, ErrorKind, Read};
@@ -45,14 +46,6 @@ impl Source {
     }
 }
 
-/// The folder that contains a file.
-pub(crate) fn folder_of(file: &Path) -> &Path {
-    match file.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    }
-}
-
 /// The names in a folder, sorted. They need not be UTF-8.
 pub(crate) fn sorted_names(folder: &Path) -> io::Result<Vec<OsString>> {
     let names = std::fs::read_dir(folder)?.map(|entry| entry.map(|entry| entry.file_name()));
@@ -87,7 +80,8 @@ const MAX_CHUNK: usize = 64 << 10;
 
 fn text_of(mut file: impl Read, size: usize) -> Result<Vec<u8>, InventoryErrorKind> {
     let mut bytes = Vec::with_capacity(size);
-    // Thousands of hosts may have a small file each, so the buffer is not larger than the file. The size of a pipe is 0.
+    // Limit the buffer to the file size, since thousands of hosts may have a small file each. A
+    // pipe reports the size 0, and gets the largest buffer.
     let mut chunk = vec![0; if size == 0 { MAX_CHUNK } else { size.min(MAX_CHUNK) }];
     loop {
         let read = match file.read(&mut chunk) {

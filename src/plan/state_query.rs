@@ -38,6 +38,9 @@ pub struct StateQuery {
     /// than `sha256sum`.
     #[serde(skip)]
     pub checksums: BTreeMap<PathBuf, Checksum>,
+    /// The SHA-256 of each binary that the plan installs.
+    #[serde(skip)]
+    pub binaries: BTreeMap<PathBuf, String>,
 }
 
 /// A shortcut for hashing: a file with this CRC and size is assumed to have this SHA-256. Does not detect forgery.
@@ -93,9 +96,11 @@ impl StateQuery {
             Step::File { path, content, .. } => {
                 self.add_path(path, PathDetail::Text { wanted: sha256_hex(content) });
             }
-            Step::Binary { path, .. } | Step::Credential { path, .. } => {
+            Step::Binary { path, sha256, .. } => {
                 self.add_path(path, PathDetail::Hash);
+                self.binaries.insert(path.clone(), sha256.clone());
             }
+            Step::Credential { path, .. } => self.add_path(path, PathDetail::Hash),
             Step::Certificate { dir, role, .. } => self.add_certificate(dir, role),
             Step::Versions { dir, links, .. } => {
                 self.versions = Some(VersionPaths { dir: dir.clone(), links: links.clone() });
@@ -116,9 +121,10 @@ impl StateQuery {
         }
     }
 
-    /// The engine is not known yet, so the query covers all of them.
+    /// The host's container engine is not known yet, so the query covers all supported engines.
     fn add_engine(&mut self) {
-        // Reports the package manager, which determines the engine of a host without one.
+        // Setting `packages` makes the host report its package manager. If the host has no
+        // container engine, the package manager determines which engine is installed.
         self.packages.get_or_insert_default();
         ContainerEngine::programs().for_each(|path| self.add_path(path, PathDetail::Stat));
         self.units.extend(ContainerEngine::units().map(str::to_owned));

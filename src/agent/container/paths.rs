@@ -1,5 +1,6 @@
 //! Decides which paths of the host may be mounted into containers.
 
+use mesoform_files::normalize;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::ffi::OsString;
@@ -58,7 +59,7 @@ impl HostPathPolicy {
         let protected = PROTECTED.iter().map(Path::new).chain(folders.iter().map(PathBuf::as_path));
         let protected: Vec<PathBuf> = protected.flat_map(normalized_and_resolved).collect();
         for alias in normalized_and_resolved(path) {
-            // A parent gives access to the folder, too.
+            // Mounting a parent of a protected folder gives access to that folder, too.
             let overlaps = |p: &PathBuf| alias.starts_with(p) || p.starts_with(&alias);
             let conflict = protected.iter().find(|p| overlaps(p));
             if let Some(conflict) = conflict {
@@ -83,19 +84,6 @@ impl HostPathPolicy {
 
 fn normalized_and_resolved(path: &Path) -> [PathBuf; 2] {
     [normalize(path), resolve(path)]
-}
-
-/// Removes `.`, `..` and doubled slashes, without access to the file system.
-pub(super) fn normalize(path: &Path) -> PathBuf {
-    let mut normalized = PathBuf::from("/");
-    for component in path.components() {
-        match component {
-            Component::Normal(name) => normalized.push(name),
-            Component::ParentDir => drop(normalized.pop()),
-            Component::RootDir | Component::CurDir | Component::Prefix(_) => {}
-        }
-    }
-    normalized
 }
 
 /// Resolves symlinks. Unlike `canonicalize`, this also works for paths that are missing or inaccessible.

@@ -2,9 +2,10 @@
 //! replace a writable folder with a symlink, for example to the cluster's keys. To avoid this race, each path is
 //! checked after it is opened.
 
-use super::paths::{normalize, resolve};
+use super::paths::resolve;
 use super::{HostPathPolicy, Mount, Source};
 use crate::path_handle::{path_handle, path_of};
+use mesoform_files::normalize;
 use std::fs::{self, File, OpenOptions, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
@@ -142,7 +143,7 @@ mod tests {
         assert!(
             create_folder_in(dir.path(), Path::new("away/new")).unwrap_err().contains("leads out")
         );
-        // As if the link had replaced a folder after its path was resolved.
+        // Simulates a task that replaces a folder with a symlink after the path was resolved.
         let real_sandbox = dir.path().canonicalize().unwrap();
         let error = open_in_sandbox(Path::new("away/new"), &real_sandbox, true).unwrap_err();
         assert!(error.to_string().contains("leads out"), "{error}");

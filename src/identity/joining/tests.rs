@@ -167,7 +167,7 @@ fn expired_tokens_are_forgotten() {
     let join_request = request(&root, &one, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, now()).unwrap(), now()).unwrap();
     // A use is kept for 7 days (the maximum lifetime of a token) plus 24 h.
-    let late = one.end() + SignedDuration::from_hours(24 * 9);
+    let late = one.expires_at() + SignedDuration::from_hours(24 * 9);
     let other = JoinClaims { expires_at: late.as_second() + 3600, host: "h2".into(), ..claims() };
     let join_request = request(&root, &other, &[Role::Agent]);
     tokens.record_use(&server.verify(&join_request, late).unwrap(), late).unwrap();
@@ -198,7 +198,8 @@ pub(super) fn verified_unlisted_host(
     verifier(root).verify(&join_request, now()).unwrap()
 }
 
-/// A process on an unlisted host can read its token, which is valid for more hosts.
+/// Any process on an unlisted host (one that is not in the inventory) can read the join token,
+/// which is valid for further hosts.
 #[test]
 fn unlisted_host_cannot_take_a_second_or_used_name() {
     let (root, mut tokens) = (Authority::create("c").unwrap(), UsedTokens::default());

@@ -54,13 +54,13 @@ fn errors_name_the_file() {
         client: Some(EtcdClient { cert: cert.to_owned(), key: key.to_owned() }),
         ..good.clone()
     };
-    let (own, others) = (good.client.clone().unwrap(), other.client.unwrap());
-    let error = error_text(&with(&own.cert, &others.key));
+    let (own, other_client) = (good.client.clone().unwrap(), other.client.unwrap());
+    let error = error_text(&with(&own.cert, &other_client.key));
     assert!(error.contains("do not belong together"), "{error}");
     let malformed_key_pem = "-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n";
-    fs::write(&others.key, malformed_key_pem).unwrap();
-    let error = error_text(&with(&own.cert, &others.key));
-    let malformed = format!("{}: failed to parse private key", others.key.display());
+    fs::write(&other_client.key, malformed_key_pem).unwrap();
+    let error = error_text(&with(&own.cert, &other_client.key));
+    let malformed = format!("{}: failed to parse private key", other_client.key.display());
     assert!(error.starts_with(&malformed), "{error}");
     let error = error_text(&with(&own.cert, Path::new("/none/key")));
     assert!(error.contains("/none/key: cannot be read"), "{error}");
@@ -73,7 +73,7 @@ fn errors_name_the_file() {
     let error = error_text(&good);
     assert!(error.contains("chmod 600"), "{error}");
     fs::set_permissions(&own.key, fs::Permissions::from_mode(0o600)).unwrap();
-    let expired = Grant { lifetime: Duration::ZERO, ..grant(Role::Agent) };
+    let expired = CertificateSpec { lifetime: Duration::ZERO, ..grant(Role::Agent) };
     authority.issue(dirs[0].path(), &expired).unwrap();
     let error = error_text(&good);
     assert!(error.contains("agent.crt: this certificate expired"), "{error}");

@@ -5,15 +5,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
-fn grant(role: Role) -> Grant {
-    Grant {
+fn grant(role: Role) -> CertificateSpec {
+    CertificateSpec {
         dns: vec!["localhost".into(), "h1.example".into()],
         ips: vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()],
-        ..Grant::new(role, "h1")
+        ..CertificateSpec::new(role, "h1")
     }
 }
 
-/// The files of a service with `role` in `dir`, signed by `authority`.
+/// Writes the key and certificate of a service with `role` to `dir`, signed by `authority`.
 fn install(authority: &Authority, dir: &Path, role: Role) -> PkiPaths {
     authority.issue(dir, &grant(role)).unwrap()
 }

@@ -159,10 +159,10 @@ impl<T: TokenStore> JoinHandler<T> {
     ) -> Result<JoinResponse, JoinError> {
         let authority = MasterCa::load(&self.issuer).map_err(unavailable)?;
         // After this error, the host tries another master.
-        if authority.end() <= now {
+        if authority.expires_at() <= now {
             return Err(JoinError::Unavailable(format!(
                 "this master's own CA expired on {}",
-                authority.end()
+                authority.expires_at()
             )));
         }
         for (role, approved) in &verified_join.approved {
@@ -208,7 +208,7 @@ async fn join<T: TokenStore>(
     }
 }
 
-/// Runs work that reads files and signs certificates.
+/// Runs `work` on a blocking thread, since it reads files or signs certificates.
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, JoinError> + Send + 'static,
 ) -> Result<T, JoinError> {

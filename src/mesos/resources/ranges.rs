@@ -41,7 +41,7 @@ impl RangeSet {
     }
 
     /// Whether `value` is in the set.
-    pub fn has(&self, value: u64) -> bool {
+    pub fn contains_value(&self, value: u64) -> bool {
         let after = self.0.partition_point(|(begin, _)| *begin <= value);
         after.checked_sub(1).is_some_and(|i| self.0[i].1 >= value)
     }
@@ -79,8 +79,8 @@ impl RangeSet {
         for &(begin, end) in &self.0 {
             let mut next = Some(begin);
             while removed.next_if(|range| range.1 < begin).is_some() {}
-            // A removed range may extend into the next range of `self`, where it is needed again.
-            // So the iterator is cloned.
+            // A removed range may extend into the next range of `self`, so iterate over a clone and
+            // leave `removed` where it is.
             for &(removed_begin, removed_end) in removed.clone().take_while(|range| range.0 <= end)
             {
                 let Some(from) = next else { break };

@@ -4,7 +4,7 @@ use crate::{
     Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, split_words,
 };
 
-/// A logical volume of LVM.
+/// Manages an LVM logical volume.
 pub struct Lvol;
 
 impl Module for Lvol {
@@ -36,18 +36,7 @@ impl Module for Lvol {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let group = arguments.value("vg");
-        let columns = "vg_name,size,free,vg_extent_size";
-        let query = [
-            "--noheadings",
-            "--nosuffix",
-            "-o",
-            columns,
-            "--units",
-            "m",
-            "--separator",
-            ";",
-            &group,
-        ];
+        let query = report_options("vg_name,size,free,vg_extent_size", &group);
         let group_row = table(Command::new("vgs").args(query), system)?
             .and_then(|rows| rows.into_iter().next());
         let Some(group_row) = group_row else {
@@ -57,23 +46,12 @@ impl Module for Lvol {
             }
             return Err(ModuleError::new(format!("Volume group {group} does not exist.")));
         };
-        let columns = "lv_name,size,lv_attr";
-        let query = [
-            "-a",
-            "--noheadings",
-            "--nosuffix",
-            "-o",
-            columns,
-            "--units",
-            "m",
-            "--separator",
-            ";",
-            &group,
-        ];
-        let volumes = table(Command::new("lvs").args(query), system)?.unwrap_or_default();
+        let query = report_options("lv_name,size,lv_attr", &group);
+        let volumes =
+            table(Command::new("lvs").args(["-a"]).args(query), system)?.unwrap_or_default();
         let (volume, snapshot) = (arguments.text("lv"), arguments.text("snapshot"));
         let pool = arguments.text("thinpool");
-        // Hidden volumes are in brackets.
+        // `lvs` prints the names of hidden volumes in brackets.
         let name_of =
             |row: &Vec<String>| row.first().map(|name| name.trim_matches(['[', ']']).to_owned());
         let origin = volumes.iter().find(|row| name_of(row) == volume);
@@ -112,7 +90,7 @@ impl Module for Lvol {
             };
             changed |= resize_volume(&name, &target, &size, &sizes, arguments, system)?;
         }
-        // The fifth attribute is `a` for active volumes.
+        // The fifth character of `lv_attr` is `a` for active volumes.
         let is_active =
             existing.get(2).is_some_and(|attributes| attributes.chars().nth(4) == Some('a'));
         if is_active != arguments.flag("active") {
@@ -128,7 +106,7 @@ impl Module for Lvol {
 /// The argument `size`, such as `10g`, `+5g`, or `50%VG`.
 #[derive(Debug, PartialEq)]
 struct Size {
-    /// `+` and `-` make the size relative to the current one.
+    /// `+` and `-` make the size relative to the volume's current size.
     operator: Option<char>,
     number: f64,
     /// A unit of `lvcreate --size`, or a percentage such as `%VG`.
@@ -163,25 +141,19 @@ impl Size {
         [option.to_owned(), format!("{operator}{}{}", self.number, self.unit)]
     }
 
-    /// The size in MiB. As in LVM, units in upper case are powers of 1000.
+    /// The size in MiB. In the options of LVM, units are powers of 1024 in both letter cases.
     fn mebibytes(&self) -> f64 {
-        let unit = self.unit.chars().next().unwrap_or('m');
-        let (power, base): (i32, f64) = (
-            match unit.to_ascii_lowercase() {
-                'b' => -2,
-                'k' => -1,
-                'g' => 1,
-                't' => 2,
-                'p' => 3,
-                'e' => 4,
-                _ => 0,
-            },
-            if unit.is_ascii_uppercase() { 1000.0 } else { 1024.0 },
-        );
-        if unit.eq_ignore_ascii_case(&'s') {
-            return self.number * 512.0 / (1024.0 * 1024.0);
-        }
-        self.number * base.powi(power + 2) / (1024.0 * 1024.0)
+        let bytes_per_unit = match self.unit.to_ascii_lowercase().as_str() {
+            "b" => 1.0,
+            "s" => 512.0,
+            "k" => 1024.0,
+            "g" => 1024_f64.powi(3),
+            "t" => 1024_f64.powi(4),
+            "p" => 1024_f64.powi(5),
+            "e" => 1024_f64.powi(6),
+            _ => 1024_f64.powi(2),
+        };
+        self.number * bytes_per_unit / 1024_f64.powi(2)
     }
 }
 
@@ -295,14 +267,20 @@ fn resize_volume(
     Ok(true)
 }
 
+/// The arguments with which `vgs` and `lvs` print these columns for [`table`], with sizes in MiB.
+fn report_options<'a>(columns: &'a str, group: &'a str) -> [&'a str; 9] {
+    ["--noheadings", "--nosuffix", "-o", columns, "--units", "m", "--separator", ";", group]
+}
+
 #[cfg(test)]
 mod tests {
     use super::Size;
 
     #[test]
-    fn sizes_are_read() {
+    fn sizes_are_parsed() {
         let size = |text| Size::parse(text).unwrap();
         assert_eq!(size("1g").mebibytes(), 1024.0);
+        assert_eq!(size("10G").mebibytes(), 10240.0);
         assert_eq!(size("512").mebibytes(), 512.0);
         assert_eq!(size("2048k").mebibytes(), 2.0);
         assert_eq!(size("2048s").mebibytes(), 1.0);

@@ -17,7 +17,8 @@ fn folder() -> tempfile::TempDir {
     folder
 }
 
-/// Unpacks an archive with these entries, each with its content or target, into `out`.
+/// Builds a tar archive and unpacks it into `out`. Each entry has a type, a name, and the file's
+/// content or the link's target.
 fn unpack(
     folder: &Path,
     entries: &[(EntryType, &str, &str)],
@@ -53,9 +54,25 @@ fn hard_links_do_not_copy_files_from_outside() {
     let folder = folder();
     let entries = [(Symlink, "a", "../etc"), (Link, "copy", "a/shadow")];
     let result = unpack(folder.path(), &entries, json!({}));
-    let message = "the archive is unsafe: a/shadow is below a link of the archive";
+    let message = "the archive is unsafe: a/shadow is inside a symlink from the archive";
     assert_eq!(result["msg"], message, "{result:?}");
     assert!(!folder.path().join("out/copy").exists());
+}
+
+#[test]
+fn hard_links_share_the_inode_of_their_source() {
+    let folder = folder();
+    let path = |name: &str| folder.path().join("out").join(name);
+    let inode = |name: &str| fs::metadata(path(name)).unwrap().ino();
+    // A copy with the same content is replaced, too.
+    fs::write(path("b"), "one").unwrap();
+    for (content, changed) in [("one", true), ("one", false), ("two", true)] {
+        let entries = [(Regular, "a", content), (Link, "b", "a"), (Link, "sub/c", "a")];
+        let result = unpack(folder.path(), &entries, json!({}));
+        assert_eq!(result["changed"], changed, "{result:?}");
+        assert_eq!([inode("b"), inode("sub/c")], [inode("a"); 2]);
+        assert_eq!(fs::read_to_string(path("b")).unwrap(), content);
+    }
 }
 
 #[test]
@@ -111,7 +128,7 @@ fn folders_become_read_only_after_their_files_exist() {
     assert!(path("out/a/b/c").exists());
     for name in ["out/a", "out/a/b"] {
         assert_eq!(fs::metadata(path(name)).unwrap().mode() & 0o777, 0o500);
-        // The test can only delete folders that it can write to.
+        // Make the folder writable, so that the temporary folder can be deleted.
         fs::set_permissions(path(name), fs::Permissions::from_mode(0o700)).unwrap();
     }
 }

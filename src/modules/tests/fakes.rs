@@ -1,5 +1,5 @@
-//! Fakes of programs that would change the machine. They are part of the test program, so that no test can call the real
-//! ones because a file is missing.
+//! Fakes of programs that would change the machine. They are embedded in the test binary, so that a
+//! missing script file cannot make a test run the real program.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -46,6 +46,7 @@ pub const PACKAGES: &[Script] = &[
     ("dpkg-deb", include_str!("packages/dpkg-deb")),
     ("dpkg-query", include_str!("packages/dpkg-query")),
     ("package-manager", include_str!("packages/package-manager")),
+    ("pacman", include_str!("packages/pacman")),
     ("rpm", include_str!("packages/rpm")),
 ];
 

@@ -48,9 +48,10 @@ fn a_disk_with_several_file_system_signatures_is_not_empty() {
     assert_eq!(commands, "wipefs --all DIR/disk\n");
 }
 
-/// The module creates a table with `mklabel`, which deletes all partitions.
+/// `mklabel` deletes all partitions, so the module must not run it on a disk whose partition table
+/// it has failed to read or parse.
 #[test]
-fn a_partition_table_is_replaced_only_if_it_was_read() {
+fn an_unreadable_partition_table_is_not_replaced() {
     let present = |unit: &str| json!({ "device": "/dev/sdb", "number": 1, "state": "present", "label": "gpt", "unit": unit });
     let disk = "/dev/sdb:1:scsi:512:512:gpt:Disk:;";
     for (unit, table) in [
@@ -123,6 +124,21 @@ fn new_options_are_applied_by_remount_or_else_by_umount_and_mount() {
     assert_eq!(commands, format!("{refused}umount /proc\nmount -T DIR/fstab /proc\n"));
     let named = json!({ "path": "/proc", "opts": "ro", "state": "remounted" });
     assert_eq!(run("mount", &[], named).1, "mount -o remount,ro /proc\n");
+}
+
+/// An entry that cannot be mounted would stop the next boot.
+#[test]
+fn a_failed_mount_leaves_no_entry_in_a_new_fstab() {
+    let folder = tempfile::tempdir().unwrap();
+    let fstab = folder.path().join("fstab");
+    let refused = format!("mount -T {} DIR/data\n", fstab.display());
+    let arguments = json!({
+        "path": "DIR/data", "src": "none", "fstype": "tmpfs", "state": "mounted", "fstab": fstab,
+    });
+    let (result, commands) = run("mount", &[("refused", refused.as_str())], arguments);
+    assert_eq!(commands, refused, "{result:?}");
+    assert_eq!(result["failed"], true, "{result:?}");
+    assert!(!fstab.exists());
 }
 
 /// If an unreadable rule counted as absent, the module would report success without removing it.

@@ -2,7 +2,7 @@ use super::changes;
 use crate::{Change, ChangeKind, FileKind, HostState, Ownership, PathState, Plan, Step, UnitState};
 use crate::{fingerprint, sha256_hex};
 use jiff::{Timestamp, ToSpan};
-use mesoform_identity::{Authority, Grant, KeyRequest, Role};
+use mesoform_identity::{Authority, CertificateSpec, KeyRequest, Role};
 use proptest::prelude::*;
 use std::path::{Path, PathBuf};
 
@@ -214,7 +214,7 @@ fn certificate_plan(ca: &Authority, dns: &str) -> Plan {
 
 /// A host with a valid certificate, on which nothing of `plan` has to change.
 fn host_with_certificate(ca: &Authority, plan: &Plan) -> Host {
-    let mut grant = Grant::new(Role::Master, "node1");
+    let mut grant = CertificateSpec::new(Role::Master, "node1");
     grant.dns = vec!["node1".into()];
     grant.ips = vec!["10.0.0.5".parse().unwrap()];
     let chain = ca.sign(&KeyRequest::generate().unwrap().csr_pem, &grant).unwrap();
@@ -275,7 +275,7 @@ fn certificate_renewal_has_reasons() {
 }
 
 #[test]
-fn readable_key_gets_correct_mode() {
+fn world_readable_key_gets_mode_0600() {
     let ca = Authority::create("prod").unwrap();
     let wanted = certificate_plan(&ca, "node1");
     let mut host = host_with_certificate(&ca, &wanted);
@@ -304,14 +304,15 @@ fn versions_plan(current: &str) -> Plan {
             path: "/opt/bin/mesoform".into(),
             target: format!("/opt/versions/{current}/mesoform").into(),
         },
-        Step::Versions { dir: "/opt/versions".into(), links: "/opt/bin".into(), spare: 2 },
+        Step::Versions { dir: "/opt/versions".into(), links: "/opt/bin".into(), unused_to_keep: 2 },
     ])
 }
 
 #[test]
 fn unused_versions_beyond_two_are_removed() {
     let all = [("a", 1), ("b", 2), ("c", 3), ("d", 4), ("e", 5), ("f", 6), ("g", 6)];
-    // g is new, b is linked by a service, c runs a task; f and e are the newest of the others.
+    // The plan links to g, a service links to b, and c has a running process. Of the other
+    // versions, f and e are the two newest.
     let host = with_versions(&all, &["c", "f"], "b");
     let removed = |host: &Host, plan: &Plan| -> Vec<String> {
         texts(&host.changes(plan))

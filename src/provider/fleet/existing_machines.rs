@@ -1,14 +1,14 @@
 //! Changes and deletes machines.
 
 use super::account_orders::AccountOrders;
-use super::{Fleet, Found, report};
+use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::{Action, Device, FleetError, Labels, ProviderError, State};
 use mesoform_cluster::RunObserver;
 
 impl Fleet {
     /// Hosts whose machine failed, or whose user-data failed before the first login.
-    pub async fn failed(&self, found: &Found) -> Vec<String> {
+    pub async fn failed(&self, found: &FleetMachines) -> Vec<String> {
         let mut failed = Vec::new();
         for (account, host, device) in found.hosts() {
             if device.state == State::Failed || self.accounts[account].has_failed(device).await {
@@ -24,9 +24,9 @@ impl Fleet {
     /// The provider refuses the request.
     pub async fn delete_failed(
         &self,
-        found: Found,
+        found: FleetMachines,
         observer: &dyn RunObserver,
-    ) -> Result<Found, FleetError> {
+    ) -> Result<FleetMachines, FleetError> {
         let failed = self.failed(&found).await;
         for host in &failed {
             report(observer, host, "deleting the failed machine".to_owned());
@@ -38,19 +38,19 @@ impl Fleet {
     /// # Errors
     /// The provider refuses the request, there is no such machine, or the machines were created
     /// from another operator's folder.
-    pub async fn delete(&self, found: &Found, host: &str) -> Result<(), FleetError> {
+    pub async fn delete(&self, found: &FleetMachines, host: &str) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         let deleted = account.provider.delete(device).await;
         self.record_result(&deleted);
         Ok(deleted?)
     }
 
-    /// Deletes these machines, which [`Self::find`] found. A machine that cannot be deleted does not stop the others, since
-    /// each costs money.
+    /// Deletes these machines, which [`Self::find`] found. If one cannot be deleted, still
+    /// deletes the others, since each machine costs money.
     ///
     /// # Errors
     /// A provider refuses, or the machines were created from another folder.
-    pub async fn delete_all(&self, found: &Found, devices: &[Device]) -> Result<(), FleetError> {
+    pub async fn delete_all(&self, found: &FleetMachines, devices: &[Device]) -> Result<(), FleetError> {
         self.check_cluster_id(found)?;
         let mut results = Vec::new();
         for (account, device) in found.devices().filter(|(_, device)| devices.contains(device)) {
@@ -82,14 +82,15 @@ impl Fleet {
 
     /// # Errors
     /// The provider refuses the request, or there is no such machine.
-    pub async fn act(&self, found: &Found, host: &str, action: Action) -> Result<(), FleetError> {
+    pub async fn act(&self, found: &FleetMachines, host: &str, action: Action) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         if action != Action::Reinstall {
             let result = account.provider.act(device, action, account.keys(device)).await;
             self.record_result(&result);
             return Ok(result?);
         }
-        // The labels change first. Otherwise they would name the old host key if the run were interrupted.
+        // Change the labels first. Otherwise an interrupted run would leave the old host key in
+        // them.
         let labels = labels_after_reinstallation(account, device).await?;
         account.provider.label(device, &labels).await?;
         let result = account.provider.act(device, action, account.keys(device)).await;
@@ -128,8 +129,8 @@ impl AccountOrders {
     }
 }
 
-/// The labels for a machine that is about to be reinstalled. It will have the host key of its
-/// user-data again, or report a new one.
+/// The labels for a machine that is about to be reinstalled. Afterwards, the machine has the host
+/// key from its user-data again, or reports a new host key.
 async fn labels_after_reinstallation(
     account: &AccountOrders,
     device: &Device,

@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 
 /// The machines that providers list for a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Found {
-    /// By host, with the index of the account.
+pub struct FleetMachines {
+    /// The machine of each host, with the index of the machine's account.
     hosts: BTreeMap<String, (usize, Device)>,
     /// Hosts of the inventory without a machine.
     missing: Vec<String>,
@@ -16,13 +16,14 @@ pub struct Found {
     surplus: Vec<(usize, Device)>,
 }
 
-impl Found {
+impl FleetMachines {
     /// Adds the machines of an account. `hosts` are the hosts that the account should have.
     pub(super) fn add(&mut self, account: usize, hosts: &[&str], mut devices: Vec<Device>) {
-        // A machine is on two pages of the provider's list if another one was created between the two requests.
+        // The provider may list a machine on two pages if another machine was created between the
+        // requests for these pages.
         let mut ids = BTreeSet::new();
         devices.retain(|device| ids.insert(device.id.clone()));
-        // A host gets its working machine, or else the oldest one.
+        // If a host has several machines, prefer the one in the best state, and then the oldest.
         devices.sort_by_key(|device| {
             let rank = match device.state {
                 State::Active => 3,
@@ -120,7 +121,7 @@ pub(super) mod tests {
 
     #[test]
     fn each_host_gets_its_working_machine() {
-        let mut found = Found::default();
+        let mut found = FleetMachines::default();
         let devices = vec![
             device("1", "h1", State::Failed),
             device("2", "h1", State::Active),
@@ -145,7 +146,7 @@ pub(super) mod tests {
 
     #[test]
     fn accounts_may_share_a_project() {
-        let mut found = Found::default();
+        let mut found = FleetMachines::default();
         let devices = ["h1", "h2", "old"].map(|host| device(host, host, State::Active));
         found.add(0, &["h1"], devices.to_vec());
         found.add(1, &["h2"], devices.to_vec());

@@ -4,7 +4,7 @@ use super::account_orders::AccountOrders;
 use super::creation::{Creation, Step};
 use super::readiness::{self, Failure, Readiness};
 use super::state_file::{self, FleetState};
-use super::{Fleet, Found, report};
+use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::setup::SetupDocuments;
 use crate::{FleetError, NewDevice, ProviderError, login};
@@ -21,17 +21,18 @@ const MAX_LOGINS: usize = 32;
 const SHOWN_EVENTS: usize = 5;
 
 impl Fleet {
-    /// Creates the missing machines, and waits until all are running and have addresses. `binaries` are those that the
-    /// operator named, for hosts that set themselves up.
+    /// Creates the missing machines, and waits until all are running and have addresses. `binaries`
+    /// are the binaries that the operator named; they are needed for hosts that set themselves up
+    /// from their user-data.
     ///
     /// # Errors
     /// A provider refuses, a machine failed, or the machines were created from another folder.
     pub async fn create(
         &self,
-        found: &Found,
+        found: &FleetMachines,
         binaries: &ExplicitBinaries,
         observer: &dyn RunObserver,
-    ) -> Result<Found, FleetError> {
+    ) -> Result<FleetMachines, FleetError> {
         self.check_cluster_id(found)?;
         let _lock = self.file.lock()?;
         let mut state = self.file.read()?;
@@ -41,28 +42,37 @@ impl Fleet {
         }
         // An interrupted run may have ordered machines from any of the accounts.
         let interrupted = state.time_since_interruption();
-        for account in &self.accounts {
+        for (index, account) in self.accounts.iter().enumerate() {
+            // The record of the interrupted run must remain unchanged until the last account is checked.
+            let mut settled = state.clone();
+            if index + 1 == self.accounts.len() {
+                settled.end_orders();
+            }
             let creation = Creation::new(self.timing, interrupted);
-            self.create_in_account(account, creation, binaries, &mut state, observer).await?;
-        }
-        if state.unconfirmed_order.is_some() {
-            state.end_orders();
-            self.file.write(&state)?;
+            self.create_in_account(account, creation, binaries, &mut state, &settled, observer)
+                .await?;
+            if state != settled {
+                state = settled;
+                self.file.write(&state)?;
+            }
         }
         self.wait(observer).await
     }
 
+    /// `settled` is the state to store once the results of this account's orders are known.
     async fn create_in_account(
         &self,
         account: &AccountOrders,
         mut creation: Creation,
         binaries: &ExplicitBinaries,
         state: &mut FleetState,
+        settled: &FleetState,
         observer: &dyn RunObserver,
     ) -> Result<(), FleetError> {
         let begin = Instant::now();
         let mut lost_response = None;
-        // Whether the provider's queue had no order of these machines before the latest list was requested.
+        // Whether the provider had no queued order for the missing machines before the machines
+        // were last listed.
         let mut queue_was_empty = false;
         loop {
             let devices = account.devices(&self.spec.name, &state.id).await?;
@@ -71,7 +81,8 @@ impl Fleet {
             let needs_empty_queue = matches!(step, Step::Create | Step::NotListed);
             if needs_empty_queue && !std::mem::take(&mut queue_was_empty) {
                 if !account.is_queued(&missing, state).await? {
-                    // The provider may have created the machines after it had returned the list, so list them again.
+                    // The order may have left the queue after the machines were listed, so list
+                    // them again.
                     queue_was_empty = true;
                     continue;
                 }
@@ -94,7 +105,8 @@ impl Fleet {
                     let setup =
                         SetupDocuments::for_orders(&self.spec, &missing, binaries, observer);
                     let orders = account.complete(&missing, &state.id, setup.await?.as_ref())?;
-                    // After an interruption here, the next run first waits for these machines.
+                    // Record the order first, so that after an interruption the next run waits for
+                    // these machines.
                     let earlier_ids = state.begin_order();
                     self.file.write(state)?;
                     let text = format!("ordered from {}", account.kind.service());
@@ -112,8 +124,7 @@ impl Fleet {
                             lost_response = Some(error);
                         }
                         Err(error) => {
-                            state.end_orders();
-                            self.file.write(state)?;
+                            self.file.write(settled)?;
                             return Err(self.with_missing_hosts(account, &state.id, error).await);
                         }
                     }
@@ -160,7 +171,7 @@ impl Fleet {
     }
 
     /// Waits until all machines are running and have addresses.
-    async fn wait(&self, observer: &dyn RunObserver) -> Result<Found, FleetError> {
+    async fn wait(&self, observer: &dyn RunObserver) -> Result<FleetMachines, FleetError> {
         let begin = Instant::now();
         let mut has_waited = false;
         loop {
@@ -199,7 +210,7 @@ impl Fleet {
     /// Reports each failure with the latest events of the machine.
     async fn report_failures(
         &self,
-        found: &Found,
+        found: &FleetMachines,
         failures: Vec<Failure>,
         observer: &dyn RunObserver,
     ) -> FleetError {
@@ -222,10 +233,10 @@ impl Fleet {
     /// The login to a machine failed.
     pub async fn log_in(
         &self,
-        found: Found,
+        found: FleetMachines,
         connections: &BTreeMap<String, TargetOptions>,
         observer: &dyn RunObserver,
-    ) -> Result<Found, FleetError> {
+    ) -> Result<FleetMachines, FleetError> {
         let new = found.hosts().filter(|(_, _, device)| device.labels.keys.permanent.is_none());
         let new = new.filter_map(|(account, host, device)| {
             let AccountOrders { provider, orders, .. } = &self.accounts[account];

@@ -18,7 +18,7 @@ pub(super) struct StateFile {
 }
 
 /// The content of the file.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct FleetState {
     /// The id of the cluster in the labels of its machines. Empty before the first machine is created.
     #[serde(default)]
@@ -54,7 +54,7 @@ impl FleetState {
     }
 }
 
-/// A random number of 48 bits.
+/// A new cluster id: 48 random bits, hex-encoded.
 pub(super) fn new_id() -> String {
     format!("{:012x}", rand::random::<u64>() >> 16)
 }

@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::routing::{get, post};
 use axum::{Extension, Router};
 use mesoform_http::{Caller, Encrypted, HttpServer, Limits, credential_line, require_roles};
-use mesoform_identity::{Authority, Grant, Identity, Role, write_secret};
+use mesoform_identity::{Authority, CertificateSpec, Identity, Role, write_secret};
 use mesoform_settings::{HttpSettings, Scheme};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -16,8 +16,8 @@ use tokio_util::sync::CancellationToken;
 
 pub const PASSWORD: &str = "0123456789abcdef0123456789abcdef";
 
-/// In bytes. More than the socket buffers of a connection hold.
-pub const LARGE: usize = 16 << 20;
+/// The size of the response to `/large`. It exceeds the socket buffers of a connection.
+pub const LARGE_BODY_BYTES: usize = 16 << 20;
 
 pub struct Cluster {
     authority: Authority,
@@ -37,7 +37,7 @@ impl Cluster {
     fn identity_on(&self, host: &str, role: Role) -> Identity {
         let dir = self.dir.path().join(host);
         std::fs::create_dir_all(&dir).unwrap();
-        let grant = Grant { ips: vec![Ipv4Addr::LOCALHOST.into()], ..Grant::new(role, host) };
+        let grant = CertificateSpec { ips: vec![Ipv4Addr::LOCALHOST.into()], ..CertificateSpec::new(role, host) };
         Identity::load(&self.authority.issue(&dir, &grant).unwrap()).unwrap()
     }
 
@@ -162,7 +162,7 @@ fn routes() -> Router {
         )
         .route("/size", post(|body: String| async move { body.len().to_string() }))
         .route("/endless", get(endless_body))
-        .route("/large", get(|| async { "x".repeat(LARGE) }))
+        .route("/large", get(|| async { "x".repeat(LARGE_BODY_BYTES) }))
         .route("/busy", get(block_thread))
         .merge(require_roles(
             &[Role::Scheduler],
@@ -179,13 +179,13 @@ async fn endless_body() -> Body {
 }
 
 /// Whether a request to `/busy` has begun, and whether it may end.
-pub static BUSY: AtomicBool = AtomicBool::new(false);
-pub static RELEASED: AtomicBool = AtomicBool::new(false);
+pub static BLOCKING_REQUEST_STARTED: AtomicBool = AtomicBool::new(false);
+pub static BLOCKING_REQUEST_RELEASED: AtomicBool = AtomicBool::new(false);
 
 /// Blocks its thread until the test releases it, and returns the thread's name.
 async fn block_thread() -> String {
-    BUSY.store(true, Ordering::SeqCst);
-    while !RELEASED.load(Ordering::SeqCst) {
+    BLOCKING_REQUEST_STARTED.store(true, Ordering::SeqCst);
+    while !BLOCKING_REQUEST_RELEASED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
     std::thread::current().name().unwrap_or_default().to_owned()
