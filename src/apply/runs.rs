@@ -87,7 +87,11 @@ impl RunFolder {
         write_unflushed(path, &text, 0o600)
     }
 
-    fn create_files(&self, state: &StateDir, write_inputs: impl FnOnce(&Self) -> Result<()>) -> Result<()> {
+    fn create_files(
+        &self,
+        state: &StateDir,
+        write_inputs: impl FnOnce(&Self) -> Result<()>,
+    ) -> Result<()> {
         make_folder(&self.dir, 0o700)?;
         write_inputs(self)?;
         write_unflushed(&self.journal_file(), "", 0o600)?;

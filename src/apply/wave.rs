@@ -149,7 +149,10 @@ impl StartingUnit {
             return None;
         }
         if current.restarts >= self.old_restarts + MAX_RESTARTS {
-            return Some(format!("systemd restarted it {MAX_RESTARTS} times ({})", self.last_failure));
+            return Some(format!(
+                "systemd restarted it {MAX_RESTARTS} times ({})",
+                self.last_failure
+            ));
         }
         // systemd has not finished its job for the unit.
         if current.pending {

@@ -64,7 +64,11 @@ impl<'a> Fields<'a> {
                 is_set
             }),
             None => {
-                self.errors.add(self.line, format!("{} is missing", self.location_of(key)), "add it");
+                self.errors.add(
+                    self.line,
+                    format!("{} is missing", self.location_of(key)),
+                    "add it",
+                );
                 None
             }
         }
@@ -93,7 +97,11 @@ impl<'a> Fields<'a> {
     /// Reports an error if the unsupported `key` is set.
     pub fn unsupported(&mut self, key: &'static str, remedy: &str) {
         if let Some(node) = self.node(key) {
-            self.errors.add(node.line, format!("{} is not supported", self.location_of(key)), remedy);
+            self.errors.add(
+                node.line,
+                format!("{} is not supported", self.location_of(key)),
+                remedy,
+            );
         }
     }
 
@@ -106,7 +114,11 @@ impl<'a> Fields<'a> {
                 Some(word) => format!("did you mean {word}?"),
                 None => "remove it".to_owned(),
             };
-            self.errors.add(entry.line, format!("{} is unknown", self.location_of(&entry.key)), remedy);
+            self.errors.add(
+                entry.line,
+                format!("{} is unknown", self.location_of(&entry.key)),
+                remedy,
+            );
         }
     }
 }

@@ -314,7 +314,8 @@ impl<'a> Views<'a> {
             return Some(host);
         }
         let leader_id = all().find(|view| view.has_active_leader(all()))?.leader_id;
-        let member = all().flat_map(|view| &view.raft_members).find(|member| member.id == leader_id)?;
+        let member =
+            all().flat_map(|view| &view.raft_members).find(|member| member.id == leader_id)?;
         Some(&member.name)
     }
 

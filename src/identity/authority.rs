@@ -2,8 +2,8 @@ use crate::grant::random_serial;
 use crate::key_request::verified_key;
 use crate::peer::{CA_NAME_PREFIX, check_cluster, cluster_of};
 use crate::{
-    ApprovedRequest, CertificateSpec, IdentityError, JoinClaims, KeyRequest, MasterCa, Result, Role, Secret,
-    files, inspect, write_public, write_secret, x509,
+    ApprovedRequest, CertificateSpec, IdentityError, JoinClaims, KeyRequest, MasterCa, Result,
+    Role, Secret, files, inspect, write_public, write_secret, x509,
 };
 use jiff::{SignedDuration, Timestamp};
 use mesoform_settings::PkiPaths;
@@ -221,7 +221,10 @@ impl Authority {
         dns: Vec<String>,
         ips: Vec<IpAddr>,
     ) -> Result<PkiPaths> {
-        self.issue(dir, &CertificateSpec { dns, ips, ..CertificateSpec::new(Role::Enroller, "operator") })
+        self.issue(
+            dir,
+            &CertificateSpec { dns, ips, ..CertificateSpec::new(Role::Enroller, "operator") },
+        )
     }
 
     /// Creates a key and a certificate in `dir`: `ca.crt`, `ROLE.crt` and `ROLE.key`.

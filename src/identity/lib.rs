@@ -34,7 +34,8 @@ pub use error::{IdentityError, Result};
 pub use external::ExternalIdentity;
 pub use files::{read_secret, read_secret_up_to, write_public, write_secret};
 pub use grant::{
-    ApprovedRequest, BACKDATE, CertificateSpec, ISSUER_LIFETIME, ISSUER_RENEW_BEFORE, LIFETIME, RENEW_BEFORE,
+    ApprovedRequest, BACKDATE, CertificateSpec, ISSUER_LIFETIME, ISSUER_RENEW_BEFORE, LIFETIME,
+    RENEW_BEFORE,
 };
 pub use identity::{ClientCertificates, Identity};
 pub use joining::{

@@ -67,8 +67,12 @@ impl<T> ReloadedFiles<T> {
                 match read() {
                     Ok(value) => {
                         let value = Arc::new(value);
-                        *state =
-                            State { checked_at: now, value_stamps: stamps, last_report: None, value };
+                        *state = State {
+                            checked_at: now,
+                            value_stamps: stamps,
+                            last_report: None,
+                            value,
+                        };
                     }
                     Err(error) => state.report_unusable(stamps, now, || report(error)),
                 }

@@ -69,6 +69,9 @@ fn lock_reports_the_longest_time_until_it_is_free() {
     // An older version of mesoform wrote the lock, without the time of the last message.
     assert_eq!(lock(None, 130_000).free_within_ms(100_000), 30_000);
     for extreme in [i64::MIN, i64::MAX] {
-        assert!((0..=35_000).contains(&lock(Some(extreme), extreme).free_within_ms(-extreme.max(-i64::MAX))));
+        assert!(
+            (0..=35_000)
+                .contains(&lock(Some(extreme), extreme).free_within_ms(-extreme.max(-i64::MAX)))
+        );
     }
 }

@@ -35,7 +35,8 @@ impl Compactor {
     pub fn next(&mut self, now: Instant, newest: i64, compacted: i64) -> Option<i64> {
         self.prune_samples(now);
         let old_sample = self.newest_revisions.front().filter(|sample| is_old(sample, now));
-        let newest_unneeded = old_sample.map_or(0, |(_, revision)| *revision).max(newest - MAX_REVISIONS);
+        let newest_unneeded =
+            old_sample.map_or(0, |(_, revision)| *revision).max(newest - MAX_REVISIONS);
         let next = newest_unneeded.min(compacted.max(0) + MAX_REVISIONS_PER_COMPACTION);
         (next >= compacted + MIN_REVISIONS_PER_COMPACTION).then_some(next)
     }

@@ -113,7 +113,10 @@ mod tests {
                 "Your account has expired; please contact your system administrator.",
                 Some(AuthRestriction::AccountExpired),
             ),
-            ("sudo: sorry, you must have a tty to run sudo", Some(AuthRestriction::TerminalRequired)),
+            (
+                "sudo: sorry, you must have a tty to run sudo",
+                Some(AuthRestriction::TerminalRequired),
+            ),
             ("Password: Verification code: ", Some(AuthRestriction::SecondFactor)),
             ("su: Authentication failure", None),
             ("Password: ", None),

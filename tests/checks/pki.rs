@@ -19,5 +19,7 @@ pub fn issue_for(
 ) -> PkiPaths {
     std::fs::create_dir_all(dir).unwrap();
     let ips = vec![Ipv4Addr::LOCALHOST.into()];
-    authority.issue(dir, &CertificateSpec { ips, lifetime, ..CertificateSpec::new(role, host) }).unwrap()
+    authority
+        .issue(dir, &CertificateSpec { ips, lifetime, ..CertificateSpec::new(role, host) })
+        .unwrap()
 }

@@ -25,14 +25,18 @@ impl Fixture {
         let (test_host, root) = (TestHost::new(), Authority::create("prod").unwrap());
         fs::create_dir_all(test_host.at(PKI)).unwrap();
         let masters_pki = tempfile::tempdir().unwrap();
-        let issuer = root.issue(masters_pki.path(), &CertificateSpec::new(Role::Issuer, "m1")).unwrap();
+        let issuer =
+            root.issue(masters_pki.path(), &CertificateSpec::new(Role::Issuer, "m1")).unwrap();
         Self { test_host, issuer: MasterCa::load(&issuer).unwrap(), root }
     }
 
     fn install_certificate(&self, role: Role, lifetime: Duration) -> PkiPaths {
         let dns = vec!["h1.example".to_owned()];
         self.root
-            .issue(&self.test_host.at(PKI), &CertificateSpec { dns, lifetime, ..CertificateSpec::new(role, "h1") })
+            .issue(
+                &self.test_host.at(PKI),
+                &CertificateSpec { dns, lifetime, ..CertificateSpec::new(role, "h1") },
+            )
             .unwrap()
     }
 
@@ -118,7 +122,8 @@ fn wrong_certificates_are_refused() {
     let sign_with =
         |grant: CertificateSpec| move |csr: &str, root: &Authority| root.sign(csr, &grant).unwrap();
     let dns = vec!["h1.example".to_owned()];
-    let correct = || CertificateSpec { dns: dns.clone(), ..CertificateSpec::new(Role::Agent, "h1") };
+    let correct =
+        || CertificateSpec { dns: dns.clone(), ..CertificateSpec::new(Role::Agent, "h1") };
     let cases: [(SignFn, &Authority, &str); 5] = [
         (
             Box::new(sign_with(CertificateSpec { host: "h2".into(), ..correct() })),
@@ -130,7 +135,11 @@ fn wrong_certificates_are_refused() {
             &fixture.root,
             "prod/operator/h1",
         ),
-        (Box::new(sign_with(CertificateSpec { dns: vec![], ..correct() })), &fixture.root, "DNS names"),
+        (
+            Box::new(sign_with(CertificateSpec { dns: vec![], ..correct() })),
+            &fixture.root,
+            "DNS names",
+        ),
         (
             Box::new(sign_with(CertificateSpec { lifetime: 5 * DAY, ..correct() })),
             &fixture.root,

@@ -145,7 +145,8 @@ fn signed_certificates_are_checked_and_installed() {
     }
     let (_, reply) = operator.apply("r1", &other_ca);
     let Reply::Requests { run_id, requests } = reply else { panic!("{reply:?}") };
-    let chain_pem = ca.sign(&requests[0].csr_pem, &CertificateSpec::new(Role::Master, "node1")).unwrap();
+    let chain_pem =
+        ca.sign(&requests[0].csr_pem, &CertificateSpec::new(Role::Master, "node1")).unwrap();
     let chains = vec![SignedChain { step: CERTIFICATE_STEP, chain_pem }];
     let other_fingerprint = failure(operator.request(Request::Certificates { run_id, chains }).1);
     assert!(other_fingerprint.contains("has another fingerprint"), "{other_fingerprint}");

@@ -172,7 +172,12 @@ fn location(fields: &mut Fields<'_>) -> Option<Location> {
         (Some("none" | ""), _) => Some(Location::WholeDisk),
         (_, Some(Ok(number))) => Some(Location::of(number)),
         _ => {
-            wrong_type(fields.errors, node, &fields.location_of("partition"), "auto, any, none or a number");
+            wrong_type(
+                fields.errors,
+                node,
+                &fields.location_of("partition"),
+                "auto, any, none or a number",
+            );
             None
         }
     }

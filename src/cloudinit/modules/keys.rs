@@ -66,8 +66,10 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<String> {
     let keys = fields.texts("ssh_authorized_keys").unwrap_or_default();
     for (number, key) in keys.iter().enumerate() {
         if Key::parse(key).is_none() || key.trim().contains('\n') {
-            let cause =
-                format!("{}[{number}] is not a public key", fields.location_of("ssh_authorized_keys"));
+            let cause = format!(
+                "{}[{number}] is not a public key",
+                fields.location_of("ssh_authorized_keys")
+            );
             fields.errors.add(
                 node.line,
                 cause,

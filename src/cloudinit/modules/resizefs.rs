@@ -60,8 +60,10 @@ impl Module for Resizefs {
                 return Ok(vec![Action::Note(text)]);
             }
         };
-        let is_partition_larger =
-            || max_filled_size(reader, kind, &device).is_none_or(|size| size < disk::bytes(reader, &device));
+        let is_partition_larger = || {
+            max_filled_size(reader, kind, &device)
+                .is_none_or(|size| size < disk::bytes(reader, &device))
+        };
         let will_partition_grow = self.partitions_grow && growpart::can_grow(reader, "/");
         if !will_partition_grow && !is_partition_larger() {
             return Ok(Vec::new());

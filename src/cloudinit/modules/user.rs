@@ -163,10 +163,12 @@ fn rules(node: &Node, fields: &Fields<'_>) -> Vec<String> {
     match &node.value {
         Value::Null | Value::Bool(false) => Vec::new(),
         _ => {
-            let mut rules = texts(node, &fields.location_of("sudo"), fields.errors).unwrap_or_default();
+            let mut rules =
+                texts(node, &fields.location_of("sudo"), fields.errors).unwrap_or_default();
             rules.retain(|rule| !rule.trim().is_empty());
             for _ in rules.iter().filter(|rule| rule.contains('\n')) {
-                let cause = format!("{} contains a rule with several lines", fields.location_of("sudo"));
+                let cause =
+                    format!("{} contains a rule with several lines", fields.location_of("sudo"));
                 fields.errors.add(node.line, cause, "write a list of rules");
             }
             rules

@@ -46,8 +46,9 @@ impl Health {
         // A voter is paused if it refuses writes while other voters accept them. The paused voter
         // reports its own full disk, but the voters that still accept writes do not list it as
         // full.
-        let continues =
-            |(_, view): &(&str, &QuorumView)| view.leader_id != 0 && !view.full_disk_voters.contains(&id);
+        let continues = |(_, view): &(&str, &QuorumView)| {
+            view.leader_id != 0 && !view.full_disk_voters.contains(&id)
+        };
         let is_paused = view_of_voter.is_some() && views.quorum.iter().any(continues);
         let location =
             folder.map_or_else(|| "there".to_owned(), |path| format!("in {}", path.display()));

@@ -100,12 +100,8 @@ mod tests {
 
     /// A voter of the quorum of h1, h2 and h3.
     fn voter_with_data(member_id: u64, raft_index: u64) -> QuorumView {
-        let member = |id: u64, name: &str| RaftMember {
-            id,
-            name: name.into(),
-            learner: false,
-            alive: true,
-        };
+        let member =
+            |id: u64, name: &str| RaftMember { id, name: name.into(), learner: false, alive: true };
         let raft_members = vec![member(1, "h1"), member(2, "h2"), member(3, "h3")];
         QuorumView { member_id, cluster_id: 7, raft_index, raft_members, ..QuorumView::default() }
     }

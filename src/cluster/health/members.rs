@@ -12,7 +12,8 @@ impl Health {
         if competing_quorums(&views.quorum).is_some() {
             return;
         }
-        let knows_members = |view: &&QuorumView| view.leader_id != 0 && !view.raft_members.is_empty();
+        let knows_members =
+            |view: &&QuorumView| view.leader_id != 0 && !view.raft_members.is_empty();
         let voters = views.quorum.iter().map(|(_, view)| *view);
         let Some(newest) = voters.filter(knows_members).max_by_key(|view| view.raft_index) else {
             return;

@@ -41,7 +41,9 @@ impl MemberStep {
     /// The host of the server.
     pub fn host(&self) -> &str {
         match self {
-            Self::Promote { name, .. } | Self::Remove { name, .. } | Self::ResetAndRejoin { name } => name,
+            Self::Promote { name, .. }
+            | Self::Remove { name, .. }
+            | Self::ResetAndRejoin { name } => name,
         }
     }
 }
@@ -130,10 +132,7 @@ fn is_joining(quorum: &QuorumState, name: &str) -> bool {
 }
 
 /// Finds a dead learner whose host runs a new server with another id.
-fn stale_learner<'s>(
-    wanted: &BTreeSet<String>,
-    quorum: &'s QuorumState,
-) -> Option<&'s RaftMember> {
+fn stale_learner<'s>(wanted: &BTreeSet<String>, quorum: &'s QuorumState) -> Option<&'s RaftMember> {
     quorum.members.iter().find(|member| {
         let running = quorum.running.get(&member.name);
         let has_new_server = running.is_some_and(|running| running.id != member.id);
@@ -143,10 +142,7 @@ fn stale_learner<'s>(
 
 /// The next member to remove: learners first, then dead voters. Live voters stay until every host
 /// in `wanted` has a voter.
-fn next_removal<'s>(
-    wanted: &BTreeSet<String>,
-    quorum: &'s QuorumState,
-) -> Option<&'s RaftMember> {
+fn next_removal<'s>(wanted: &BTreeSet<String>, quorum: &'s QuorumState) -> Option<&'s RaftMember> {
     let all_wanted_vote = wanted.iter().all(|name| quorum.voter(name).is_some());
     let can_be_removed = |member: &&RaftMember| {
         let is_unlisted = !wanted.contains(&member.name);

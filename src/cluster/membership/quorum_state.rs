@@ -35,7 +35,8 @@ impl QuorumState {
         // Prefer a server with a leader, then the one with the longest log.
         let best = views.iter().max_by_key(|(_, view)| (view.leader_id != 0, view.raft_index));
         let members = best.map(|(_, view)| view.raft_members.clone()).unwrap_or_default();
-        let running = views.iter().map(|(host, view)| ((*host).clone(), RunningServer::from(*view)));
+        let running =
+            views.iter().map(|(host, view)| ((*host).clone(), RunningServer::from(*view)));
         Self { members, running: running.collect() }
     }
 

@@ -52,7 +52,9 @@ fn voters_are_added_one_at_a_time() {
     assert_eq!(next("h1 h2 (h3)"), promote(3, "h3"));
     assert_eq!(next("h1 h2 h3"), NextStep::Done);
     let mut started = quorum("h1");
-    started.running.insert("h2".into(), RunningServer { id: 2, has_data: false, has_leader: false });
+    started
+        .running
+        .insert("h2".into(), RunningServer { id: 2, has_data: false, has_leader: false });
     assert_eq!(next_step(&wanted, KEEP_UNLISTED, &started), NextStep::Wait(names("h2")));
 }
 

@@ -174,7 +174,10 @@ mod tests {
     fn expired_master_ca_is_refused() {
         let [first, second] = [(); 2].map(|()| tempfile::tempdir().unwrap());
         let created = OperatorDir::open_or_create(first.path(), "c").unwrap();
-        let expired = CertificateSpec { lifetime: Duration::ZERO, ..CertificateSpec::new(Role::Issuer, "h1") };
+        let expired = CertificateSpec {
+            lifetime: Duration::ZERO,
+            ..CertificateSpec::new(Role::Issuer, "h1")
+        };
         let files = master_files_with(&created, expired);
         let error =
             OperatorDir::adopt(second.path(), "c", &files, KEEP_PASSWORD).unwrap_err().to_string();

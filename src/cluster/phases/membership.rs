@@ -5,7 +5,7 @@ use super::voter::replace_data;
 use super::{host_reports, remove_services, role_moves, units, unselected_hosts, voter};
 use crate::health::{CompetingQuorums, competing_quorums};
 use crate::membership::{
-    MemberStep, MembershipChange, NextStep, QuorumState, MemberList, membership_changes, next_step,
+    MemberList, MemberStep, MembershipChange, NextStep, QuorumState, membership_changes, next_step,
     no_common_voter, voters_outside_inventory,
 };
 use crate::report::{QuorumView, quorum_views};

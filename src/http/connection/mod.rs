@@ -8,8 +8,8 @@ mod response_body;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use pending_responses::PendingResponses;
 pub(crate) use context::ServerContext;
+pub(crate) use pending_responses::PendingResponses;
 
 use crate::Encrypted;
 use crate::guard::ConnectionInfo;
@@ -206,7 +206,9 @@ fn http_service(
         let response = router.clone().call(request);
         let (pending_responses, pacer) = (pending_responses.clone(), pacer.clone());
         async move {
-            Ok(response.await?.map(|body| ResponseBody::new(body, open_request, pending_responses, &pacer)))
+            Ok(response
+                .await?
+                .map(|body| ResponseBody::new(body, open_request, pending_responses, &pacer)))
         }
     })
 }

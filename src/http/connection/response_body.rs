@@ -1,5 +1,5 @@
-use super::pending_responses::{PendingResponses, BufferedBody};
 use super::pacing::{Pace, Pacer};
+use super::pending_responses::{BufferedBody, PendingResponses};
 use crate::monitor::OpenRequest;
 use axum::body::{Body, Bytes};
 use hyper::body::{Body as _, Frame, SizeHint};

@@ -5,7 +5,8 @@ mod tests;
 
 use crate::key_request::verified_key;
 use crate::{
-    ApprovedRequest, CertInfo, CertificateSpec, IdentityError, LIFETIME, MasterCa, RENEW_BEFORE, Role,
+    ApprovedRequest, CertInfo, CertificateSpec, IdentityError, LIFETIME, MasterCa, RENEW_BEFORE,
+    Role,
 };
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -96,7 +97,8 @@ pub fn approve_renewal(
     check_time(presented, authority.expires_at(), now)?;
     let key = verified_key(csr_pem)?;
     let (dns, ips) = (presented.dns.clone(), presented.ips.clone());
-    let grant = CertificateSpec { dns, ips, ..CertificateSpec::new(presented.role, &presented.host) };
+    let grant =
+        CertificateSpec { dns, ips, ..CertificateSpec::new(presented.role, &presented.host) };
     Ok(ApprovedRequest { grant, key })
 }
 

@@ -1,8 +1,8 @@
 use super::token_store::ClaimError;
 use super::*;
 use mesoform_identity::{
-    Authority, CertificateSpec, JoinClaims, JoinRequest, JoinResponse, KeyRequest, UsedTokens, VerifiedJoin,
-    inspect, inspect_file, pinned_client_config, write_public,
+    Authority, CertificateSpec, JoinClaims, JoinRequest, JoinResponse, KeyRequest, UsedTokens,
+    VerifiedJoin, inspect, inspect_file, pinned_client_config, write_public,
 };
 use std::path::Path;
 use std::time::Duration;
@@ -65,7 +65,12 @@ fn request() -> String {
 /// What a certificate contains: the role, the names and addresses of the host, and its lifetime.
 fn grant(role: Role, host: &str, lifetime: Duration) -> CertificateSpec {
     let ips = vec!["127.0.0.1".parse().unwrap()];
-    CertificateSpec { dns: vec![format!("{host}.example")], ips, lifetime, ..CertificateSpec::new(role, host) }
+    CertificateSpec {
+        dns: vec![format!("{host}.example")],
+        ips,
+        lifetime,
+        ..CertificateSpec::new(role, host)
+    }
 }
 
 fn issue(root: &Authority, dir: &Path, grant: &CertificateSpec) -> PkiPaths {
@@ -120,7 +125,9 @@ async fn an_expired_certificate_is_refused() {
     assert!(harness.send_renewal(&client, request()).await.is_err());
     let valid =
         issue(&harness.root, &harness.dir.path().join("client"), &grant(Role::Agent, "h1", DAY));
-    assert!(harness.send_renewal(&client_with_unvalidated_certificate(&valid), request()).await.is_ok());
+    assert!(
+        harness.send_renewal(&client_with_unvalidated_certificate(&valid), request()).await.is_ok()
+    );
 }
 
 /// A client that does not check its own certificate before it sends it.
@@ -267,7 +274,8 @@ async fn a_host_joins_with_its_token_once() {
 #[tokio::test]
 async fn a_master_with_an_expired_ca_signs_nothing() {
     let harness = Harness::new().await;
-    let expired = CertificateSpec { lifetime: Duration::ZERO, ..CertificateSpec::new(Role::Issuer, "m1") };
+    let expired =
+        CertificateSpec { lifetime: Duration::ZERO, ..CertificateSpec::new(Role::Issuer, "m1") };
     issue(&harness.root, harness.dir.path(), &expired);
     let request = harness.join_request(&harness.claims(), &[Role::Agent]);
     let (status, message) = harness.join(&request).await;
@@ -279,14 +287,19 @@ async fn the_response_to_a_rejected_join_request_names_the_cause() {
     let harness = Harness::new().await;
     let valid_claims = harness.claims();
     let agent = [Role::Agent];
-    let expired = JoinClaims { expires_at: Timestamp::now().as_second() - 1, ..valid_claims.clone() };
+    let expired =
+        JoinClaims { expires_at: Timestamp::now().as_second() - 1, ..valid_claims.clone() };
     let for_operator =
         JoinClaims { server: mesoform_identity::JoinServer::Operator, ..valid_claims.clone() };
     let mut with_forbidden_secret = harness.join_request(&valid_claims, &agent);
     with_forbidden_secret.secrets.push("etcd-key".into());
     let mut forged = harness.join_request(&valid_claims, &agent);
-    forged.token =
-        Authority::create("test").unwrap().sign_join_token(&valid_claims).unwrap().expose().to_owned();
+    forged.token = Authority::create("test")
+        .unwrap()
+        .sign_join_token(&valid_claims)
+        .unwrap()
+        .expose()
+        .to_owned();
     for (request, status, expected) in [
         (harness.join_request(&expired, &agent), 403, "expired on"),
         (harness.join_request(&for_operator, &agent), 403, "accepted by `mesoform serve`"),

@@ -107,7 +107,8 @@ mod tests {
     async fn request_to_hanging_scheduler_times_out() {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("demo").unwrap();
-        let pki = authority.issue(dir.path(), &CertificateSpec::new(Role::Scheduler, "h1")).unwrap();
+        let pki =
+            authority.issue(dir.path(), &CertificateSpec::new(Role::Scheduler, "h1")).unwrap();
         // This listener accepts connections, but never responds.
         let scheduler = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let client = service_client(&pki, Role::Scheduler).unwrap();

@@ -313,8 +313,9 @@ pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyh
         return error;
     }
     let found = tokio::time::timeout(LIST_TIMEOUT, fleet.find()).await.ok().and_then(Result::ok);
-    let hosts =
-        |found: FleetMachines| found.devices().map(|(_, device)| device.labels.host.clone()).collect();
+    let hosts = |found: FleetMachines| {
+        found.devices().map(|(_, device)| device.labels.host.clone()).collect()
+    };
     error_after_changes(&error, found.map(hosts)).into()
 }
 

@@ -79,7 +79,8 @@ fn check_cluster_name(args: &RestoreArgs, info: &BackupInfo, cluster: &str) -> a
 }
 
 fn confirmation(cluster: &str, info: &BackupInfo, preview: &RestorePreview) -> Confirmation {
-    let created_at = i64::try_from(info.created_at).ok().and_then(|s| Timestamp::from_second(s).ok());
+    let created_at =
+        i64::try_from(info.created_at).ok().and_then(|s| Timestamp::from_second(s).ok());
     let created_at = created_at.map_or_else(|| "at an unknown time".into(), |at| at.to_string());
     let mut lines = vec![format!(
         "the backup: quorum of the cluster {:?} at revision {}, created {created_at}",

@@ -418,9 +418,13 @@ mod tests {
     #[test]
     fn format_level_is_shown_during_upgrades() {
         let status_line = |format_level, newest_format_level| {
-            voter_status(&QuorumView { format_level, newest_format_level, ..QuorumView::default() }, None)
+            voter_status(
+                &QuorumView { format_level, newest_format_level, ..QuorumView::default() },
+                None,
+            )
         };
-        let expected = "no leader, term 0, revision 0, 0 members, 0 KiB, format level 1 (supports up to 2)";
+        let expected =
+            "no leader, term 0, revision 0, 0 members, 0 KiB, format level 1 (supports up to 2)";
         assert_eq!(status_line(1, 2), expected);
         // Nothing is shown if the quorum uses the newest level, or if the voter is too old to
         // report levels.

@@ -90,7 +90,11 @@ fn selinux_and_firewalld_modules_are_idempotent() {
     assert_eq!(read("contexts"), "/srv/web(/.*)?    all files    system_u:object_r:httpd_t:s0\n");
 
     assert!(run("copy", json!({ "dest": page, "content": "new" }), home));
-    assert_eq!(read("context"), "system_u:object_r:httpd_t:s0\n", "rewriting the file keeps its SELinux type");
+    assert_eq!(
+        read("context"),
+        "system_u:object_r:httpd_t:s0\n",
+        "rewriting the file keeps its SELinux type"
+    );
     let closed = json!({ "service": "http", "permanent": true, "state": "disabled" });
     assert!(run("firewalld", closed, home));
     assert_eq!(read("rules"), "running service=http\n");

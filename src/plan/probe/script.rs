@@ -81,7 +81,10 @@ fn wanted_function(paths: &[(&Path, &PathDetail)]) -> String {
 
 /// The shell function `unchanged INDEX PATH`, which succeeds if the file's `cksum` CRC and size
 /// match the known ones, and sets `sum` to the known SHA-256. Other files need `sha256sum`.
-fn unchanged_function(paths: &[(&Path, &PathDetail)], checksums: &BTreeMap<PathBuf, Checksum>) -> String {
+fn unchanged_function(
+    paths: &[(&Path, &PathDetail)],
+    checksums: &BTreeMap<PathBuf, Checksum>,
+) -> String {
     let hashed = paths.iter().enumerate().filter(|(_, (_, detail))| **detail == PathDetail::Hash);
     let cases: String = hashed
         .filter_map(|(id, (path, _))| Some((id, checksums.get(*path)?)))

@@ -187,8 +187,9 @@ impl Builder<'_, '_> {
             let closest = closest_name(name, known.iter().copied());
             let hint = closest.map(|name| format!("; did you mean '{name}'?")).unwrap_or_default();
             if may_be_skipped || self.is_legacy_dialect() {
-                self.loader
-                    .warn_once(format!("{location}: {action_as_written}: '{name}' has no effect{hint}"));
+                self.loader.warn_once(format!(
+                    "{location}: {action_as_written}: '{name}' has no effect{hint}"
+                ));
             } else {
                 let cause = format!("unsupported parameter for ({action}) module: {name}{hint}");
                 let (location, module) = (location.clone(), action_as_written.clone());

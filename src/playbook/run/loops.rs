@@ -99,7 +99,8 @@ impl Interpreter<'_> {
         result: &Map<String, Value>,
         is_wanted: impl Fn(&Value) -> bool,
     ) -> Option<Vec<Arc<Scope>>> {
-        let (loop_spec, items) = (task.loop_spec.as_ref()?, self.segment.state.progress.items.as_ref()?);
+        let (loop_spec, items) =
+            (task.loop_spec.as_ref()?, self.segment.state.progress.items.as_ref()?);
         let results = result.get("results").and_then(Value::as_array)?;
         let pairs = items.iter().zip(results).enumerate();
         let wanted = pairs.filter(|(_, (_, result))| is_wanted(result));
@@ -143,7 +144,12 @@ impl Interpreter<'_> {
         (self.report)(Report::Item { position, status, label, result, is_shown });
     }
 
-    fn loop_items(&mut self, task: &Task, loop_spec: &Loop, scope: &Arc<Scope>) -> Result<LoopItems> {
+    fn loop_items(
+        &mut self,
+        task: &Task,
+        loop_spec: &Loop,
+        scope: &Arc<Scope>,
+    ) -> Result<LoopItems> {
         let found = match &loop_spec.lookup {
             None => match scope.render(&loop_spec.items) {
                 Ok(Value::Array(items)) => Ok(items),
@@ -209,7 +215,12 @@ fn omitted_items() -> EvalError {
 }
 
 /// The label of a loop item in the output.
-pub(super) fn label_of_item(task: &Task, scope: &Arc<Scope>, loop_spec: &Loop, item: &Value) -> Value {
+pub(super) fn label_of_item(
+    task: &Task,
+    scope: &Arc<Scope>,
+    loop_spec: &Loop,
+    item: &Value,
+) -> Value {
     if has_no_log(task, scope) {
         return json!("(censored due to no_log)");
     }

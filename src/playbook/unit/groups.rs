@@ -90,9 +90,12 @@ see: a=x c=x db=x web=x
 
 #[test]
 fn implicit_localhost_can_be_added_to_groups() {
-    let tasks = ["  - {name: group, group_by: {key: here}}\n", &debug_task("see", "{{ x }}")].concat();
-    let plays =
-        [play("localhost", &tasks), play("here", &debug_task("next", "{{ x }} {{ groups.all | join }}"))];
+    let tasks =
+        ["  - {name: group, group_by: {key: here}}\n", &debug_task("see", "{{ x }}")].concat();
+    let plays = [
+        play("localhost", &tasks),
+        play("here", &debug_task("next", "{{ x }} {{ groups.all | join }}")),
+    ];
     let site = Site::new(&[
         ("site.yml", &plays.concat()),
         ("hosts.ini", "a\n"),
@@ -106,7 +109,10 @@ fn implicit_localhost_can_be_added_to_groups() {
 fn mistakes_in_files_of_new_groups_fail_the_task() {
     let tasks = [
         "  - {name: group, group_by: {key: '{{ item }}'}, loop: [bad, good], ignore_errors: yes, register: r}\n",
-        &debug_task("see", "{{ r.results[0].msg | regex_replace('.*/', '') }} {{ group_names | join }}"),
+        &debug_task(
+            "see",
+            "{{ r.results[0].msg | regex_replace('.*/', '') }} {{ group_names | join }}",
+        ),
     ];
     let site = Site::new(&[
         ("site.yml", &play("all", &tasks.concat())),

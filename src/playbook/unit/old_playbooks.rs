@@ -59,8 +59,9 @@ fn loops_can_name_variables_without_braces() {
     let items = |loop_keyword: &str| {
         let see =
             "{name: see, debug: {msg: \"{{ r.results | map(attribute='item') | join(' ') }}\"}}";
-        let tasks =
-            format!("  - {{name: loop, debug: {{msg: x}}, {loop_keyword}, register: r}}\n  - {see}\n");
+        let tasks = format!(
+            "  - {{name: loop, debug: {{msg: x}}, {loop_keyword}, register: r}}\n  - {see}\n"
+        );
         run(&tasks).text()
     };
     for (loop_keyword, expected) in [
@@ -72,7 +73,11 @@ fn loops_can_name_variables_without_braces() {
         ("with_items: [l, d]", "l d"),
         ("with_flattened: [l, d.l]", "1 2 3"),
     ] {
-        assert_eq!(items(loop_keyword), format!("loop: a=ok\nsee: a={expected}\n"), "{loop_keyword}");
+        assert_eq!(
+            items(loop_keyword),
+            format!("loop: a=ok\nsee: a={expected}\n"),
+            "{loop_keyword}"
+        );
     }
 }
 
@@ -141,7 +146,8 @@ fn old_keywords_set_the_method_of_become() {
         );
         let site = Site::new(&[("site.yml", &play)]);
         let playbook = load(&[site.path("site.yml")], &LoadOptions::default()).unwrap();
-        let task = playbook.plays[0].program.tasks.iter().find(|task| task.action_as_written == "ping");
+        let task =
+            playbook.plays[0].program.tasks.iter().find(|task| task.action_as_written == "ping");
         let settings = &task.unwrap().settings;
         assert_eq!(settings["become_method"], method, "{keyword}");
         assert_eq!(settings["become"], true, "{keyword}");

@@ -275,7 +275,10 @@ fn roles_of_the_same_name_are_resolved_as_in_ansible() {
         ("roles/two/tasks/main.yml", &debug_task("beside the playbook")),
         (&format!("{in_collection}/two/meta/main.yml"), "dependencies: [common]\n"),
         (&format!("{in_collection}/two/tasks/main.yml"), &debug_task("of the collection")),
-        (&format!("{in_collection}/common/tasks/main.yml"), &debug_task("common of the collection")),
+        (
+            &format!("{in_collection}/common/tasks/main.yml"),
+            &debug_task("common of the collection"),
+        ),
         ("first/common/tasks/main.yml", &debug_task("common of the first folder")),
         ("second/common/tasks/main.yml", &debug_task("common of the second folder")),
         ("second/one/meta/main.yml", "dependencies: [common]\n"),
@@ -350,7 +353,10 @@ fn roles_see_variables_of_dependencies_and_of_roles_that_include_them() {
             ),
         ),
         ("roles/common/defaults/main.yml", "{of_common: 2, both: common}\n"),
-        ("roles/one/tasks/main.yml", &debug_task("{{ of_outer }} {{ ansible_parent_role_names | join }}")),
+        (
+            "roles/one/tasks/main.yml",
+            &debug_task("{{ of_outer }} {{ ansible_parent_role_names | join }}"),
+        ),
         ("roles/two/tasks/main.yml", &debug_task("{{ of_outer }}")),
     ]);
     let text = site.run("a\n").normalized().text();

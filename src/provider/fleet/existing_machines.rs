@@ -50,7 +50,11 @@ impl Fleet {
     ///
     /// # Errors
     /// A provider refuses, or the machines were created from another folder.
-    pub async fn delete_all(&self, found: &FleetMachines, devices: &[Device]) -> Result<(), FleetError> {
+    pub async fn delete_all(
+        &self,
+        found: &FleetMachines,
+        devices: &[Device],
+    ) -> Result<(), FleetError> {
         self.check_cluster_id(found)?;
         let mut results = Vec::new();
         for (account, device) in found.devices().filter(|(_, device)| devices.contains(device)) {
@@ -82,7 +86,12 @@ impl Fleet {
 
     /// # Errors
     /// The provider refuses the request, or there is no such machine.
-    pub async fn act(&self, found: &FleetMachines, host: &str, action: Action) -> Result<(), FleetError> {
+    pub async fn act(
+        &self,
+        found: &FleetMachines,
+        host: &str,
+        action: Action,
+    ) -> Result<(), FleetError> {
         let (account, device) = self.owned_device(found, host)?;
         if action != Action::Reinstall {
             let result = account.provider.act(device, action, account.keys(device)).await;

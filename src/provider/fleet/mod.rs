@@ -102,13 +102,21 @@ impl Fleet {
     ///
     /// # Errors
     /// There is no such machine.
-    pub fn machine<'a>(&'a self, found: &'a FleetMachines, name: &str) -> Result<&'a Device, FleetError> {
+    pub fn machine<'a>(
+        &'a self,
+        found: &'a FleetMachines,
+        name: &str,
+    ) -> Result<&'a Device, FleetError> {
         self.device(found, name).map(|(_, device)| device)
     }
 
     /// # Errors
     /// The provider refuses, or there is no such machine.
-    pub async fn events(&self, found: &FleetMachines, host: &str) -> Result<Vec<Event>, FleetError> {
+    pub async fn events(
+        &self,
+        found: &FleetMachines,
+        host: &str,
+    ) -> Result<Vec<Event>, FleetError> {
         let (account, device) = self.device(found, host)?;
         Ok(account.provider.events(device).await?)
     }

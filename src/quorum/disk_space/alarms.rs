@@ -258,7 +258,10 @@ impl AlarmState {
         }
         self.decision(now).cloned().unwrap_or_else(|| {
             let own_if_full = (own != DiskSpace::Plenty).then_some((self.own_id, own));
-            FullDisks { blocking_writes: own_if_full.into_iter().collect(), paused: BTreeMap::new() }
+            FullDisks {
+                blocking_writes: own_if_full.into_iter().collect(),
+                paused: BTreeMap::new(),
+            }
         })
     }
 

@@ -76,8 +76,8 @@ mod tests {
                 .collect();
         use DiskSpace::{Critical, Plenty, Scarce};
         let expected = [
-            Plenty, Plenty, Scarce, Scarce, Scarce, Plenty, Scarce, Critical, Critical, Scarce, Scarce,
-            Scarce, Plenty, Critical, Plenty,
+            Plenty, Plenty, Scarce, Scarce, Scarce, Plenty, Scarce, Critical, Critical, Scarce,
+            Scarce, Scarce, Plenty, Critical, Plenty,
         ];
         assert_eq!(spaces, expected);
     }

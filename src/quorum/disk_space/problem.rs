@@ -34,7 +34,8 @@ pub fn disk_problem(
         DiskSpace::Critical => ("writes and deletions", "compact"),
         DiskSpace::Plenty | DiskSpace::Scarce => ("writes", "delete and compact"),
     };
-    let own_disk = full.blocking_writes.contains_key(&own_id).then(|| format!("{folder} is nearly full"));
+    let own_disk =
+        full.blocking_writes.contains_key(&own_id).then(|| format!("{folder} is nearly full"));
     let others = names(&full.blocking_writes);
     let other_disks = (!others.is_empty()).then(|| format!("the disk of {others} is nearly full"));
     let causes = [own_disk, other_disks].into_iter().flatten().collect::<Vec<_>>().join(", and ");

@@ -107,7 +107,10 @@ fn missing_common_level_is_an_error() {
     let (old, _old_dir) = cluster_level(LevelRange::up_to(2));
     let unknown_level = SenderLevels { cluster: 0, ..new.sender_levels() };
     let error = old.check_sender(unknown_level).unwrap_err().to_string();
-    assert!(error.contains("supports levels 3 to 4, but the cluster uses format level 1"), "{error}");
+    assert!(
+        error.contains("supports levels 3 to 4, but the cluster uses format level 1"),
+        "{error}"
+    );
     let old_encoding = SenderLevels { protocol: 1, known: LevelRange::up_to(4), cluster: 3 };
     let error = new.check_sender(old_encoding).unwrap_err().to_string();
     assert!(error.contains("supports level 1, but this voter levels 3 to 4"), "{error}");

@@ -55,7 +55,9 @@ impl Connection {
         self.directory.cluster_level().forget_levels(self.target);
         self.connections.mark_failed(address);
         let cause = status.message();
-        if status.code() == Code::FailedPrecondition && self.logged_refusal.as_deref() != Some(cause) {
+        if status.code() == Code::FailedPrecondition
+            && self.logged_refusal.as_deref() != Some(cause)
+        {
             tracing::warn!(
                 voter = self.likeliest_address,
                 cause,

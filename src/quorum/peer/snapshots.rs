@@ -81,7 +81,8 @@ fn write_chunks(
 ) -> Result<(), MvccError> {
     let mut is_connected = send_chunk(chunks, first);
     write_records(view, |data| {
-        is_connected = is_connected && send_chunk(chunks, SnapshotChunk { data, ..Default::default() });
+        is_connected =
+            is_connected && send_chunk(chunks, SnapshotChunk { data, ..Default::default() });
         is_connected
     })?;
     if is_connected {
@@ -126,7 +127,8 @@ pub async fn receive(
     }
     data.check_space().map_err(|e| disk_full(&e))?;
     let snapshot = Snapshot { meta, snapshot: data };
-    let response = raft.install_full_snapshot(vote, snapshot).await.map_err(|e| raft_stopped(&e))?;
+    let response =
+        raft.install_full_snapshot(vote, snapshot).await.map_err(|e| raft_stopped(&e))?;
     Ok(SnapshotResponse { vote: Some(response.vote.into()) })
 }
 

@@ -125,7 +125,8 @@ fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
             .collect();
         let first_after_rename = cuts.iter().position(|(_, renames)| *renames != (0, 0)).unwrap();
         // The flushes between the last cut before the rename and the first one after it.
-        let skipped_flushes = (0..100).skip((first_after_rename - 1) * flush_step + 1).take(flush_step - 1);
+        let skipped_flushes =
+            (0..100).skip((first_after_rename - 1) * flush_step + 1).take(flush_step - 1);
         cuts.extend(skipped_flushes.map(|flushes| run_with_cut_after(seed, flushes).unwrap()));
         assert!(cuts.iter().all(|(was_cut, _)| *was_cut), "seed {seed}: {cuts:?}");
         seen.extend(cuts.into_iter().map(|(_, renames)| renames));

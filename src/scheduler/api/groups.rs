@@ -105,7 +105,8 @@ impl<'a> GroupEmbed<'a> {
     }
 
     fn group_json(&self, tree: &Tree, id: &GroupId) -> Value {
-        let direct_apps = tree.state.apps_in(id).filter(|app| GroupId::parent_of_app(&app.id) == *id);
+        let direct_apps =
+            tree.state.apps_in(id).filter(|app| GroupId::parent_of_app(&app.id) == *id);
         let app = |app: &Arc<AppDefinition>| match self.details {
             Some(embed) => app_json(self.view, app, embed),
             None => app.to_json(),

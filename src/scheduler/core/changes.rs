@@ -200,8 +200,9 @@ impl Core {
         };
         let mut apps = draft.apps.iter().filter(|planned| planned.definition.is_some());
         let mut groups = draft.groups.iter().filter(|(_, group)| group.is_some());
-        if apps.any(|planned| is_below_app(GroupId::parent_of_app(&planned.app)) || is_group(&planned.app))
-            || groups.any(|(id, _)| is_below_app(id.clone()))
+        if apps.any(|planned| {
+            is_below_app(GroupId::parent_of_app(&planned.app)) || is_group(&planned.app)
+        }) || groups.any(|(id, _)| is_below_app(id.clone()))
         {
             return Err(invalid("/", "Groups and Applications may not have the same identifier."));
         }

@@ -169,7 +169,10 @@ impl Core {
             }
         }
         // Apps that waited in this deployment can change to their new definitions.
-        let waiting = deployment.targets.iter().filter(|target| target.step_number > deployment.last_started_step);
+        let waiting = deployment
+            .targets
+            .iter()
+            .filter(|target| target.step_number > deployment.last_started_step);
         self.dirty.extend(waiting.map(|target| target.app.clone()));
         for original in deployment.originals.iter().filter(|o| o.version.is_some()) {
             self.prune_versions(&original.app, output);
@@ -250,9 +253,11 @@ impl Core {
             let orders = deployment.targets.iter().map(|target| target.step_number);
             let next = orders.filter(|order| *order > deployment.last_started_step).min();
             let Some(next_step) = next else { continue };
-            let next_targets = deployment.targets.iter().filter(|target| target.step_number == next_step);
+            let next_targets =
+                deployment.targets.iter().filter(|target| target.step_number == next_step);
             self.dirty.extend(next_targets.map(|target| target.app.clone()));
-            let deployment = Arc::new(Deployment { last_started_step: next_step, ..(*deployment).clone() });
+            let deployment =
+                Arc::new(Deployment { last_started_step: next_step, ..(*deployment).clone() });
             output.put_deployment(&deployment);
             self.state.put_deployment(deployment.clone());
             self.events.add(now, Event::DeploymentStep(deployment));
@@ -263,8 +268,9 @@ impl Core {
     /// deployments that change it.
     pub(super) fn record_progress(&mut self, app: &AppId) -> Vec<Arc<str>> {
         let locks = self.state.locks(app);
-        let locks: Vec<(Arc<str>, u32)> =
-            locks.map(|lock| (lock.deployment.id.as_str().into(), lock.target.step_number)).collect();
+        let locks: Vec<(Arc<str>, u32)> = locks
+            .map(|lock| (lock.deployment.id.as_str().into(), lock.target.step_number))
+            .collect();
         if locks.is_empty() {
             return Vec::new();
         }

@@ -102,7 +102,8 @@ impl Core {
     fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
         let GroupUpdate { id, apps, groups, dependencies, .. } = update;
         if let Some(apps) = apps {
-            let direct_apps = self.state.apps_in(&id).filter(|app| GroupId::parent_of_app(&app.id) == id);
+            let direct_apps =
+                self.state.apps_in(&id).filter(|app| GroupId::parent_of_app(&app.id) == id);
             edits.apps.extend(direct_apps.map(|app| (app.id.clone(), None)));
             edits.apps.extend(apps.into_iter().map(|app| (app.id.clone(), Some(app))));
         }

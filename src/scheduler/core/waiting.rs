@@ -60,7 +60,8 @@ impl View {
         });
         let names: Vec<&str> = unfinished.map(|target| target.app.as_str()).take(5).collect();
         let reason = format!("waits for {} to run and be healthy", names.join(", "));
-        let waiting_targets = deployment.targets.iter().filter(|t| t.step_number > deployment.last_started_step);
+        let waiting_targets =
+            deployment.targets.iter().filter(|t| t.step_number > deployment.last_started_step);
         let waiting = waiting_targets.map(|target| Waiting {
             app: target.app.clone(),
             instances: self.state.apps.get(&target.app).map_or(0, |app| app.instances as usize),

@@ -138,8 +138,9 @@ impl Deployment {
     /// The index of the latest step that has started and not ended. Stopping apps does not delay
     /// others, so that step is only shown when all others have ended.
     fn current_step(&self, steps: &[Step<'_>], unfinished: &SharedSet<AppId>) -> usize {
-        let is_in_progress =
-            |target: &Target| target.step_number <= self.last_started_step && unfinished.contains_key(&target.app);
+        let is_in_progress = |target: &Target| {
+            target.step_number <= self.last_started_step && unfinished.contains_key(&target.app)
+        };
         let last_with = |actions: &[Action]| {
             steps.iter().rposition(|step| {
                 step.iter()

@@ -155,7 +155,8 @@ impl EtcdCertificates {
 
     fn sign(&self, name: &str) {
         let request = KeyRequest::generate().unwrap();
-        let chain = self.authority.sign(&request.csr_pem, &CertificateSpec::new(Role::Agent, "x")).unwrap();
+        let chain =
+            self.authority.sign(&request.csr_pem, &CertificateSpec::new(Role::Agent, "x")).unwrap();
         write_public(&self.path(&format!("{name}.crt")), chain.as_bytes()).unwrap();
         write_secret(&self.path(&format!("{name}.key")), request.key_pem.expose().as_bytes())
             .unwrap();

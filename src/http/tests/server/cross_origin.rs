@@ -82,7 +82,10 @@ async fn an_operators_certificate_does_not_allow_cross_origin_changes() {
     expect_protected(&operator, &mutual.https("/size"), None).await;
     let scheduler = cluster.member(Role::Scheduler);
     for url in [api.https("/size"), mutual.https("/size")] {
-        let relayed = with_headers(scheduler.post(url).body("123"), CROSS_ORIGIN_HEADERS[0]).send().await.unwrap();
+        let relayed = with_headers(scheduler.post(url).body("123"), CROSS_ORIGIN_HEADERS[0])
+            .send()
+            .await
+            .unwrap();
         assert_eq!(relayed.text().await.unwrap(), "3");
     }
 }
@@ -106,7 +109,9 @@ async fn cross_origin_requests_are_refused_before_authentication() {
     let https = settings(Scheme::Https, Some(cluster.credentials()));
     let api =
         TestServer::start(&https, Some(&cluster.identity(Role::Master)), Limits::default()).await;
-    let reply =
-        with_headers(cluster.anonymous().post(api.https("/size")), CROSS_ORIGIN_HEADERS[0]).send().await.unwrap();
+    let reply = with_headers(cluster.anonymous().post(api.https("/size")), CROSS_ORIGIN_HEADERS[0])
+        .send()
+        .await
+        .unwrap();
     assert_eq!(reply.status(), StatusCode::FORBIDDEN);
 }

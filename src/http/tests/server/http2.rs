@@ -103,7 +103,8 @@ async fn rapid_resets_end_the_connection() {
         bytes.extend(frame(RESET, 0, stream, &CANCEL.to_be_bytes()));
     }
     let mut received = Vec::new();
-    let exchange = async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut received)) };
+    let exchange =
+        async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut received)) };
     // `read_to_end` returns only when the server closes the connection.
     drop(timeout(TEST_TIMEOUT, exchange).await.unwrap());
     let other = crate::support::plain().get(api.http("/ping")).send().await.unwrap();
@@ -125,7 +126,8 @@ async fn endless_headers_end_the_connection() {
     let filler = [0x40, 1, b'x', 1, b'y'].repeat(1000);
     (0..500).for_each(|_| bytes.extend(frame(CONTINUATION, 0, 1, &filler)));
     let mut received = Vec::new();
-    let exchange = async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut received)) };
+    let exchange =
+        async { tokio::join!(writer.write_all(&bytes), reader.read_to_end(&mut received)) };
     drop(timeout(TEST_TIMEOUT, exchange).await.unwrap());
 }
 

@@ -1,4 +1,7 @@
-use crate::support::{BLOCKING_REQUEST_STARTED, Cluster, LARGE_BODY_BYTES, BLOCKING_REQUEST_RELEASED, TestServer, plain, settings};
+use crate::support::{
+    BLOCKING_REQUEST_RELEASED, BLOCKING_REQUEST_STARTED, Cluster, LARGE_BODY_BYTES, TestServer,
+    plain, settings,
+};
 use mesoform_http::Limits;
 use mesoform_identity::Role;
 use mesoform_settings::Scheme;

@@ -37,7 +37,10 @@ impl Cluster {
     fn identity_on(&self, host: &str, role: Role) -> Identity {
         let dir = self.dir.path().join(host);
         std::fs::create_dir_all(&dir).unwrap();
-        let grant = CertificateSpec { ips: vec![Ipv4Addr::LOCALHOST.into()], ..CertificateSpec::new(role, host) };
+        let grant = CertificateSpec {
+            ips: vec![Ipv4Addr::LOCALHOST.into()],
+            ..CertificateSpec::new(role, host)
+        };
         Identity::load(&self.authority.issue(&dir, &grant).unwrap()).unwrap()
     }
 

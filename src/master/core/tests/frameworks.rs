@@ -71,7 +71,10 @@ fn each_role_has_its_frameworks_and_their_resources() {
     let roles = simulation.core.roles_json();
     let [default_role, b] = &roles["roles"].as_array().unwrap()[..] else { panic!("{roles}") };
     assert_eq!((&default_role["name"], &b["name"]), (&json!("*"), &json!("b")));
-    assert_eq!((&default_role["weight"], &default_role["resources"]["cpus"]), (&json!(1.0), &json!(1.0)));
+    assert_eq!(
+        (&default_role["weight"], &default_role["resources"]["cpus"]),
+        (&json!(1.0), &json!(1.0))
+    );
     assert!(default_role["frameworks"].as_array().unwrap().contains(&json!(id.value)));
     assert_eq!(
         (default_role["frameworks"].as_array().unwrap().len(), &b["resources"]["cpus"]),

@@ -78,5 +78,8 @@ async fn only_one_of_two_simultaneous_joins_under_the_same_name_succeeds() {
 
     let newer = verified_join(&root, "h1", now.as_second() + 1);
     mark_used(&store, &newer, now, &[]).await.unwrap();
-    assert!(mark_used(&store, &first, now, &[]).await.is_err(), "a newer token has replaced the first one");
+    assert!(
+        mark_used(&store, &first, now, &[]).await.is_err(),
+        "a newer token has replaced the first one"
+    );
 }

@@ -149,7 +149,12 @@ mod tests {
         let leader = Some(Leader { host: "m2".into(), http: "m2:1".into() });
         let raft_members = vec![RaftMember { id: 2, name: "m2".into(), ..RaftMember::default() }];
         report(vec![
-            View::Quorum(QuorumView { member_id: 1, leader_id: 2, raft_members, ..Default::default() }),
+            View::Quorum(QuorumView {
+                member_id: 1,
+                leader_id: 2,
+                raft_members,
+                ..Default::default()
+            }),
             View::Master(MasterView { leader: leader.clone(), ..MasterView::default() }),
             View::Scheduler(SchedulerView { leader, ..SchedulerView::default() }),
             View::Agent(AgentView { registered: true, ..AgentView::default() }),

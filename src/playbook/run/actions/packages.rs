@@ -27,7 +27,8 @@ impl Interpreter<'_> {
         items: &[Value],
         scope: &Arc<Scope>,
     ) -> std::result::Result<(), Stop> {
-        if self.segment.state.progress.packages.is_some() || !can_share_call(task, loop_spec, scope) {
+        if self.segment.state.progress.packages.is_some() || !can_share_call(task, loop_spec, scope)
+        {
             return Ok(());
         }
         let results = match self.results_of_packages(task, at, loop_spec, items, scope) {

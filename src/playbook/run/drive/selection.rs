@@ -129,7 +129,8 @@ fn delegate_hosts(
             Some(_) => Vec::new(),
             None => vec![Value::Null],
         };
-        let variable = task.loop_spec.as_ref().and_then(|loop_spec| loop_spec.control.loop_var.clone());
+        let variable =
+            task.loop_spec.as_ref().and_then(|loop_spec| loop_spec.control.loop_var.clone());
         let variable = variable.unwrap_or_else(|| "item".to_owned());
         // Loops such as `with_items` flatten nested lists.
         let flat = |item: Value| match item {

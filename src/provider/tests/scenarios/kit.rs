@@ -3,7 +3,9 @@
 use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{RunEvent, RunObserver, resolve};
 use mesoform_inventory::{ExtraVars, Inventory};
-use mesoform_provider::{Action, Fleet, FleetError, FleetMachines, Provider, Retries, Timing, orders};
+use mesoform_provider::{
+    Action, Fleet, FleetError, FleetMachines, Provider, Retries, Timing, orders,
+};
 use serde_json::{Value, json};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;

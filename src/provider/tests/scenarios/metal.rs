@@ -302,7 +302,8 @@ async fn the_cluster_of_the_master_is_adopted() {
     assert_eq!(both.surplus().count(), 1);
     fleet.adopt(&both, "m2").unwrap();
     let adopted = fleet.find().await.unwrap();
-    let ids = |found: &FleetMachines| found.devices().map(|(_, one)| one.id.clone()).collect::<Vec<_>>();
+    let ids =
+        |found: &FleetMachines| found.devices().map(|(_, one)| one.id.clone()).collect::<Vec<_>>();
     assert_eq!(ids(&adopted), ids(&created));
 }
 

@@ -142,11 +142,13 @@ async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: 
     cluster.kill(index);
     cluster.start_with_levels(index, old);
     let supported_formats = format!("knows formats up to {}", old.newest());
-    expect_exit(cluster, index, &[&format!("is in format {NEWEST_LEVEL}"), &supported_formats]).await;
+    expect_exit(cluster, index, &[&format!("is in format {NEWEST_LEVEL}"), &supported_formats])
+        .await;
 
     cluster.wipe(index);
     cluster.start_with_levels(index, old);
-    let message = format!("the cluster uses format level {NEWEST_LEVEL}, but this version of mesoform");
+    let message =
+        format!("the cluster uses format level {NEWEST_LEVEL}, but this version of mesoform");
     expect_exit(cluster, index, &[&message, "run the version that the other voters run"]).await;
     cluster.wipe(index);
     cluster.start_with_levels(index, new_version());

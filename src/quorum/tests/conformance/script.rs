@@ -82,7 +82,8 @@ pub async fn compare_without_elections(subject: &'static str) {
         let engine = Arc::new(Engine::a_follower().await);
         let before = engine.term().await;
         let compared_engine = engine.clone();
-        let compare_result = tokio::spawn(async move { compare(subject, &compared_engine).await }).await;
+        let compare_result =
+            tokio::spawn(async move { compare(subject, &compared_engine).await }).await;
         match compare_result {
             Ok(()) => return,
             Err(error) if engine.term().await == before => {

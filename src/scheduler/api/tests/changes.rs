@@ -203,7 +203,8 @@ async fn tasks_are_killed_with_and_without_scaling_down() {
     assert_eq!(killed.json()["task"]["id"], first.as_str());
     let unknown = scheduler.send("DELETE", "/v2/apps/web/tasks/nope", "").await;
     assert_eq!(unknown.message(), "Task 'nope' does not exist");
-    let scale_and_wipe = scheduler.send("DELETE", "/v2/apps/web/tasks?scale=true&wipe=true", "").await;
+    let scale_and_wipe =
+        scheduler.send("DELETE", "/v2/apps/web/tasks?scale=true&wipe=true", "").await;
     assert_eq!(scale_and_wipe.status, StatusCode::BAD_REQUEST);
     let scaled = scheduler.send("DELETE", "/v2/apps/web/tasks?scale=true", "").await;
     assert!(scaled.json()["deploymentId"].is_string());

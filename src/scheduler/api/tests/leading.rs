@@ -176,7 +176,8 @@ async fn fail_without_answer(State(request_received): State<Arc<Notify>>) -> Sta
 
 #[tokio::test]
 async fn a_read_that_a_failed_leader_has_not_answered_goes_to_the_next_one() {
-    let (scheduler, cluster, request_received) = (scheduler(), Cluster::new(), Arc::new(Notify::new()));
+    let (scheduler, cluster, request_received) =
+        (scheduler(), Cluster::new(), Arc::new(Notify::new()));
     let leading = scheduler.role.borrow().clone();
     let failing = Router::new().fallback(fail_without_answer).with_state(request_received.clone());
     let address = cluster.serve(CertRole::Scheduler, failing).await;

@@ -37,7 +37,11 @@ fn an_app_is_deployed_when_all_its_instances_are_healthy() {
 fn failures_count_after_the_grace_period_or_the_first_success() {
     let mut simulation = Simulation::with_agents(1);
     simulation.all_unhealthy = true;
-    simulation.create(app_with_health_checks(1, json!({}))).send_offers().run_all_tasks().wait(59.0);
+    simulation
+        .create(app_with_health_checks(1, json!({})))
+        .send_offers()
+        .run_all_tasks()
+        .wait(59.0);
     assert_eq!(alive(&simulation), [None]);
     simulation.wait(12.0);
     assert_eq!(alive(&simulation), [Some(false)]);

@@ -145,15 +145,15 @@ fn compare(base: i64) -> impl Strategy<Value = Compare> {
     // Some fields and values are invalid.
     let result = prop_oneof![9 => 0i32..4, 1 => select(vec![4, -1])];
     let other_target = prop_oneof![9 => Just(None), 1 => (0i32..6).prop_map(Some)];
-    (key(), end(), result, wanted, other_target).prop_map(|(key, end, result, (target, wanted), other_target)| {
-        Compare {
+    (key(), end(), result, wanted, other_target).prop_map(
+        |(key, end, result, (target, wanted), other_target)| Compare {
             result,
             target: other_target.unwrap_or(target as i32),
             key: key.into(),
             target_union: Some(wanted),
             range_end: end.into(),
-        }
-    })
+        },
+    )
 }
 
 fn txn(base: i64) -> impl Strategy<Value = TxnRequest> {
