@@ -167,6 +167,22 @@ mod tests {
         );
     }
 
+    /// The fixture is a folder that commit c2e32be wrote, without its keys and its password. It must
+    /// never be changed.
+    #[test]
+    fn certificates_of_the_release_are_read() {
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/c2e32be");
+        let operator_dir = OperatorDir::read(&dir, "local").unwrap();
+        assert_eq!(
+            operator_dir.fingerprint(),
+            "1901f584ae98d773be48a4e8e0c384bb9efde8db58eb745a3496d3c82533471a"
+        );
+        let views = operator_dir.certificates();
+        let roles: Vec<&str> = views.iter().map(|view| view.role.as_str()).collect();
+        assert_eq!(roles, ["operator", "ca"]);
+        assert!(views.iter().all(|view| view.error.is_none()), "{views:?}");
+    }
+
     #[test]
     fn concurrent_first_runs_create_one_ca() {
         let dir = tempfile::tempdir().unwrap();

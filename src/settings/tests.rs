@@ -46,6 +46,18 @@ fn agent_settings_without_containers_are_read() {
     assert_eq!(read.containers, ContainerSettings::default());
 }
 
+/// Commit c2e32be wrote the fixtures. They must never be changed.
+#[test]
+fn settings_of_the_release_are_read() {
+    // Unknown keys are errors, so a file that can be read is read whole.
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/c2e32be");
+    let agent: AgentSettings = load(&dir.join("agent.yml")).unwrap();
+    let master: MasterSettings = load(&dir.join("master.yml")).unwrap();
+    let quorum: QuorumSettings = load(&dir.join("quorum.yml")).unwrap();
+    let scheduler: SchedulerSettings = load(&dir.join("scheduler.yml")).unwrap();
+    assert_eq!([agent.cluster, master.cluster, quorum.cluster, scheduler.cluster], ["local"; 4]);
+}
+
 #[test]
 fn unknown_key_error_names_its_position() {
     let yaml = to_yaml(&agent()).unwrap() + "\nmastrs: []\n";

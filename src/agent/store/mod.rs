@@ -138,7 +138,10 @@ fn absolute(path: PathBuf) -> Result<PathBuf, DiskError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::disk::Stored;
+    use crate::executor::{Exit, Outcome, TaskFile};
     use mesoform_mesos::{AgentId, CommandInfo, FrameworkInfo, TaskInfo};
+    use std::path::Path;
 
     fn test_store() -> (tempfile::TempDir, Store, TaskKey, Launch) {
         let dir = tempfile::tempdir().unwrap();
@@ -165,6 +168,57 @@ mod tests {
         let later = Launch { run: 1, ..launch };
         store.save_progress(&later.key(), &later, &Progress::default()).unwrap();
         assert_eq!(store.load_tasks().unwrap(), [(later, Progress::default())]);
+    }
+
+    fn copy_folder(from: &Path, to: &Path) {
+        fs::create_dir_all(to).unwrap();
+        for entry in fs::read_dir(from).unwrap() {
+            let entry = entry.unwrap();
+            let (source, target) = (entry.path(), to.join(entry.file_name()));
+            if source.is_dir() {
+                copy_folder(&source, &target);
+            } else {
+                fs::copy(&source, &target).unwrap();
+            }
+        }
+    }
+
+    /// Reads a file, and checks that writing it again would change nothing.
+    fn read_whole<S: Stored>(path: &Path) -> Option<S> {
+        let read: S = disk::read(path).unwrap()?;
+        let stored: serde_json::Value = serde_json::from_slice(&fs::read(path).unwrap()).unwrap();
+        assert_eq!(serde_json::to_value(&read).unwrap(), stored, "{}", path.display());
+        Some(read)
+    }
+
+    /// The fixture is a `work_dir` that commit c2e32be wrote. It must never be changed.
+    #[test]
+    fn state_of_the_release_is_read_whole() {
+        let (_dir, store, ..) = test_store();
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/c2e32be");
+        copy_folder(&fixture, &store.paths.work_dir);
+        let state: AgentState = read_whole(&store.paths.agent_state()).unwrap();
+        assert!(state.agent_id.is_some() && state.newest_leader().is_some(), "{state:?}");
+
+        let mut tasks = store.load_tasks().unwrap();
+        tasks.sort_by_key(|(launch, _)| launch.key());
+        let mut found = Vec::new();
+        for (launch, progress) in tasks {
+            let dir = store.paths.task(&launch.key());
+            let task: TaskFile = read_whole(&TaskFile::path(&dir)).unwrap();
+            // Executors of the release keep running, and listen on these sockets.
+            assert_eq!(task.socket.file_name(), store.paths.socket(&launch.key()).file_name());
+            let outcome = read_whole::<Exit>(&Exit::path(&dir)).map(|exit| exit.outcome);
+            found.push((progress.state, progress.pending.len(), outcome));
+            assert_eq!(read_whole::<Launch>(&dir.join("launch.json")), Some(launch));
+            assert_eq!(read_whole::<Progress>(&dir.join("progress.json")), Some(progress));
+        }
+        let expected = [
+            (TaskState::Failed, 1, Some(Outcome::Code(3))),
+            (TaskState::Killed, 0, Some(Outcome::Signal(15))),
+            (TaskState::Running, 0, None),
+        ];
+        assert_eq!(found, expected);
     }
 
     #[test]

@@ -32,6 +32,20 @@ impl AgentRecord {
 mod tests {
     use super::*;
 
+    /// The fixture has the record of one agent, before and after it became unreachable. Commit
+    /// c2e32be wrote it, and it must never be changed.
+    #[test]
+    fn records_of_the_release_are_read_whole() {
+        let mut unreachable = Vec::new();
+        for line in include_str!("tests/fixtures/agents-c2e32be.jsonl").lines() {
+            let record = AgentRecord::parse(line.as_bytes()).unwrap();
+            let stored: serde_json::Value = serde_json::from_str(line).unwrap();
+            assert_eq!(serde_json::to_value(&record).unwrap(), stored);
+            unreachable.push(record.unreachable_since.is_some());
+        }
+        assert_eq!(unreachable, [false, true]);
+    }
+
     #[test]
     fn a_record_of_a_later_format_is_refused_with_the_cause() {
         let record = AgentRecord::new("A-S0".into(), "h1");

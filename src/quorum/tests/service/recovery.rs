@@ -97,6 +97,25 @@ async fn quorum_is_restored_from_a_backup() {
 }
 
 #[tokio::test]
+async fn backup_of_the_release_is_restored() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/c2e32be.backup");
+    let mut backup = File::open(path).unwrap();
+    let info = mesoform_quorum::check_backup(&mut backup).unwrap();
+    assert_eq!((info.format, info.revision, info.cluster.as_str()), (3, 19, "local"));
+
+    let mut cluster = Cluster::new(1).await;
+    backup.rewind().unwrap();
+    mesoform_quorum::stage_backup(&cluster.settings(1), &mut backup).unwrap();
+    mesoform_quorum::activate_staged_data(&cluster.settings(1), !OVERWRITE).unwrap();
+    cluster.start(1).await;
+    let mut client = cluster.client(1);
+    client.ready().await;
+    assert_eq!(client.get("story/a").await.unwrap().as_deref(), Some("second"));
+    let app = client.get("/mesoform/scheduler/apps/shop/web").await.unwrap().unwrap();
+    assert!(app.contains("exec sleep 600"), "{app}");
+}
+
+#[tokio::test]
 async fn one_of_three_voters_starts_a_new_quorum() {
     let mut cluster = Cluster::up(3).await;
     let mut client = cluster.client(2);

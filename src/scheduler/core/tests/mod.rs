@@ -8,6 +8,7 @@ mod health_effects;
 mod launching;
 mod placing;
 mod random_faults;
+mod release;
 mod simulation;
 mod unreachable;
 mod upgrading;
