@@ -26,7 +26,7 @@ pub enum Exit {
 pub enum CommandError {
     #[error("{0}")]
     Usage(String),
-    /// Describes what is left undone.
+    /// Ctrl-C or SIGTERM stopped the command. The message describes the unfinished work.
     #[error("{0}")]
     Interrupted(String),
 }

@@ -28,7 +28,7 @@ global_asm!(
     "    jb 20f",
     "    cmp rdx, 32",
     "    ja 30f",
-    // 16 to 32 bytes: copy both ends, which may overlap.
+    // 16 to 32 bytes: copy the first and the last 16 bytes, which may overlap.
     "    movups xmm0, [rsi]",
     "    movups xmm1, [rsi + rdx - 16]",
     "    movups [rdi], xmm0",
@@ -144,7 +144,7 @@ global_asm!(
     "    cmp rdx, 8",
     "    jae 70b",
     "    jmp 72f",
-    // The first different byte decides.
+    // The first byte that differs determines the result, so compare the words as big-endian.
     "71: bswap rax",
     "    bswap rcx",
     "    cmp rax, rcx",
@@ -229,7 +229,7 @@ mod tests {
                 for byte in [0, 1, 127, 128, 255] {
                     let mut other = one.clone();
                     other[at] = byte;
-                    // Later bytes do not count.
+                    // Bytes after the first difference must not affect the result.
                     other[at + 1..].fill(!byte);
                     let sign = compare(&one, &other).signum();
                     assert_eq!(sign, one.cmp(&other) as c_int, "{bytes} bytes, {byte} at {at}");

@@ -13,7 +13,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Seconds to wait until instances have moved away from the hosts that `--limit` selects.
+/// Seconds to wait until app instances have moved away from the hosts that `--limit` selects.
 const DRAIN_TIMEOUT_SECS: u64 = 120;
 
 /// `mesoform down -i INV`.
@@ -48,7 +48,8 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
         return Err(RunError::Refused("nothing was deleted".into()).into());
     }
     let output = args.output;
-    // If hosts remain, instances move to them first, and the services are removed from non-cloud hosts.
+    // Run a normal `down` before deleting the machines. It moves app instances to the hosts that
+    // `--limit` excludes, and removes the services from non-cloud hosts, which cannot be deleted.
     let removes_services = selected.is_some() || !non_cloud_hosts.is_empty();
     if removes_services {
         // If there are machines to delete, the confirmation above has already covered the non-cloud
@@ -120,7 +121,7 @@ async fn remove(args: DownArgs) -> anyhow::Result<Exit> {
     let remove =
         async |run: &mut Run| down(run, args.keep_data, confirm_removal, move_instances).await;
     let summary = until_interrupted(&mut run, remove).await?;
-    // Allow instances on the hosts if they join the cluster again.
+    // Undrain the removed hosts, so that they can run instances if they join the cluster again.
     if let Some(drain_run) = &mut drain_run
         && let Err(error) = undrain(drain_run, &agents).await
     {

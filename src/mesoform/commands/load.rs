@@ -15,7 +15,7 @@ use std::sync::OnceLock;
 /// ask for each password only once.
 static VAULT: OnceLock<VaultPasswords> = OnceLock::new();
 
-/// The options of the command line, with Ansible's configuration.
+/// Builds the options for loading an inventory from the command line and Ansible's configuration.
 ///
 /// # Errors
 /// Extra variables cannot be parsed. The error lists all of them.

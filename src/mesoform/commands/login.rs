@@ -149,15 +149,15 @@ impl<'a> ChosenSource<'a> {
         if !self.source.asks {
             let Some(file) = &self.source.file else { return Ok(None) };
             if answer.get().is_none() {
-                // This fails if another thread has already read the file.
+                // `set` fails if another thread has already stored the password, which is harmless.
                 let _ = answer.set(Some(self.password_in(file)?));
             }
             return Ok(answer.get().cloned().flatten());
         }
         match answer.get_or_init(|| ask(question)) {
             Some(password) => Ok(Some(password.clone())),
-            // A prompt that only Ansible's configuration requests may fail, since the configuration
-            // also applies to commands and hosts that need no password.
+            // A failed prompt is not an error if only Ansible's configuration requested it, since
+            // the configuration also applies to commands and hosts that need no password.
             None if !self.is_from_command_line => Ok(None),
             None => bail!(
                 "{asking_option} needs a password from the terminal; without a terminal, set it in the \

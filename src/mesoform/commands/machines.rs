@@ -168,13 +168,14 @@ impl Machines {
         new.map(|(_, host, _)| host)
     }
 
-    /// Hosts that `--check` cannot compare with their plans.
+    /// Hosts for which `--check` cannot compute changes, since their machine is missing or new.
     pub fn not_comparable(&self) -> BTreeSet<String> {
         let missing = self.found.missing().iter().map(String::as_str);
         missing.chain(self.new_hosts()).map(str::to_owned).collect()
     }
 
-    /// Logs in to new machines, and replaces or learns their host keys.
+    /// Logs in to new machines. Replaces the one-time host keys from their user data, or fetches
+    /// the host keys that the machines have reported to the provider.
     ///
     /// # Errors
     /// A login failed, or Ctrl-C.
@@ -237,8 +238,8 @@ impl Machines {
     }
 
     /// Replaces addresses that are not known yet with placeholders from the range reserved for
-    /// benchmarks (RFC 2544). The existing hosts can then be compared with their plans, which
-    /// contain the addresses of the other hosts.
+    /// benchmarks (RFC 2544). `--check` can then compute the changes for the existing hosts, whose
+    /// settings contain the addresses of all other hosts.
     pub fn put_placeholders(spec: &mut ClusterSpec) {
         // `FleetMachines::placeholder_lines` gives this address to hosts whose address is unknown.
         let is_unknown = |host: &&mut HostSpec| host.address == format!("{}.invalid", host.name);
@@ -305,8 +306,9 @@ async fn run_phase<T>(
     Ok(result)
 }
 
-/// Adds the existing machines to an error of `up`. If the run has changed machines, its exit code
-/// must not mean that nothing was changed, and the operator must learn which machines cost money.
+/// Appends the list of existing machines to an error of `up`, if the run has changed machines. The
+/// exit code must then not mean "nothing was changed", and the operator must learn which machines
+/// cost money.
 pub async fn with_existing_machines(error: anyhow::Error, fleet: &Fleet) -> anyhow::Error {
     let is_interrupted = matches!(error.downcast_ref(), Some(CommandError::Interrupted(_)));
     if is_interrupted || !fleet.has_changed_machines() {
@@ -342,7 +344,8 @@ fn error_after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> Run
     }
 }
 
-/// Converts an error. Whether machines may have changed determines the exit code.
+/// Converts an error to `Failed` if machines may have changed, and to `Refused` otherwise. The two
+/// have different exit codes.
 pub fn to_run_error(error: FleetError) -> RunError {
     let message = error.to_string();
     match may_have_changed_machines(&error) {

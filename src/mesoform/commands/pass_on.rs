@@ -21,10 +21,10 @@ use tokio_util::sync::CancellationToken;
 
 /// The operator's `mesoform up` sends a heartbeat every five seconds.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(30);
-/// The server stops after this time, even if the operator still sends heartbeats.
+/// The server stops after this time, even if `mesoform up` still sends heartbeats.
 const MAX_DURATION: Duration = Duration::from_secs(3600);
-/// Four hosts download at the same time. The limit is higher, since other clients may connect as
-/// well.
+/// `mesoform up` lets four hosts download from this server at the same time. The limit is higher,
+/// since other clients may connect as well.
 const MAX_CONNECTIONS: usize = 64;
 /// User and group id of `nobody` on common systems.
 const NOBODY_ID: u32 = 65534;
@@ -81,8 +81,8 @@ fn settings(address: IpAddr) -> HttpSettings {
     HttpSettings { listen, advertise: listen.to_string(), scheme: Scheme::Http, credentials: None }
 }
 
-/// Waits until the operator disconnects or stops sending heartbeats. Without the timeout, a half-open connection
-/// would go unnoticed.
+/// Waits until `mesoform up` disconnects or stops sending heartbeats on standard input. Without the
+/// timeout, a half-open connection would go unnoticed.
 async fn operator_disconnected() {
     let (mut stdin, mut buffer) = (tokio::io::stdin(), [0; 64]);
     while matches!(timeout(HEARTBEAT_TIMEOUT, stdin.read(&mut buffer)).await, Ok(Ok(read)) if read > 0)

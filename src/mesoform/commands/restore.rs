@@ -60,8 +60,8 @@ fn read_backup_info(path: &Path) -> anyhow::Result<BackupInfo> {
     check_backup(&mut file).with_context(|| name.to_string())
 }
 
-/// Checks that the backup belongs to this cluster, or to the one that was explicitly named; `--yes`
-/// does not replace this check.
+/// Checks that the backup belongs to this cluster, or to the cluster that `--from-cluster` names.
+/// `--yes` does not skip this check.
 fn check_cluster_name(args: &RestoreArgs, info: &BackupInfo, cluster: &str) -> anyhow::Result<()> {
     let (file, owner) = (args.file.display(), &info.cluster);
     match &args.from_cluster {

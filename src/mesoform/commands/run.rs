@@ -19,7 +19,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The subfolder with the logs of runs, in the operator's folder of the cluster.
+/// The subfolder with the logs of runs. It is in the operator's folder: the folder on this machine
+/// with the cluster's CA and credentials.
 const RUN_LOGS: &str = "runs";
 
 /// Loads the inventory of `-i`.
@@ -132,15 +133,16 @@ pub struct Scope {
 pub struct CreatedScope {
     /// The name of the cluster.
     pub cluster: String,
-    /// With `--check`, only the hosts that can be compared with their plans; `None` if there are
-    /// none.
+    /// With `--check`, excludes hosts whose machine is missing or new, since their changes cannot
+    /// be computed. `None` if no host remains.
     pub scope: Option<Scope>,
     /// With `--check`, the number of machines that would be created.
     pub to_create: usize,
 }
 
 impl Scope {
-    /// Asks cloud providers for the addresses of hosts that are their machines.
+    /// Loads the inventory and applies `--limit`. Asks the cloud providers for the addresses of
+    /// hosts that are cloud machines.
     ///
     /// # Errors
     /// All errors in the inventory and the pattern, or the error of a provider.
@@ -411,7 +413,7 @@ pub enum OperatorDirUse {
     MayBeMissing,
     /// The command fails without the folder.
     MustExist,
-    /// The run starts with placeholders, and `adopt` fills the folder.
+    /// The run starts with a placeholder CA and password, and `adopt` fills the folder.
     Adopt,
 }
 
@@ -431,8 +433,8 @@ pub async fn until_interrupted<T>(
     Err(CommandError::Interrupted(run.interruption_message()).into())
 }
 
-/// Prints the summary of a run, and returns the exit code. A run can succeed without some unreachable hosts; the exit
-/// code shows this.
+/// Prints the summary of a run, and returns the exit code. If the run succeeded but skipped
+/// unreachable hosts, the exit code is [`Exit::Unreachable`].
 pub fn finish(
     output: OutputOptions,
     summary: &RunSummary,

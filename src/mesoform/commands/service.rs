@@ -36,8 +36,8 @@ pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// Starts logging, and reads the settings. The token tells the service to shut down. In a cluster on one machine, the
-/// process also ends with its supervisor.
+/// Starts logging, and reads the settings. The returned token tells the service to shut down. In a
+/// cluster on one machine, the process also exits when its supervisor (`mesoform up`) exits.
 fn init<S: Settings>(config: &Path) -> anyhow::Result<(S, CancellationToken)> {
     exit_with_supervisor();
     log::start();

@@ -22,7 +22,7 @@ use serde_json::{Map, Value, json};
 
 /// For database files of at least this size in bytes, the table also shows how much of them is in use.
 const MIN_SIZE_TO_SHOW_USAGE: i64 = 16 << 20;
-/// Maximum number of apps in the list.
+/// Maximum number of listed apps that lack instances.
 const MAX_WAITING_APPS: usize = 10;
 
 /// Shows the cluster of an inventory, or without one, the cluster on this machine.
@@ -87,7 +87,7 @@ fn details(reports: &Reports) -> String {
     services.filter_map(line).collect()
 }
 
-/// Leaders and problems.
+/// The text below the table: the leaders, warnings and problems.
 fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style) -> String {
     let mut lines = vec![String::new()];
     if reports.values().any(Result::is_ok) {

@@ -108,7 +108,8 @@ async fn retry_with_moves(
     Box::pin(run_with(UpArgs { yes: true, ..args }, binaries)).await
 }
 
-/// The result of `--check` if there is no host yet that can be compared with its plan.
+/// Prints the result of `--check` if the machines of all selected hosts are missing or new, so that
+/// no changes can be computed for them.
 fn print_machines_to_create(
     output: OutputOptions,
     cluster: &str,

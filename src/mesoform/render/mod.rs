@@ -1,4 +1,4 @@
-//! Displays runs: as live lines on a terminal, as plain lines otherwise, or as JSON.
+//! Displays runs: as updating progress lines on a terminal, as plain lines otherwise, or as JSON.
 
 mod json;
 mod live;
@@ -21,8 +21,8 @@ use plain::Plain;
 use std::io::IsTerminal;
 use std::sync::Arc;
 
-/// Returns the observer for these options. Drop it, and the run that shares it, before you print a result: this removes
-/// the live lines.
+/// Returns the observer for these options. Before you print a result, drop the observer and the run
+/// that shares it, which removes the progress lines from the terminal.
 pub fn observer(options: OutputOptions) -> Arc<dyn RunObserver> {
     match options.output {
         OutputFormat::Json => Arc::new(Json),

@@ -11,7 +11,7 @@ const LONG_PHASES: [&str; 3] = ["create", "log-in", "drain"];
 /// Prints plain lines for logs and pipes. They contain the current activity of hosts only in [`LONG_PHASES`].
 pub struct Plain {
     style: Style,
-    /// The last activity of each host; `None` in phases that do not show it.
+    /// The last activity of each host; `None` in phases that do not show activities.
     activities: Mutex<Option<BTreeMap<String, String>>>,
 }
 

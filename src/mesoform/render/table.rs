@@ -14,7 +14,7 @@ impl Table {
         Self { header: header.to_vec(), rows: Vec::new() }
     }
 
-    /// Removes control sequences from the cells, since they contain text from hosts.
+    /// Adds a row. Removes control sequences from the cells, since they contain text from hosts.
     pub fn row(&mut self, cells: Vec<String>) {
         self.rows.push(cells.iter().map(|cell| super::text::one_line(cell)).collect());
     }

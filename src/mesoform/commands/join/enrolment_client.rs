@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Request timeout per server.
 const TIMEOUT: Duration = Duration::from_secs(60);
-/// In bytes. Five certificates and their CA have about 8 KiB.
+/// In bytes. A response with five certificates and their CA certificate is about 8 KiB long.
 const MAX_RESPONSE_SIZE: usize = 256 << 10;
 /// Maximum number of characters of an error message.
 const MAX_MESSAGE: usize = 400;

@@ -14,7 +14,8 @@ use std::time::Duration;
 /// The delay between attempts doubles each time, up to [`MAX_BACKOFF`].
 const INITIAL_BACKOFF: Duration = Duration::from_secs(2);
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
-/// Maximum delay while other hosts have to join first. Stays within the server's rate limit.
+/// Maximum delay while this host waits for other hosts to join. Retries at this interval stay
+/// within the server's rate limit.
 const MAX_BACKOFF_WHILE_WAITING: Duration = Duration::from_secs(10);
 
 /// Retries until this host has all its certificates, since the server may start later than this host.
@@ -57,7 +58,7 @@ fn print_once(last_message: &mut String, message: &str) {
 }
 
 enum Attempt {
-    /// There is no file with a token. The host deletes that file when it has joined.
+    /// The file with the join token does not exist. The host deletes that file when it has joined.
     NoJoinFile,
     Joined,
     /// Other hosts have to join first. Contains the message of the server.

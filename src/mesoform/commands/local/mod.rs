@@ -66,7 +66,8 @@ fn default_data_dir() -> anyhow::Result<PathBuf> {
     Ok(state.join("mesoform/local"))
 }
 
-/// Applies the plan to the data folder. This also renews certificates that expire soon.
+/// Writes the cluster's settings and certificates (its plan) to the data folder. This also renews
+/// certificates that expire soon.
 fn apply_plan(cluster: &LocalCluster) -> anyhow::Result<()> {
     let operator_dir = OperatorDir::open_or_create(&cluster.spec.state_dir, &cluster.spec.name)?;
     let plan = cluster.plan(&operator_dir)?;

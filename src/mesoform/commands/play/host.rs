@@ -19,7 +19,7 @@ pub enum HostRequest {
     /// Run a segment: the tasks of a play up to the first task that needs the operator's machine or another host.
     Segment {
         segment: Box<Segment>,
-        /// The user who has logged in, for tasks without `become`.
+        /// The SSH login user. Tasks without `become` run as this user.
         login: String,
         /// The files as earlier tasks would have left them, for check mode.
         predicted: PredictedFiles,
@@ -36,7 +36,7 @@ pub enum HostReply {
     Module(ModuleResult),
     /// The host has finished the segment.
     End { predicted: PredictedFiles },
-    /// The result of a call.
+    /// The result of a [`HostRequest::Call`].
     Result(Map<String, Value>),
 }
 
@@ -65,7 +65,8 @@ pub fn execute_request(request: &DocumentRequest, on_event: &mut dyn FnMut(Event
                 };
                 let thread =
                     std::thread::Builder::new().stack_size(STACK_SIZE).spawn_scoped(scope, work);
-                // The next tasks run while the files of earlier ones are flushed.
+                // The interpreter runs the next tasks while this thread flushes the files of
+                // earlier tasks to disk.
                 while flush_result.is_ok()
                     && let Ok(first) = results.recv()
                 {

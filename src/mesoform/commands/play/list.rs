@@ -9,7 +9,7 @@ use serde_json::json;
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// The first lines for a playbook.
+/// The heading that precedes the plays of a playbook.
 pub fn title(playbook: &Path) -> String {
     format!("\nplaybook: {}\n", playbook.display())
 }

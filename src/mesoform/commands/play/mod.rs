@@ -110,7 +110,7 @@ fn inventory_options(args: &PlayArgs) -> anyhow::Result<LoadOptions> {
         typed_passwords.push(ask_password("--ask-vault-password", "Vault password: ")?);
     }
     let ids = args.vault_id.iter().map(PathBuf::from).chain(args.vault_password_file.clone());
-    // As in Ansible, the options add to the passwords of the configuration.
+    // As in Ansible, the configured vault passwords are used in addition to those of the options.
     let ids = ids.chain(settings.vault_ids.clone());
     let vault = vault_passwords(ids.collect(), typed_passwords);
     let timeout = args.timeout.map(|seconds| seconds.to_string());
@@ -166,7 +166,7 @@ fn options(
     };
     let mut tags = Tags { only: args.tags.clone(), skip: args.skip_tags.clone() };
     if args.list_tags && tags == Tags::default() {
-        // As in Ansible, this list also has the tags of tasks that run only on request.
+        // As in Ansible, `--list-tags` also lists the tags of tasks that are tagged `never`.
         tags.only = ["never", "all"].map(str::to_owned).to_vec();
     }
     let inventory_vars = inventory.hosts().flat_map(Host::vars).chain(inventory.common_vars());

@@ -1,4 +1,4 @@
-//! Runs the tasks of hosts on this machine, or in sessions with the hosts.
+//! Runs playbook tasks, either on this machine or in sessions on remote hosts.
 
 use super::host::{HostReply, HostRequest};
 use super::passwords;
@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use tokio::runtime::Handle;
 
-/// Maximum size of a request, which is one line of a session. In bytes.
+/// Maximum size of a request in bytes. The session protocol sends each request as one line.
 const MAX_REQUEST_SIZE: usize = 15 * 1024 * 1024;
 /// Maximum number of unprocessed replies per host. Further replies stay buffered in the connection.
 const MAX_PENDING_REPLIES: usize = 64;
@@ -166,7 +166,8 @@ impl HostSessions {
         Ok(self.add(host, connection.map_err(Unreachable)?))
     }
 
-    /// Sends a request. `request` creates it for the user who has logged in. The replies arrive while the host works.
+    /// Sends the request that `request` builds from the name of the login user. The replies arrive
+    /// while the host runs the tasks.
     fn send(
         &self,
         host: &str,

@@ -177,7 +177,7 @@ impl TextOutput {
         has_items: bool,
         is_shown: bool,
     ) -> String {
-        // Included files and items have lines of their own.
+        // Included files and loop items are printed on separate lines.
         if result.contains_key("include") || (has_items && status != Status::Skipped) {
             return String::new();
         }
@@ -301,7 +301,7 @@ fn host_label(host: &str, result: &Map<String, Value>) -> String {
     }
 }
 
-/// The label of an item, which can come from a host.
+/// The label of a loop item. Removes control characters, since the label can come from a host.
 fn label_text(label: &Value) -> String {
     match label {
         Value::String(text) => printable(text),
@@ -309,7 +309,8 @@ fn label_text(label: &Value) -> String {
     }
 }
 
-/// Like `printable`, but keeps ESC. Results are JSON with escaped control characters, so each ESC starts a colour.
+/// Like `printable`, but keeps ESC. Task results are printed as JSON, which escapes control
+/// characters, so each remaining ESC starts a colour code.
 fn printable_with_colours(text: &str) -> String {
     text.split('\x1b')
         .enumerate()

@@ -4,9 +4,9 @@ use mesoform_artifact::{ArtifactError, ExplicitBinaries, SearchScope};
 use mesoform_cluster::{BinaryRef, ClusterSpec, HostSpec, RunObserver, find_artifact};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Returns the binaries by architecture. Their hashes are needed for plans, and for boot documents
-/// (user data) with a download URL. Other documents work without a binary: `mesoform up` installs
-/// it later.
+/// Returns the binaries by architecture. Their hashes are needed for `render --plan`, and for boot
+/// documents (user data) with a download URL. Other documents work without a binary: `mesoform up`
+/// installs it later.
 ///
 /// # Errors
 /// A required binary is missing. It is not built automatically; the message explains how to build

@@ -16,7 +16,7 @@ pub struct DocumentOutput {
     format: Format,
     has_several_hosts: bool,
     document_count: usize,
-    /// Whether the documents contain tokens, so that only the owner may read the files.
+    /// Whether the documents contain join tokens. If so, only the owner may read the files.
     has_tokens: bool,
 }
 

@@ -13,9 +13,9 @@ use std::collections::BTreeMap;
 pub struct DocumentRenderer<'a> {
     pub format: Format,
     pub plans: &'a PlanBuilder<'a>,
-    /// By architecture. Binaries that the documents do not need can be missing.
+    /// The binaries by architecture. A binary can be missing if the documents do not need it.
     pub binaries: &'a BTreeMap<String, BinaryRef>,
-    /// `None` if the documents contain no tokens.
+    /// `None` if the documents contain no join tokens.
     pub join_tokens: Option<&'a JoinTokens<'a>>,
     /// If true, rendering fails when a document with its token is too large. If false, such a document omits its
     /// settings or its token. Machines that are not in the inventory can only join with a token.
@@ -32,9 +32,9 @@ pub struct Document {
 /// Parts that were omitted because of the size limit.
 pub enum Omitted {
     Nothing,
-    /// The settings. `mesoform serve` sends them to the host with its certificates.
+    /// The host's settings files. `mesoform serve` sends them together with the certificates.
     Settings,
-    /// The token, with the error about the size. The document contains the settings.
+    /// The join token; the document still contains the settings. Holds the size error message.
     Token(String),
 }
 

@@ -49,8 +49,9 @@ impl<'a> JoinTokens<'a> {
         Ok(Some(Self { operator_dir, server, endpoints, expiry, max_hosts }))
     }
 
-    /// The token for the host of `plan`. Returns `None` for a master if the masters of the cluster accept the tokens:
-    /// each master has a CA of its own, which only the root CA can sign.
+    /// The token for the host of `plan`. Returns `None` if the host is a master and would join
+    /// through the existing masters: each master needs an intermediate CA, which only the root CA
+    /// can sign.
     pub fn for_host(&self, plan: &Plan) -> anyhow::Result<Option<JoinTicket>> {
         if self.server == JoinServer::Masters && is_master(plan) {
             return Ok(None);
@@ -71,7 +72,7 @@ impl<'a> JoinTokens<'a> {
         self.server == JoinServer::Operator
     }
 
-    /// A notice for the operator.
+    /// A notice that tells the operator how long the tokens are valid and which server takes them.
     pub fn description(&self) -> String {
         let expiry = self.expiry.strftime("%Y-%m-%d %H:%M UTC");
         let server_hint = match self.server {

@@ -1,4 +1,5 @@
-//! `mesoform render`: writes the plans of `up` as boot documents (user data).
+//! `mesoform render`: writes the steps that `up` would apply to each host (the host's plan) as a
+//! boot document (user data).
 
 mod binaries;
 mod document_output;
@@ -124,8 +125,8 @@ fn select_hosts<'s>(
     Ok(vec![host])
 }
 
-/// Opens the operator's folder, and creates it like `up` if needed, since documents contain the CA
-/// certificate.
+/// Opens the folder with the cluster's CA and password. Like `up`, creates the folder if needed,
+/// since documents contain the CA certificate.
 fn operator_dir(spec: &ClusterSpec, observer: &dyn RunObserver) -> anyhow::Result<OperatorDir> {
     let dir = &spec.state_dir;
     let is_new = !OperatorDir::exists(dir);

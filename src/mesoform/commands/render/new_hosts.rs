@@ -26,8 +26,8 @@ impl NewHosts {
         if self.masters > 0 { "master" } else { "agent" }
     }
 
-    /// Returns the machines as additions to the inventory. For agents, adds an unknown master if the inventory has
-    /// none, since a cluster needs one.
+    /// Returns placeholder hosts for the machines, to be added to the inventory. If the machines
+    /// are agents and the inventory has no master, adds a placeholder master: a cluster needs one.
     ///
     /// # Errors
     /// This number of masters is not possible, or the inventory has masters already.
@@ -55,7 +55,7 @@ impl NewHosts {
         Ok((1..=self.masters).map(master).collect())
     }
 
-    /// The host that represents these machines: the first of [`Self::for_inventory`].
+    /// The host for which the shared document is rendered: the first of [`Self::for_inventory`].
     pub fn host(self, spec: &ClusterSpec) -> Option<&HostSpec> {
         spec.host(&NewHost::unknown(1).name)
     }

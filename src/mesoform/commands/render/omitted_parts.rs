@@ -8,9 +8,9 @@ const MAX_NAMED_HOSTS: usize = 5;
 pub struct OmittedParts {
     /// Hosts whose documents lack the settings.
     settings: Vec<String>,
-    /// Hosts whose documents lack the token.
+    /// Hosts whose documents lack the join token.
     tokens: Vec<String>,
-    /// The error about the size of the first document without a token.
+    /// The size error of the first document whose token had to be omitted.
     size_error: Option<String>,
 }
 

@@ -67,8 +67,8 @@ async fn query_member(endpoint: &str, etcd: &EtcdSettings) -> EtcdMember {
     }
 }
 
-/// Performs a linearizable read, which needs consensus. Uses the cluster's prefix, since other keys may not be
-/// readable.
+/// Performs a linearizable read, which needs a Raft majority. Reads a key under the cluster's
+/// prefix, since this client may lack permission for other keys.
 async fn read(endpoint: &str, etcd: &EtcdSettings) -> Result<(), String> {
     let key = format!("{}/mesoform/consensus", etcd.prefix).into();
     with_timeout(async {

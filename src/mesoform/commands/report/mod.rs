@@ -38,7 +38,7 @@ pub async fn run(args: ReportArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
-/// The state of services that systemd does not manage, with the settings in `etc`.
+/// Queries services that systemd does not manage. Reads their settings from the folder `etc`.
 pub async fn without_systemd(etc: &Path) -> HostReport {
     report(etc, BTreeMap::new()).await
 }
@@ -118,8 +118,8 @@ fn describe_error(error: &anyhow::Error, started_at: Option<Timestamp>) -> Strin
     }
 }
 
-/// Whether the connection has failed, or the request timed out. Other errors are caused by the response, or by the
-/// settings for the query.
+/// Whether the connection has failed, or the request timed out. Other errors mean that the response
+/// was unusable, or that the service's settings or certificates could not be loaded.
 fn is_connection_error(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| {
         // An HTTP error status means that the service responded. A gRPC status without a source
@@ -195,8 +195,8 @@ fn replaced_data(config: &Path) -> Vec<PathBuf> {
     folders
 }
 
-/// Whether the voter is stopped and has lost its data. The voter must have had data if `up` ever started its unit,
-/// which `up` records in a file.
+/// Whether the voter (this host's server of the key-value store) is stopped and has lost its data.
+/// The voter must have had data if `up` ever started its unit, which `up` records in a file.
 fn voter_lost(config: &Path, state: &UnitState) -> bool {
     let runs = matches!(state.active.as_str(), "active" | "activating" | "reloading");
     let was_started = || inputs_file(&Service::Quorum.unit()).exists();

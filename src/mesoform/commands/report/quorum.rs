@@ -48,7 +48,7 @@ pub async fn query(config: &Path) -> anyhow::Result<QuorumView> {
     })
 }
 
-/// Converts a member. Whether it is alive is not known here.
+/// Converts an etcd member. `alive` is always false, since this query does not contact the members.
 fn raft_member(member: Member) -> RaftMember {
     RaftMember { id: member.id, name: member.name, learner: member.is_learner, alive: false }
 }

@@ -24,7 +24,7 @@ const NETWORK: &str = "network-online.target";
 /// The state of all services, from one call of `systemctl`. Empty without systemd.
 pub async fn states(services: &[Service]) -> BTreeMap<Service, UnitState> {
     if services.is_empty() {
-        // Without a unit name, systemctl would show the manager.
+        // Without a unit name, systemctl would show the properties of systemd itself.
         return BTreeMap::new();
     }
     let units = services.iter().map(|service| service.unit());
@@ -121,8 +121,8 @@ mod tests {
         let state = |service| (&*states[&service].active, &*states[&service].status);
         assert_eq!(state(Service::Quorum), ("activating", "waits for the network"));
         assert_eq!(state(Service::Master), ("activating", "waits for the quorum of this host"));
-        let has_network = parse(&quorum.replace("network-online.target", "docker.service"));
-        assert!(has_network[&Service::Quorum].status.contains("other units"));
+        let waiting_for_docker = parse(&quorum.replace("network-online.target", "docker.service"));
+        assert!(waiting_for_docker[&Service::Quorum].status.contains("other units"));
         let stopped = parse(&master.replace("Job=58\n", ""));
         assert_eq!(stopped[&Service::Master].active, "inactive");
         let failing_unit =

@@ -32,7 +32,8 @@ pub struct EnrolmentApi {
 /// Result of a valid request.
 enum EnrolmentResult {
     Joined(JoinResponse),
-    /// The host has to wait for masters that have not joined yet. `is_new`: this is its first request.
+    /// The host has to wait for masters that have not joined yet. `is_new` is true for the host's
+    /// first request.
     Waiting {
         reason: String,
         is_new: bool,
@@ -73,7 +74,8 @@ impl EnrolmentApi {
         if let Some(address) = request.address.filter(|address| is_unlisted && *address != from) {
             return Err(EnrolmentError::AddressMismatch { reported: address, from });
         }
-        // If the host gets a plan, the secrets that the plan needs replace the requested ones.
+        // If the host also gets a plan (the steps that set it up), this answer is replaced below by
+        // an answer with the secrets that the plan needs.
         let secrets = request.secrets.clone();
         let mut answer = self.answer_with_secrets(secrets, &join)?;
         let is_new = tokens_file.tokens.record_use(&join, now)?;
@@ -106,7 +108,7 @@ impl EnrolmentApi {
                 approved.grant = grants.remove(role).ok_or(JoinRefusal::Role(*role))?;
             }
         }
-        // Unlocks the file, so that other requests need not wait for the signatures.
+        // Unlock the file, so that other requests need not wait while the certificates are signed.
         drop(tokens_file);
         for (role, approved) in &join.approved {
             let chain = self
@@ -182,7 +184,7 @@ async fn join(
         tracing::warn!(peer = %from, "rejected a join request: {message}");
         error_response(status, message)
     };
-    // No warnings, since any client can cause these errors at any rate.
+    // Logs at debug level, since any client could flood the log with these errors.
     let refuse_without_warning = |status, message: &str| {
         tracing::debug!(peer = %from, "rejected a join request: {message}");
         error_response(status, message)

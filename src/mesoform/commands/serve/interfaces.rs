@@ -1,8 +1,8 @@
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// Limit for the names in a certificate. Hosts with many containers may have thousands of
-/// addresses.
+/// Maximum number of IP addresses in the server's certificate. A machine with many containers may
+/// have thousands of addresses.
 const MAX_ADDRESSES: usize = 64;
 
 /// The addresses of this machine, from the kernel.

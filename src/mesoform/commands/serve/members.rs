@@ -1,5 +1,5 @@
 //! The current inventory, with the hosts that have joined by themselves. These hosts get the same
-//! plans that `up` would give them.
+//! plans (setup steps) that `up` would give them.
 
 use super::error::EnrolmentError;
 use super::inventory_lines;
@@ -136,7 +136,8 @@ pub fn plan(
         credentials: (spec.options.auth == Auth::Basic).then_some(credential_line.as_str()),
         etcd: etcd.as_ref(),
     };
-    // Joining hosts have the binary already, so the part of the plan that they get does not contain it.
+    // A placeholder suffices: joining hosts already have the binary, so the step that installs the
+    // binary is not sent to them.
     let binary = BinaryRef { sha256: String::new(), size: 0 };
     builder.host(host, &binary).map_err(|e| inventory_error(&e))
 }

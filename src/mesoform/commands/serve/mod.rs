@@ -105,15 +105,15 @@ async fn binaries(
     Ok((router, list))
 }
 
-/// The operator's folder. `None` if the cluster has no CA yet, in which case no host has a token.
-/// `mesoform render` creates the CA and the tokens.
+/// Opens the folder with the cluster's CA and password. `None` if the cluster has no CA yet, in
+/// which case no host has a token. `mesoform render` creates the CA and the tokens.
 fn operator_dir(
     spec: &ClusterSpec,
     observer: &dyn RunObserver,
 ) -> anyhow::Result<Option<OperatorDir>> {
     let dir = &spec.state_dir;
     if OperatorDir::exists(dir) {
-        // Creates a missing password, which joining hosts need.
+        // Creates the cluster's password if it is missing, since joining hosts need it.
         return Ok(Some(OperatorDir::open_or_create(dir, &spec.name)?));
     }
     let message = format!(

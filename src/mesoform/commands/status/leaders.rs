@@ -71,7 +71,7 @@ fn leading(reports: &Reports, service: Service) -> Vec<&str> {
     views(reports, service).filter(|(_, view)| leads(view)).map(|(host, _)| host).collect()
 }
 
-/// The leader that other instances name, if the leader itself was not queried.
+/// The leader of `service` according to its followers, if the leader's host was not queried.
 fn leader_reported_by_followers(
     spec: &ClusterSpec,
     reports: &Reports,
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn leader_outside_limit_is_known_from_others() {
+    fn leader_excluded_by_limit_is_reported_by_followers() {
         let mut reports = Reports::from([("m1".to_owned(), Ok(standby()))]);
         insta::assert_snapshot!(leaders(&reports), @"quorum: m2 leads   master: m2 leads   scheduler: m2 leads   agents: 1 of 1 that answered");
         let agent = report(vec![View::Agent(AgentView::default())]);

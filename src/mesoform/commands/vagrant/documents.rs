@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::process::Command;
 
-/// Usually, rendering takes less than a second.
+/// Timeout for `mesoform render`, which usually takes less than a second.
 const RENDER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes boot documents for new machines, and a symlink to the binary that applies them. The

@@ -68,7 +68,7 @@ fn check_machines_usable(folder: &Folder) -> anyhow::Result<()> {
     Ok(folder.check_user()?)
 }
 
-/// Runs `work`, and reports its start and end as a phase, like `up`. Ctrl-C ends it.
+/// Runs `work`, and reports its start and end as a phase, like `mesoform up`. Ctrl-C stops `work`.
 async fn phase<T, E>(
     observer: &dyn RunObserver,
     phase: &'static str,

@@ -7,12 +7,12 @@ use mesoform_quorum::{StagedQuorum, activate_staged_data, stage_backup, stage_ow
 use mesoform_settings::QuorumSettings;
 use serde_json::json;
 
-/// Prepares the data from a backup on standard input. The voter may be running.
+/// Prepares the data for the new quorum from a backup on standard input. The voter may be running.
 pub fn from_backup(settings: &QuorumSettings) -> anyhow::Result<Exit> {
     print_staged(&stage_backup(settings, &mut std::io::stdin().lock())?)
 }
 
-/// Prepares the data from the stopped voter's own data.
+/// Prepares the data for the new quorum from the data of this voter, which must be stopped.
 pub fn from_own_data(settings: &QuorumSettings) -> anyhow::Result<Exit> {
     print_staged(&stage_own_data(settings)?)
 }

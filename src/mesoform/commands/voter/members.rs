@@ -41,7 +41,7 @@ async fn print_members(connection: &VoterConnection, members: Vec<Member>) -> an
     Ok(Exit::Success)
 }
 
-/// Whether the member answers with this id and knows a leader.
+/// Whether the server at the member's address reports the member's id and knows a leader.
 async fn is_alive(connection: &VoterConnection, member: &Member) -> bool {
     let Some(address) = member.client_urls.first().and_then(|url| url.strip_prefix("https://"))
     else {

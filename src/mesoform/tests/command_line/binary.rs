@@ -73,7 +73,7 @@ fn binary_is_required_only_for_plans_and_download_urls() {
     folder.call("render --plan -i hosts.ini").expect_code(REFUSED);
 }
 
-/// The program is installed without other files, as after `cargo install`.
+/// The test installs only the `mesoform` executable, as `cargo install` does.
 #[test]
 fn installed_static_program_is_used_for_hosts() {
     let folder = Folder::with_inventory(HOSTS);

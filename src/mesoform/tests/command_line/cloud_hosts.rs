@@ -153,7 +153,8 @@ fn destroy_deletes_only_the_machines_of_the_cluster() {
     assert_eq!(metal.hostnames(), ["m2", "m3"]);
 }
 
-/// Machines that appear after `down --destroy` cost money until they are deleted.
+/// The provider may still create the ordered machines after `down --destroy`. They would cost money
+/// until they are deleted.
 #[test]
 fn destroy_fails_while_orders_are_pending() {
     let metal = Metal::on_loopback();
@@ -174,7 +175,7 @@ fn destroy_fails_while_orders_are_pending() {
     assert!(metal.hostnames().is_empty());
 }
 
-/// Hosts with an address are not machines of the provider, so they remain.
+/// Hosts with `ansible_host` are not machines of the provider, so only their services are removed.
 #[test]
 fn destroy_asks_once_for_machines_and_other_hosts() {
     let metal = Metal::on_loopback();
@@ -318,7 +319,7 @@ fn quota_error_of_one_account_lists_the_machines_of_the_other() {
 }
 
 #[test]
-fn refused_replacement_fails_after_the_deletion() {
+fn up_fails_if_the_replacement_for_a_deleted_machine_is_refused() {
     let metal = Metal::on_loopback();
     let folder = metal_folder(&metal);
     metal.fail_next();
@@ -550,7 +551,7 @@ fn playbook_variables_contain_the_addresses_of_machines() {
 }
 
 #[test]
-fn documents_contain_the_addresses() {
+fn rendered_plan_contains_the_addresses_of_machines() {
     let metal = Metal::on_loopback();
     let folder = metal_folder(&metal);
     metal.add(CLUSTER, CLUSTER_ID, "m1");

@@ -64,7 +64,7 @@ const WITH_ETCD: &str = "[masters]\na zoo_id=1\n[all:vars]\nansible_host=127.0.0
     mesoform_quorum_cert_file=none/e.crt\nmesoform_quorum_key_file=none/e.key\n";
 
 #[test]
-fn missing_etcd_files_are_reported_if_needed() {
+fn missing_etcd_files_are_reported_by_up_but_not_by_status() {
     for command in ["up", "up --check"] {
         let result = Folder::with_inventory(WITH_ETCD)
             .call(&format!("{command} -i hosts.ini"))

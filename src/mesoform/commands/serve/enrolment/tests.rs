@@ -1,4 +1,4 @@
-//! Unknown machines join through the operator's server.
+//! Tests in which machines that are not in the inventory join through `mesoform serve`.
 
 use super::*;
 use crate::cli::{BinaryOptions, ServeArgs};
@@ -133,7 +133,7 @@ fn three_unlisted_masters_join() {
         "the agent that asked first is in the inventory"
     );
     for (answer, (name, at)) in answers.iter().zip(machines) {
-        // The plan of `up` for the new inventory.
+        // The host gets the same plan that `up` would compute from the updated inventory.
         let host = spec.host(name).unwrap();
         let expected = plan(&spec, &fixture.api.operator_dir, host).unwrap().join_part();
         assert_eq!(answer.plan.as_deref(), Some(expected.to_json().unwrap().as_str()));
