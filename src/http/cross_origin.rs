@@ -12,8 +12,8 @@ use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 
 const FETCH_SITE: &str = "sec-fetch-site";
-/// The browser's `Host` header, if a reverse proxy has replaced it. Any client may send it: a web
-/// page can only set it after a preflight request, which no server of mesoform allows.
+/// The browser's `Host` header, if a reverse proxy has replaced it. This header is trusted from any
+/// client: a web page can only set it after a preflight request, which no mesoform server allows.
 const FORWARDED_HOST: &str = "x-forwarded-host";
 
 /// Returns the 403 response for a cross-origin request with an unsafe method, and `None` for

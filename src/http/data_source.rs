@@ -3,14 +3,14 @@ use tokio::sync::watch;
 
 /// The data that a response is built from. Tracks whether a cached response is still valid.
 pub trait DataSource: Debug + Send + 'static {
-    /// Ignores all changes so far.
+    /// Marks all changes so far as seen.
     fn ignore_changes(&mut self);
 
     /// Whether nothing has changed since the last call of [`Self::ignore_changes`].
     fn is_unchanged(&self) -> bool;
 }
 
-/// Data that changes without notice, such as the time.
+/// `()` stands for data that does not report its changes, such as the time.
 impl DataSource for () {
     fn ignore_changes(&mut self) {}
 

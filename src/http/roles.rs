@@ -21,8 +21,8 @@ pub fn require_roles(roles: &'static [Role], router: Router) -> Router {
 
 impl Caller {
     /// Rejects certificates of other roles than `roles`. Callers with a password and anonymous
-    /// callers pass. This keeps APIs for users safe from stolen keys of services: an agent's key
-    /// must not start tasks on other hosts.
+    /// callers pass. This protects the APIs for users if the key of a service is stolen: an
+    /// attacker with an agent's key must not be able to start tasks on other hosts.
     /// # Errors
     /// The certificate has another role.
     pub fn require_role_in(&self, roles: &[Role]) -> Result<(), String> {

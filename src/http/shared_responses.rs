@@ -58,9 +58,10 @@ impl SharedResponses {
         Self { responses: Arc::default(), snapshots: semaphore(), builds: semaphore() }
     }
 
-    /// Returns the response that `build` makes from `snapshot`, or the one of an earlier request
-    /// with the same `key` if that contains all changes so far. `key` must contain everything in
-    /// the request that the response depends on, and `source` reports the changes of all other data.
+    /// Returns the response that `build` makes from `snapshot`. Reuses the response to an earlier
+    /// request with the same `key` if that response contains all changes so far.
+    /// `key` must contain everything in the request that the response depends on, and `source`
+    /// reports the changes of all other data.
     /// Use only a few different keys with a source other than `()`, since their responses stay in
     /// memory for `MAX_AGE`. `build` may block; the body must be in memory.
     pub async fn get<S, F>(
@@ -76,7 +77,7 @@ impl SharedResponses {
     {
         let mut response = self.join(key, source, snapshot, build);
         let built = response.wait_for(Option::is_some).await.ok().and_then(|built| built.clone());
-        // Without a response, the build has panicked, or the runtime is shutting down.
+        // The response is missing only if the build has panicked or the runtime is shutting down.
         built.map_or_else(build_failed, BuiltResponse::into_response)
     }
 
@@ -85,7 +86,7 @@ impl SharedResponses {
     pub async fn build(&self, build: impl FnOnce() -> Response + Send + 'static) -> Response {
         let permit = self.builds.clone().acquire_owned().await;
         let built = spawn_blocking(move || {
-            // If the client disconnects, the build still counts until its end.
+            // The build holds the permit until it ends, even if the client disconnects.
             let _permit = permit;
             build()
         });

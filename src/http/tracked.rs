@@ -16,7 +16,8 @@ impl<T> Tracked<T> {
         Self { data, changes: watch::Sender::new(()) }
     }
 
-    /// Notifies of each change before it is made. Closed when the data is dropped.
+    /// Returns a receiver that is notified before each change. The channel closes when the data is
+    /// dropped.
     pub fn changes(&self) -> watch::Receiver<()> {
         self.changes.subscribe()
     }

@@ -38,7 +38,7 @@ enum Signer {
         key_pem: Secret,
         issuer: Box<Issuer<'static, KeyPair>>,
     },
-    /// The CA of a master, for an operator without the root's key.
+    /// The intermediate CA of a master. An operator without the root's key signs with this CA.
     Master(Box<MasterCa>),
     /// There is no key, so nothing can be signed.
     Unavailable,
@@ -88,7 +88,7 @@ impl Authority {
         Ok(authority)
     }
 
-    /// Reads the root in `dir`. Without `ca.key` it cannot sign.
+    /// Reads the root CA in `dir`. If `ca.key` is missing, the returned authority cannot sign.
     ///
     /// # Errors
     /// The certificate is missing, a file is malformed, or other users can read the key.
@@ -308,7 +308,7 @@ fn self_signed(cluster: &str, key_pem: &Secret) -> Result<String> {
     let key = KeyPair::from_pem(key_pem.expose()).map_err(IdentityError::creation_failed)?;
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, format!("{CA_NAME_PREFIX}{cluster}"));
-    // Allows one intermediate CA: that of a master.
+    // The path length of 1 allows one intermediate CA below the root: a master's CA.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(1));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params.serial_number = Some(random_serial()?);

@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime};
 pub const LIFETIME: Duration = Duration::from_secs(90 * 24 * 3600);
 /// `mesoform up` renews a certificate this long before it expires.
 pub const RENEW_BEFORE: Duration = Duration::from_secs(30 * 24 * 3600);
-/// The lifetime of a master's CA.
+/// The lifetime of a master's intermediate CA ([`Role::Issuer`]).
 pub const ISSUER_LIFETIME: Duration = Duration::from_secs(365 * 24 * 3600);
 /// `mesoform up` renews a master's CA this long before it expires.
 pub const ISSUER_RENEW_BEFORE: Duration = Duration::from_secs(180 * 24 * 3600);
@@ -24,7 +24,8 @@ pub const BACKDATE: Duration = Duration::from_secs(5 * 60);
 const COMMON_NAME_MAX: usize = 64;
 const DNS_NAME_MAX: usize = 253;
 
-/// The content of a certificate that a CA is to sign, except for the public key.
+/// The content of a certificate that a CA is to sign, except for the public key. Fields and
+/// variables of this type are named `grant`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateSpec {
     pub role: Role,
@@ -37,7 +38,7 @@ pub struct CertificateSpec {
 }
 
 impl CertificateSpec {
-    /// A grant without names or addresses, with the role's default lifetime.
+    /// A spec without DNS names or addresses, with the role's default lifetime.
     pub fn new(role: Role, host: impl Into<String>) -> Self {
         let lifetime = if role == Role::Issuer { ISSUER_LIFETIME } else { LIFETIME };
         Self { role, host: host.into(), dns: Vec::new(), ips: Vec::new(), lifetime }

@@ -21,7 +21,8 @@ pub enum ClientCertificates {
 
 /// A service's certificate and key, and the cluster's root certificate. Cheap to clone.
 ///
-/// All TLS configurations of this identity use a renewed certificate within seconds. A new root needs a restart.
+/// All TLS configurations of this identity use a renewed certificate within seconds. To use a new
+/// root certificate, the service must restart.
 #[derive(Debug, Clone)]
 pub struct Identity {
     key_pair: Arc<ReloadingKey>,

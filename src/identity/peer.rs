@@ -72,12 +72,12 @@ pub(crate) fn cluster_of(root: &X509Certificate<'_>) -> Option<String> {
 }
 
 /// The cluster's name must be a valid domain name, since it is the host in the certificates' URIs. Other TLS
-/// libraries, such as that of `etcdctl`, check it.
+/// libraries, such as that of `etcdctl`, reject a URI with an invalid host.
 pub(crate) fn check_cluster(name: &str) -> Result<()> {
     check("cluster name", name, 63, "")
 }
 
-/// `:` is allowed too, since a host may be named by an IPv6 address.
+/// A host name may also contain `:`, since a host may be named by an IPv6 address.
 pub(crate) fn check_host(name: &str) -> Result<()> {
     check("host name", name, 253, ":")
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 /// Shortest interval between two checks of the files of a [`ReloadedFiles`].
 pub const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
-/// Interval of the reports about an unusable file that does not change.
+/// How often the error is reported again while an unusable file does not change.
 const REPORT_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// A value that is read from files, and read again when they change. If the new content is unusable, the error is

@@ -16,7 +16,7 @@ pub enum Role {
     Operator,
     /// A master's intermediate CA, which renews certificates. No service uses it for its own connections.
     Issuer,
-    /// `mesoform serve`, which hosts use to join. This certificate is only valid for a server.
+    /// The join server `mesoform serve`. Its certificate is valid only for server authentication.
     Enroller,
 }
 

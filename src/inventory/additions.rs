@@ -18,7 +18,7 @@ use serde_json::Map;
 use std::collections::{BTreeSet, HashSet};
 use std::sync::{Arc, OnceLock};
 
-/// The result of an addition.
+/// The result of [`Inventory::add_host`] or [`Inventory::add_to_group`].
 #[derive(Debug)]
 pub struct Addition {
     /// Whether the inventory has changed. False if it already had the host, the groups and the values.
@@ -42,7 +42,8 @@ impl Inventory {
         let notices = self.read_var_files(name, groups.iter().map(String::as_str))?;
         let first_new_group = self.groups.len();
         let host = self.host_id(name);
-        // New hosts are implicit, as is a `localhost` that `add_to_group` has added. Neither is in `all` yet.
+        // An implicit host is not listed in `all`. `host_id` creates new hosts as implicit, also a
+        // `localhost` that `add_to_group` has added. `add_host` makes such a host explicit.
         let mut is_new = std::mem::take(&mut self.hosts[host].is_implicit);
         if is_new {
             self.add_member(ALL, host);

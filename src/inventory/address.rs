@@ -146,7 +146,7 @@ fn is_hostname(text: &str) -> bool {
     !at_label_start && !matches!(last, Some('-' | '_'))
 }
 
-/// `1:3`, `a:c` or `01:10:2`, the content of a range's brackets.
+/// Whether `text` is the content of a range's brackets, such as `1:3`, `a:c` or `01:10:2`.
 fn is_range(text: &str) -> bool {
     let digits = |s: &str| !s.is_empty() && s.bytes().all(|b| b.is_ascii_digit());
     let letter = |s: &str| s.len() == 1 && s.bytes().all(|b| b.is_ascii_alphabetic());

@@ -19,7 +19,7 @@ pub(crate) struct Pacer {
     resuming: Arc<Semaphore>,
 }
 
-/// The progress of one response within its burst.
+/// The pacing state of one response: the bytes sent in the current burst, and a running pause.
 #[derive(Debug)]
 pub(super) struct Pace {
     pacer: Pacer,

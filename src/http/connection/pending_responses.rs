@@ -2,9 +2,9 @@ use axum::body::Bytes;
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The limit is at least this many times the size of the newest body. Otherwise two clients that
-/// read different versions of a response larger than the limit would abort each other again and
-/// again.
+/// The limit is at least this many times the size of the newest body. Otherwise, if two clients
+/// read different versions of a response larger than the limit, each new request would make the
+/// server abort the other client's response.
 const MIN_BODIES: usize = 4;
 
 /// The large response bodies that all connections of a server are sending. Above the limit,

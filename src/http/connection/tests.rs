@@ -158,7 +158,7 @@ async fn authenticated_clients_have_a_longer_idle_timeout() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn long_responses_and_quiet_streams_stay_open() {
+async fn slow_responses_and_idle_streams_stay_open() {
     let mut slow = TestConnection::anonymous().await;
     slow.send("GET /slow HTTP/1.1\r\nhost: h\r\n\r\n").await;
     assert_eq!(slow.read_response().await.0, 200);

@@ -22,9 +22,9 @@ const PUBLIC_PATHS: [&str; 2] = ["/ping", "/health"];
 /// The rules for access to a server.
 #[derive(Debug)]
 pub(crate) enum AccessPolicy {
-    /// Accepts cluster certificates and Basic credentials, and everyone if there is no credentials
-    /// file. `host` is the host in the server's own certificate. With `loopback_only`, requests must
-    /// name this machine in `Host`, as protection against DNS rebinding.
+    /// Accepts cluster certificates and Basic credentials. Without a credentials file, it also
+    /// accepts anonymous clients. `host` is the host in the server's own certificate. With
+    /// `loopback_only`, requests must name this machine in `Host`, to prevent DNS rebinding.
     Api { credentials: Option<Credentials>, loopback_only: bool, host: Option<String> },
     /// Requires a client certificate with one of these roles, except for `public_paths`.
     MutualTls { roles: Vec<Role>, public_paths: Vec<&'static str> },

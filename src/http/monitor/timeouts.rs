@@ -47,7 +47,7 @@ enum Phase {
     /// HTTP/1, after the first request. `head_since` is when the first byte of the next request's
     /// head was received.
     Http1 { idle_since: Instant, head_since: Option<Instant> },
-    /// HTTP/2: there is also data between requests, such as pings.
+    /// HTTP/2, after the first request. Received data need not start a request: it may be a ping.
     Http2 { idle_since: Instant },
 }
 
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quiet_stream_stays_and_a_stalled_reader_is_disconnected() {
+    fn an_idle_stream_stays_open_and_a_stalled_reader_is_disconnected() {
         let (mut timeouts, now) = new(ANONYMOUS);
         let stream = timeouts.request_started(HTTP1, now);
         timeouts.chunk_offered(stream, now);

@@ -12,14 +12,14 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use tokio::time::{Instant, Sleep, sleep_until};
 
-/// The server reads and discards up to this many times the size limit of a body that is too large.
-/// Otherwise a client that is still sending would not see the response.
+/// If a body exceeds the size limit, the server reads and discards it, up to this many times the
+/// limit. Otherwise a client that is still sending would not see the response.
 const DISCARD_FACTOR: usize = 4;
 
 /// How the transfer of a request body ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum BodyOutcome {
-    /// Without an error, or not ended yet.
+    /// The transfer ended without an error, or has not ended yet.
     Complete,
     TooLarge,
     TimedOut,
@@ -154,8 +154,8 @@ impl BodyDeadline {
         }
     }
 
-    /// When the body times out if no more bytes are received. The transfer begins with the first
-    /// call, or with the first bytes.
+    /// When the body times out if no more bytes are received. The transfer counts as started at
+    /// the first call of this method or at the first received bytes, whichever is earlier.
     fn expires_at(&mut self, now: Instant) -> Instant {
         let (start, last) = *self.first_and_last.get_or_insert((now, now));
         let time_at_min_rate = Duration::from_secs((self.received_bytes / self.rate) as u64);
@@ -178,13 +178,13 @@ mod tests {
             first_and_last: None,
         };
         let now = Instant::now();
-        let (mut silent, mut slow_start, mut slow) = (deadline(), deadline(), deadline());
+        let (mut silent, mut too_slow, mut slow) = (deadline(), deadline(), deadline());
         assert_eq!(silent.expires_at(now), now + 20 * SECOND);
         for second in 1..20 {
-            slow_start.received(10, now + second * SECOND);
+            too_slow.received(10, now + second * SECOND);
         }
         // The transfer began after one second.
-        assert_eq!(slow_start.expires_at(now + 19 * SECOND), now + 21 * SECOND);
+        assert_eq!(too_slow.expires_at(now + 19 * SECOND), now + 21 * SECOND);
         slow.expires_at(now);
         for second in 1..100 {
             let at = now + second * SECOND;

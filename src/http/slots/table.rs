@@ -9,7 +9,8 @@ use tokio::time::Instant;
 /// Minimum age of a handshake before it is evicted, unless its network has more than half of all
 /// handshakes.
 pub(crate) const EVICTION_AGE: Duration = Duration::from_secs(1);
-/// Replaces [`EVICTION_AGE`] if no network has more than one handshake: then all clients may just be slow.
+/// Replaces [`EVICTION_AGE`] if no network has more than one handshake: then the clients are
+/// probably slow rather than malicious.
 pub(crate) const EVICTION_AGE_ONE_PER_NETWORK: Duration = Duration::from_secs(5);
 
 /// The id of a connection.
@@ -247,7 +248,7 @@ fn decrement<K: std::hash::Hash + Eq>(counts: &mut HashMap<K, usize>, key: &K) {
 
 #[cfg(test)]
 impl SlotTable {
-    /// The number of connections, and of entries in the other tables.
+    /// The number of connections, and the total size of all other maps and counters.
     pub(crate) fn sizes(&self) -> (usize, usize) {
         let tables = self.by_network.len()
             + self.rejected.len()

@@ -55,8 +55,8 @@ pub struct JoinClaims {
     pub server: JoinServer,
     /// The host that may join. Empty if `unlisted_hosts` is set.
     pub host: String,
-    /// If set, this number of hosts that are not in the inventory may join with the token. `guests`
-    /// is the name of this field in tokens.
+    /// If set, the token is for hosts that are not in the inventory, and this is the maximum number
+    /// of such hosts. `guests` is the name of this field in tokens.
     #[serde(rename = "guests", default, skip_serializing_if = "Option::is_none")]
     pub unlisted_hosts: Option<u32>,
     pub roles: Vec<Role>,

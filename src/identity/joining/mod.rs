@@ -1,5 +1,5 @@
-//! Join tokens: a new host sends one with its certificate requests, and gets certificates and secret files. Nothing
-//! here does IO.
+//! Join tokens. A new host sends a token and its certificate requests to a join server, and gets
+//! certificates and secret files. This module does no IO.
 //!
 //! The operator signs tokens with the key of the cluster's root CA. A join server verifies them with the root
 //! certificate alone, so it holds no secret with which tokens could be forged.

@@ -1,6 +1,6 @@
-//! Hosts that join without being in the inventory. Their token is for a number of hosts, each with its own name and
-//! address. New masters wait until all of their group have joined, since each needs the addresses of all others
-//! before it starts.
+//! Unlisted hosts: hosts that join without being in the inventory. Several such hosts share one
+//! token, and each has its own name and address. New masters wait until all masters with the same
+//! token have joined, since each master needs the addresses of all others before it starts.
 
 use super::{JoinRefusal, TokenUse, UsedTokens, VerifiedJoin};
 use crate::Role;
@@ -115,7 +115,8 @@ impl UsedTokens {
         }
     }
 
-    /// Removes an unlisted host, so that another one can join with its name. Returns false if there is none.
+    /// Removes an unlisted host, so that another host can join with its name. Returns false if no
+    /// unlisted host has this name.
     pub fn forget(&mut self, host: &str) -> bool {
         let before = self.uses.len();
         let is_host = |entry: &TokenUse| {
@@ -125,7 +126,8 @@ impl UsedTokens {
         self.uses.len() < before
     }
 
-    /// Removes the masters of incomplete groups with older tokens, since a cluster can have only one group.
+    /// If `new_use` is that of an unlisted master, removes the masters of incomplete groups with
+    /// older tokens, since a cluster can have only one group.
     ///
     /// # Errors
     /// There is an incomplete group with a newer token than that of `new_use`.

@@ -66,9 +66,9 @@ impl TokenUse {
         })
     }
 
-    /// Checks whether `join`, which has another token, is allowed after this use. The same host may
-    /// join again with other keys only if it is in the inventory, and the operator has created the
-    /// token of `join` after this use.
+    /// Checks that `join`, which has another token, does not conflict with this recorded use. The
+    /// same host may join again with other keys only if it is in the inventory, and the operator
+    /// has created the token of `join` after the recorded use.
     ///
     /// # Errors
     /// The host has joined with other keys.
@@ -103,7 +103,8 @@ impl TokenUse {
 /// The used tokens that a join server has recorded.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct UsedTokens {
-    /// The uses by token id. Unlisted hosts share tokens, so their key is `guest/<host>`.
+    /// The uses by token id. Hosts that are not in the inventory (unlisted hosts) share tokens, so
+    /// their key is `guest/<host>`.
     pub(super) uses: BTreeMap<String, TokenUse>,
 }
 

@@ -20,9 +20,9 @@ pub const RENEW_PATH: &str = "/certificates/v1/renew";
 const DAY: Duration = Duration::from_secs(24 * 3600);
 /// A host renews its certificates a day before `mesoform up` would.
 const REQUEST_BEFORE: Duration = Duration::from_secs(RENEW_BEFORE.as_secs() + DAY.as_secs());
-/// Masters approve a renewal at most this long before the certificate expires, so that a stolen key
-/// cannot be used for any number of certificates. This is a day more than [`REQUEST_BEFORE`], since
-/// clocks differ.
+/// Masters approve a renewal at most this long before the certificate expires, so that an attacker
+/// with a stolen key cannot get an unlimited number of certificates. This is a day more than
+/// [`REQUEST_BEFORE`], to allow for clock skew.
 const APPROVE_BEFORE: Duration = Duration::from_secs(REQUEST_BEFORE.as_secs() + DAY.as_secs());
 /// A renewed certificate must expire at least this much later than the old one.
 const MIN_EXTENSION: Duration = DAY;

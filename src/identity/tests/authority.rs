@@ -3,7 +3,7 @@ use jiff::{SignedDuration, Timestamp};
 use rcgen::{CertificateParams, DnType, KeyPair, SanType};
 
 #[test]
-fn certificate_matches_grant() {
+fn certificate_matches_its_spec() {
     let authority = Authority::create("demo").unwrap();
     let request = KeyRequest::generate().unwrap();
     let chain = authority.sign(&request.csr_pem, &grant(Role::Master)).unwrap();

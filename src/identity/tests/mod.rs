@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::time::Duration;
 
+/// The content of a certificate for `role` on the host `h1`.
 fn grant(role: Role) -> CertificateSpec {
     CertificateSpec {
         dns: vec!["localhost".into(), "h1.example".into()],

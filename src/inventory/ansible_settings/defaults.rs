@@ -140,8 +140,8 @@ fn is_in_file(var: &Var) -> bool {
     matches!(var.origin.source, OriginSource::File(_))
 }
 
-/// Whether a setting equals Ansible's default. Such settings are ignored, so that
-/// `ssh` decides about host keys, and mesoform becomes root only if necessary.
+/// Whether a setting equals Ansible's default. Such settings are ignored, so that the SSH
+/// configuration controls host key checking, and mesoform becomes root only if necessary.
 fn equals_ansible_default(variable: &str, var: &Var) -> bool {
     match variable {
         // Ignored only in `ansible.cfg`. In the environment, the setting makes mesoform reject

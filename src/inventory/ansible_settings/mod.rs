@@ -15,7 +15,8 @@ use lookup::Lookup;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Settings with the lowest priority. Most are defaults of connection variables.
+/// Settings from `ansible.cfg` and the environment. Most are defaults of connection variables,
+/// which have a lower priority than the inventory's variables.
 #[derive(Clone, Debug, Default)]
 pub struct AnsibleSettings {
     /// Inventories, if there is no `-i`.
@@ -32,7 +33,7 @@ pub struct AnsibleSettings {
     pub library: Vec<PathBuf>,
     /// User that tasks of playbooks become. Connections ignore this setting, since mesoform needs root.
     pub become_user: Option<String>,
-    /// The `ansible.cfg`.
+    /// The path of the `ansible.cfg` that was found.
     pub config_file: Option<PathBuf>,
     /// When plays gather facts: `implicit`, `explicit` or `smart`.
     pub gathering: Option<String>,
@@ -145,7 +146,7 @@ impl AnsibleSettings {
         self.defaults.get(variable).map(|var| &**var)
     }
 
-    /// Replaces the default of a connection variable by the value of an option.
+    /// Replaces the default of a connection variable by the value of a command-line option.
     pub fn set(&mut self, variable: &str, value: &str, option: &str) {
         // An option also has priority over method-specific become settings.
         for name in defaults::variables_of_methods(variable) {

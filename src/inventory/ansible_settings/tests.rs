@@ -130,7 +130,7 @@ fn password_files_and_become_plugin_sections_are_read() {
 }
 
 #[test]
-fn environment_and_options_win_over_settings_of_a_method() {
+fn environment_and_options_win_over_settings_of_a_become_method() {
     let config = "[sudo_become_plugin]\nflags = -H\nexecutable = /opt/sudo\npassword = file\n";
     let environment = [("ANSIBLE_BECOME_FLAGS", "-E"), ("ANSIBLE_BECOME_PASS", "all")];
     let (mut settings, _) = read(config, &environment);
@@ -144,8 +144,8 @@ fn environment_and_options_win_over_settings_of_a_method() {
     assert_eq!(become_settings(&settings, "").password.unwrap().expose(), "typed");
 }
 
-/// Settings that equal Ansible's defaults are ignored, so that `ssh` decides about host keys, and
-/// mesoform decides whether to become root.
+/// Settings that equal Ansible's defaults are ignored, so that the SSH configuration controls host
+/// key checking, and mesoform decides whether to become root.
 #[test]
 fn defaults_of_ansible_have_no_effect() {
     let config = "[defaults]\nhost_key_checking = True\nprivate_key_file = missing\n\

@@ -31,7 +31,7 @@ async fn certificates_of_the_cluster_pass() {
 }
 
 #[tokio::test]
-async fn an_agents_certificate_gives_no_access_from_other_hosts() {
+async fn an_agents_certificate_gives_no_access_to_other_hosts() {
     let cluster = Cluster::new();
     let api = api(&cluster).await;
     let send_as = |role| cluster.member_on("h2", role).get(api.https("/who")).send();
@@ -61,8 +61,8 @@ async fn clients_without_a_certificate_need_the_password() {
     );
 }
 
-/// A response before the end of the request resets an HTTP/2 stream, and curl does not report the
-/// reason.
+/// If the server responds before the request has ended, it resets the HTTP/2 stream, and curl does
+/// not report why the request was refused.
 #[tokio::test]
 async fn a_refused_client_may_send_its_whole_request() {
     let cluster = Cluster::new();
@@ -93,7 +93,7 @@ async fn ping_needs_no_authentication() {
 }
 
 #[tokio::test]
-async fn foreign_certificates_end_the_handshake() {
+async fn certificates_of_another_ca_fail_the_handshake() {
     let (cluster, other) = (Cluster::new(), Cluster::new());
     let api = api(&cluster).await;
     assert!(other.member(Role::Operator).get(api.https("/ping")).send().await.is_err());

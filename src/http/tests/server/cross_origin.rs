@@ -1,5 +1,5 @@
-//! A web page of another origin makes the browser send a request with the password that it has
-//! saved.
+//! Tests of the protection against cross-site request forgery: a web page of another origin makes
+//! the browser send a request, and the browser adds the saved password.
 
 use crate::support::{Cluster, PASSWORD, TestServer, plain, settings};
 use mesoform_http::{HttpServer, Limits};

@@ -152,9 +152,9 @@ async fn pings_do_not_keep_an_idle_connection_open() {
     pinging.abort();
 }
 
-/// With a window of a few bytes, the server can never send the whole response.
+/// With a flow-control window of a few bytes, the server can never send the whole response.
 #[tokio::test]
-async fn a_client_that_opens_no_window_is_disconnected() {
+async fn a_client_that_sends_no_window_update_is_disconnected() {
     let api = api(Limits {
         stall_timeout: SHORT_TIMEOUT,
         anonymous_idle_timeout: SHORT_TIMEOUT,

@@ -213,7 +213,8 @@ async fn bodies_share_a_memory_budget() {
     let post = format!("{head}{}", "x".repeat(1000));
     let refused = async {
         while status_codes_in(&send(&server, post.as_bytes(), KEEP_OPEN).await) != [503] {
-            // If the server has read the complete body first, it refuses the incomplete one.
+            // If the server read `post` before the incomplete body, it has refused the incomplete
+            // request instead. Then send that request again.
             if first.try_read(&mut [0]).is_ok() {
                 first = open_incomplete().await;
             }

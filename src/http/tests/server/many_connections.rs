@@ -33,8 +33,8 @@ async fn get_status(stream: &mut TcpStream) -> u16 {
     String::from_utf8_lossy(&start)[9..].parse().unwrap()
 }
 
-/// A server with a plain port in a cluster: 12 slots for handshakes, 63 for clients without a
-/// certificate, of which one IPv4 address gets 32.
+/// Starts a server that accepts plain HTTP and the cluster's certificates. It has 12 slots for
+/// handshakes and 63 for clients without a certificate. One IPv4 address may use 32 of these 63.
 async fn start_small_server(cluster: &Cluster) -> TestServer {
     let limits = Limits { max_connections: 100, ..Limits::default() };
     let identity = cluster.identity(Role::Master);

@@ -96,7 +96,8 @@ fn host_changes_address_or_is_replaced() {
     assert_eq!(fixture.joined_hosts(), "n2@10.0.0.2 N1@10.0.0.8 n3@10.0.0.3");
 }
 
-/// The first token expired before all masters had joined.
+/// The operator creates a second token, for example because the first one expired before all
+/// masters had joined.
 #[test]
 fn newer_token_replaces_older_one() {
     let mut fixture = Fixture::new(&[Role::Master]);
