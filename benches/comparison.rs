@@ -7,7 +7,8 @@ use std::time::Duration;
 /// the environment variable `FULL` is set.
 const SLOW_THRESHOLD: Duration = Duration::from_secs(10);
 
-/// Runs `site.yml` on the hosts and returns the duration. The string is the destination folder (the variable `dir`).
+/// Runs the tasks of the playbook `site.yml` on the hosts and returns the duration. The string is
+/// the destination folder (the playbook's variable `dir`).
 type RunTasks<'a> = Box<dyn Fn(&Targets, &str) -> Duration + 'a>;
 
 /// A program to compare with mesoform.
@@ -44,7 +45,8 @@ pub struct Comparison {
     counts: Vec<usize>,
     /// Additional round-trip times in milliseconds, from the environment variable `DELAYS`.
     delays: Vec<u64>,
-    /// The labels of successive runs with the same destination folder. The first run creates it.
+    /// The labels of successive runs with the same destination folder. The first run creates the
+    /// folder.
     passes: &'static [&'static str],
 }
 

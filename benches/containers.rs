@@ -84,7 +84,7 @@ fn post_app(rig: &Rig, cluster: &Cluster<'_>, host: &Host) -> SystemTime {
     let credentials = cluster.credentials();
     let ca = std::fs::read(cluster.operator_dir().join("ca.crt")).unwrap();
     let requests = async move {
-        // The error is ignored: it means that an earlier call has installed the provider.
+        // The error is ignored: it means that an earlier call has installed the crypto provider.
         let _ = rustls::crypto::ring::default_provider().install_default();
         let client = Client::builder().tls_certs_only([Certificate::from_pem(&ca).unwrap()]);
         let client = client.no_proxy().timeout(TIMEOUT).build().unwrap();

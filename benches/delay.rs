@@ -1,5 +1,5 @@
-//! Adds a delay between the operator and the hosts of a rig. A proxy delays the data, since many kernels lack
-//! `netem`.
+//! Adds network latency between the operator's machine and the hosts of a test environment (`Rig`).
+//! A proxy delays the data, since many kernels lack `netem`.
 
 use mesoform_tests::Rig;
 use std::io::{self, Read as _, Write as _};

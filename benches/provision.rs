@@ -92,7 +92,7 @@ fn pyinfra(rig: &Rig, programs: &Provisioners<'_>, targets: &Targets, dir: &str)
     programs.time(command)
 }
 
-/// One connection for each host, which receives an archive and runs the commands.
+/// Opens one SSH connection to each host, sends the files as an archive, and runs the commands.
 fn ssh(
     rig: &Rig,
     hosts: &SshHosts<'_>,

@@ -13,7 +13,7 @@ pub struct SshHosts<'a> {
 
 /// The hosts of one measurement.
 pub struct Targets {
-    /// The file name of their Ansible inventory in the operator's folder.
+    /// The file name of the hosts' Ansible inventory in the operator's folder.
     pub inventory: String,
     pub addresses: Vec<Ipv4Addr>,
 }

@@ -106,7 +106,7 @@ fn voters() -> Vec<Voter> {
 
 /// Returns `count` unused addresses.
 pub fn unused_addresses(count: usize) -> Vec<String> {
-    // The listeners stay open until all addresses are chosen, so that they are different.
+    // The listeners stay open until all addresses are chosen, so that the addresses differ.
     let bind = |_| TcpListener::bind("127.0.0.1:0").unwrap();
     let listeners: Vec<_> = (0..count).map(bind).collect();
     listeners.iter().map(|listener| listener.local_addr().unwrap().to_string()).collect()

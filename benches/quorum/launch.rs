@@ -4,7 +4,8 @@ use mesoform_settings::{PkiPaths, QuorumSettings, Voter};
 use std::path::Path;
 use std::process::Command;
 
-/// Returns the command for a voter. The other arguments are all voters, its own folder, and its certificate.
+/// Returns the command that starts a voter. The arguments are this voter, all voters, this voter's
+/// folder, and its certificate files.
 pub type MemberCommand = fn(&Voter, &[Voter], &Path, PkiPaths) -> Command;
 
 /// A member of the quorum (the key-value store), which runs the release binary.

@@ -1,5 +1,6 @@
-//! Compares clusters of three members: `mesoform-quorum`, which has the etcd v3 API, with etcd and ZooKeeper of Debian.
-//! They run one after the other, with the same clients on the same disk, in several rounds.
+//! Compares `mesoform-quorum`, mesoform's key-value store with the etcd v3 API, with Debian's etcd
+//! and ZooKeeper. Each runs as a cluster of three members. The clusters run one after the other,
+//! with the same clients on the same disk, in several rounds.
 //!
 //! `ROWS=put,txn` measures only these groups of rows; the others are `linearizable`, `serializable`, `watch`, `lease`
 //! and `failover`. `SECONDS=5` sets the duration of each load.
@@ -36,7 +37,7 @@ use score::{Score, ServerKind};
 use std::path::Path;
 use zookeeper::Ensemble;
 
-/// The allocator of the published binary, since the clients should not limit the results.
+/// The clients use the allocator of the published binary, so that they are not the bottleneck.
 #[cfg(target_env = "musl")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -24,7 +24,7 @@ pub async fn measure(mut cluster: Cluster, score: &mut Score) {
         let result = fan_out(&cluster).await;
         score.rate("watch: events/s to 1,000 watchers", kind, result.events_per_second);
         for latency in result.latencies {
-            score.time("watch: put until 1,000 have the event", kind, latency);
+            score.time("watch: event latency to 1,000 watchers", kind, latency);
         }
     }
     if is_selected("lease") {

@@ -10,7 +10,7 @@ use tokio_stream::wrappers::ReceiverStream;
 /// Ten streams with a hundred watchers each, as in etcd's benchmark.
 pub const STREAMS: usize = 10;
 pub const WATCHERS: usize = 100;
-/// The number of single puts, which measure the latency.
+/// The number of puts that are sent one at a time, to measure the latency.
 pub const SINGLE_PUTS: usize = 50;
 /// The number of clients that write concurrently, to measure the throughput.
 pub const WRITERS: usize = 8;

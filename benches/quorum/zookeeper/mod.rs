@@ -30,7 +30,7 @@ pub async fn measure(mut ensemble: Ensemble, score: &mut Score) {
         let result = fan_out(&ensemble).await;
         score.rate("watch: events/s to 1,000 watchers", KIND, result.events_per_second);
         for latency in result.latencies {
-            score.time("watch: put until 1,000 have the event", KIND, latency);
+            score.time("watch: event latency to 1,000 watchers", KIND, latency);
         }
     }
     for member in &ensemble.members {

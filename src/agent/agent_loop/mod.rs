@@ -36,7 +36,8 @@ const CLEAN_INTERVAL: Duration = Duration::from_secs(60);
 pub struct AgentLoop {
     /// The state machine. `Tracked` notifies the HTTP API of each change.
     core: Tracked<Core>,
-    /// The description of the agent for the masters, without the container engine.
+    /// The description of the agent for the masters. The details of the container engine are added
+    /// when the agent subscribes.
     info: AgentInfo,
     store: Store,
     /// The agent's own state, as it is on the disk.
@@ -112,8 +113,9 @@ impl AgentLoop {
         }
     }
 
-    /// Connects to the executors that an earlier agent process has started. Returns a receiver for each
-    /// executor, which is closed when the executor has answered, or after one attempt to connect.
+    /// Connects to the executors that an earlier agent process has started. Returns a receiver for
+    /// each executor. Its channel is closed when the executor has answered, or after one attempt to
+    /// connect.
     pub async fn recover(&mut self) -> Result<Vec<oneshot::Receiver<()>>, AgentError> {
         self.handle_input(Input::Recovered).await?;
         Ok(std::mem::take(&mut self.executor_checks))

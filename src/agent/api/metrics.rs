@@ -1,4 +1,4 @@
-//! `GET /metrics/snapshot`, with the names of Mesos.
+//! `GET /metrics/snapshot`, with the metric names of Mesos.
 
 use super::Api;
 use crate::view::View;
@@ -59,7 +59,7 @@ pub fn of(view: &View, api: &Api) -> Value {
         let (total, used) = (total.scalar(name), used.scalar(name));
         put(&format!("{name}_total"), total);
         put(&format!("{name}_used"), used);
-        // As in Mesos, from 0 to 1.
+        // As in Mesos, the value is a fraction from 0 to 1, despite its name.
         put(&format!("{name}_percent"), if total > 0.0 { used / total } else { 0.0 });
     }
     json!(metrics)

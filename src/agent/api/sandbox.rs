@@ -87,7 +87,7 @@ pub fn open(paths: &AgentPaths, path: &str) -> Result<SandboxFile, AccessError> 
 /// `WORK_DIR/slaves/AGENT/frameworks/FRAMEWORK/executors/EXECUTOR/runs/CONTAINER/…`. The part before `/frameworks` can
 /// be left out, and `latest` stands for the latest container. Other paths stay the same.
 fn from_mesos_layout(paths: &AgentPaths, path: &Path) -> Result<PathBuf, AccessError> {
-    // In `slaves`, the first part is the agent's id, which is not needed.
+    // The first path component after `slaves` is the agent's id, which is not needed.
     let (relative, skipped_parts) = match path.strip_prefix(paths.work_dir.join("slaves")) {
         Ok(relative) => (relative, 1),
         Err(_) => (path.strip_prefix("/").unwrap_or(Path::new("")), 0),

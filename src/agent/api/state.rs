@@ -25,7 +25,7 @@ pub fn of(view: &View, api: &Api) -> Value {
         "completed_frameworks": completed,
         "flags": flags(api),
     });
-    // Datadog's check of an agent asks the master for the name of the cluster.
+    // Datadog's check of an agent needs this field to ask the master for the cluster's name.
     if let ConnectionState::Registered { master } = &*api.connection.borrow() {
         state["master_hostname"] =
             json!(master.rsplit_once(':').map_or(&**master, |(host, _)| host));

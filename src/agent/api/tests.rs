@@ -55,7 +55,7 @@ fn get(path: &str) -> Request<Body> {
     Request::get(path).body(Body::empty()).unwrap()
 }
 
-/// Each response is polled only once, and without a main loop.
+/// No main loop runs, and the test polls each response only once.
 #[tokio::test]
 async fn health_does_not_wait_for_the_main_loop() {
     let api = TestApi::new();

@@ -134,7 +134,7 @@ impl Auth {
     }
 
     fn credentials(&self, server: &str) -> DockerCredentials {
-        // Engines ignore `auth` here, and expect user name and password.
+        // Container engines ignore `auth` in API requests, and expect user name and password.
         let decoded = self.auth.as_ref().and_then(|auth| {
             let bytes = base64::engine::general_purpose::STANDARD.decode(auth.trim()).ok()?;
             let text = String::from_utf8(bytes).ok()?;

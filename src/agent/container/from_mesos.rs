@@ -19,8 +19,8 @@ const MIN_SHARES: i64 = 2;
 const SHARES_PER_CORE: f64 = 1024.0;
 /// Maximum number of processes and threads of a container, as for other tasks.
 const MAX_PIDS: i64 = 4096;
-/// The name of Docker's bridge for containers of type MESOS, the default of Marathon's
-/// `--mesos_bridge_name`.
+/// The network name with which containers of type MESOS select Docker's bridge. It is the default
+/// of Marathon's `--mesos_bridge_name`.
 const MESOS_BRIDGE: &str = "mesos-bridge";
 
 /// The container in Mesos' format, and the settings that the agent adds.
@@ -212,7 +212,8 @@ fn force_pull(info: &ContainerInfo) -> bool {
     docker == Some(true) || mesos.and_then(|image| image.cached) == Some(false)
 }
 
-/// The credentials for the image in the agent's `config.json`, to which the executor has no access.
+/// Looks up the credentials for the image's registry in the agent's `config.json`. The executor has
+/// no access to that file.
 fn credentials(
     config: Option<&Path>,
     image: &ImageName,

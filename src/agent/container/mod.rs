@@ -27,8 +27,8 @@ use std::path::PathBuf;
 /// The path of the sandbox in a container, as in Mesos.
 pub const SANDBOX: &str = "/mnt/mesos/sandbox";
 
-/// The agent's part of a request for a container. The executor adds the parts that depend on the
-/// image.
+/// A request to create a container, as the agent prepares it. The executor adds the settings that
+/// depend on the image.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 pub struct Container {
     /// The engine's socket.
@@ -75,8 +75,8 @@ impl Container {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Port {
     pub host: u16,
-    /// 0: the next free port that the image exposes for this protocol, or if there is none, the same
-    /// as `host`.
+    /// The port in the container. 0: the next free port that the image exposes for this protocol,
+    /// or if there is none, the same as `host`.
     pub container: u16,
     pub protocol: String,
 }

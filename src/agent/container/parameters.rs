@@ -21,8 +21,8 @@ pub struct ContainerDraft {
     pub endpoint: EndpointSettings,
 }
 
-/// Applies the value of an option to the draft. The closures in [`OPTIONS`] call the draft `d` and
-/// the value `v`.
+/// Applies the value of an option to the draft. In the closures of [`OPTIONS`], `d` is the draft
+/// and `v` is the value.
 type Apply = fn(&mut ContainerDraft, &str) -> Result<(), String>;
 
 struct RunOption {

@@ -22,7 +22,8 @@ const PROTECTED: [&str; 9] = [
     "/var/lib/containers",
 ];
 
-/// Paths of the host's own software. Containers may only read them, also through a mount of a parent folder.
+/// Paths of the host's own software. Containers may mount them, and their parent folders, only
+/// read-only.
 const READ_ONLY: [&str; 12] = [
     "/etc",
     "/usr",
@@ -44,7 +45,7 @@ const READ_ONLY: [&str; 12] = [
 pub enum HostPathPolicy {
     /// All paths.
     Any,
-    /// All paths, except for these folders with their content and parents, and the paths that are
+    /// All paths except these folders, their content, their parent folders, and the paths that are
     /// protected on every host.
     Except(Vec<PathBuf>),
 }

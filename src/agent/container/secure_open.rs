@@ -98,7 +98,7 @@ pub fn open_in_sandbox(path: &Path, real_sandbox: &Path, is_folder: bool) -> io:
 fn create_folder(path: &Path, parent: &File) -> io::Result<()> {
     fs::create_dir(path)?;
     let folder = set_mode_755(path)?;
-    // Only root creates folders for other users.
+    // Only root can change the folder's owner.
     if nix::unistd::geteuid().is_root() {
         let owner = parent.metadata()?;
         fchown(&folder, Some(owner.uid()), Some(owner.gid()))?;

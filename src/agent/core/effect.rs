@@ -3,8 +3,8 @@ use mesoform_mesos::AgentId;
 use mesoform_mesos::agent_protocol::{FencingToken, Pong, Report};
 use std::time::Duration;
 
-/// An action of the agent's main loop. State must be written to the disk before the next action starts, except as
-/// described in `agent_loop::save`.
+/// An action of the agent's main loop. The loop must finish writing state to the disk before it
+/// starts the next action. `agent_loop::save` describes what happens if a write fails.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Effect {
     /// Store the fencing token of a new leading master.

@@ -7,8 +7,8 @@ use std::fmt;
 pub struct TaskKey {
     pub framework: String,
     pub task: String,
-    /// As in Mesos, a framework can use the id of an ended task again. The later task has a higher number, and its own
-    /// folder, unit and container.
+    /// Distinguishes tasks with the same ids: as in Mesos, a framework can use the id of an ended
+    /// task again. The later task has a higher `run`, and its own folder, unit and container.
     pub run: u32,
 }
 

@@ -35,7 +35,7 @@ const MAX_UPDATES_PER_REPORT: usize = 100;
 /// Constant properties of the host.
 #[derive(Debug, Clone)]
 pub struct Host {
-    /// The address of the host's tasks.
+    /// The host's address, which is reported for tasks without an address of their own.
     pub address: String,
     /// Identifies this boot of the host.
     pub boot_id: String,

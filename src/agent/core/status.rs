@@ -172,7 +172,7 @@ fn final_state(exit: &Exit, task: &Task, rebooted: bool) -> (TaskState, Option<&
         return (TaskState::Killed, None);
     }
     match exit.reason {
-        // As in Mesos' executors. The framework replaces the task.
+        // Mesos' executors also report an unhealthy task as killed. The framework replaces it.
         Some(FailureReason::Unhealthy) => return (TaskState::Killed, None),
         Some(FailureReason::OutOfMemory) => {
             return (TaskState::Failed, Some(reason::CONTAINER_LIMITATION_MEMORY));

@@ -3,7 +3,7 @@ use mesoform_mesos::agent_protocol::{StatusUpdate, TaskReport};
 use mesoform_mesos::{Binary, CommandInfo, ContainerInfo, TaskInfo, capability};
 use std::time::Duration;
 
-/// Time after which an unacknowledged update is sent again. It doubles each time.
+/// Time after which an unacknowledged update is sent again. The delay doubles with each resend.
 const FIRST_RESEND_DELAY: Duration = Duration::from_secs(10);
 /// Upper bound of the resend backoff.
 const MAX_RESEND_DELAY: Duration = Duration::from_secs(600);

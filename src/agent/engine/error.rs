@@ -43,7 +43,7 @@ impl EngineError {
             Error::DockerStreamError { error } => {
                 Self::Refused { message: error.trim().to_owned() }
             }
-            // The client's own time limit, see `Engine::connect`.
+            // bollard's own time limit, which `Engine::connect` sets, has expired.
             Error::RequestTimeoutError => {
                 Self::Timeout { socket, limit: super::SLOW_REQUEST_TIMEOUT }
             }

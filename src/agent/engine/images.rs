@@ -159,8 +159,8 @@ pub enum CleanError {
     Disk(#[from] DiskError),
 }
 
-/// The `pulled.json` files of all tasks, in the order of the pulls: the earlier ones decide whether [`Images::add`]
-/// adds an image.
+/// The `pulled.json` files of all tasks, in the order of the pulls. The order matters, since
+/// whether [`Images::add`] adds an image depends on the images that were pulled before.
 fn read_pulled(tasks: &Path) -> Vec<(PathBuf, PulledImage)> {
     let tasks = std::fs::read_dir(tasks).into_iter().flatten().flatten();
     let mut paths: Vec<PathBuf> = tasks.map(|task| PulledImage::path(&task.path())).collect();

@@ -107,7 +107,7 @@ pub fn channel() -> io::Result<(EventSender, Events)> {
 impl EventSender {
     /// Waits while the queue is full.
     pub async fn send(&self, event: Event) {
-        // Fails only if the executor ends.
+        // Sending fails only if the executor is exiting.
         if self.sender.send(event).await.is_ok() {
             let _ = self.wake.write(1);
         }

@@ -37,14 +37,15 @@ pub struct ExecutorLoop {
     start_time: Instant,
     signals: Signals,
     listener: UnixListener,
-    /// The pipe to the agent's supervisor. It stays open until this process ends, since the
-    /// supervisor waits for the pipe to close to know that all processes have ended.
+    /// The pipe (one end of a socket pair) to mesoform's own supervisor, if that supervisor started
+    /// the agent. The pipe stays open until this process ends, since the supervisor waits for the
+    /// pipe to close to know that all processes have ended.
     supervisor_pipe: Option<ManuallyDrop<OwnedFd>>,
     supervisor_ended: bool,
     clients: Vec<Client>,
     background: Background,
     events: Events,
-    /// Sends to `events`. Background work gets a copy.
+    /// Sends to `events`. Each background task gets a clone of this sender.
     event_sender: EventSender,
     /// Fetches files before the task starts. A kill aborts it.
     preparation: Option<AbortHandle>,

@@ -1,4 +1,4 @@
-//! Fetches a task's files into its sandbox before it starts.
+//! Fetches a task's files into its sandbox before the task starts.
 
 use super::account::Account;
 use super::events::{Event, EventSender};

@@ -34,8 +34,8 @@ pub fn invalid_reason(check: &HealthCheck) -> Option<String> {
     Check::parse(check).err()
 }
 
-/// Runs the health check of a task until it has failed too many times in a row. The executor then
-/// sends SIGTERM to the task, and SIGKILL after `kill_grace`.
+/// Runs the health check of a task until the check has failed too many times in a row. The executor
+/// then sends SIGTERM to the task, and SIGKILL after `kill_grace`.
 pub async fn run(check: HealthCheck, task: Started, kill_grace: Duration, events: EventSender) {
     let start = Instant::now();
     // The agent rejects invalid checks.
@@ -206,7 +206,7 @@ async fn run_in_namespace(
 ) -> Option<Option<Result<(), String>>> {
     let network = File::open(format!("/proc/{pid}/ns/net")).ok().filter(|_| pid > 0)?;
     let (sender, receiver) = oneshot::channel();
-    // Only this thread changes its namespace, and it ends with the probe.
+    // Only the new thread enters the namespace, and that thread exits after the probe.
     let thread = move || {
         let entered = setns(&network, CloneFlags::CLONE_NEWNET).is_ok();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();

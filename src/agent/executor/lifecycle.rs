@@ -8,9 +8,10 @@ use std::time::Duration;
 /// Time for the agent to acknowledge the exit. After that, the executor stops, since the exit is
 /// also in a file.
 const ACKNOWLEDGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause before the next attempt to write the exit to the disk, which may be full.
+/// Pause before the next attempt to write the exit to the disk, which may be full. Also the
+/// interval at which SIGKILL is repeated.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// Time between SIGTERM and SIGKILL if the supervisor has ended.
+/// Time between SIGTERM and SIGKILL after [`Input::SupervisorEnded`].
 const SUPERVISOR_GRACE: Duration = Duration::from_secs(1);
 
 /// An event for the executor. The `grace` periods are the time between SIGTERM and SIGKILL.

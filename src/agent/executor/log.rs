@@ -94,7 +94,8 @@ impl Log {
         self.size = 0;
     }
 
-    /// Renames the files, so that each number increases by 1, and creates a new one.
+    /// Increases the number in the name of each rotated file by 1, renames the present file to
+    /// number 1, and creates a new file.
     fn next_file(&self) -> io::Result<File> {
         for n in (1..MAX_FILES).rev() {
             // Missing files are ignored.

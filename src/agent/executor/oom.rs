@@ -1,8 +1,8 @@
 //! Detects when a task runs out of memory. The kernel then kills a single process. The task's other
 //! processes may not work without that process, so the executor ends the whole task.
 //!
-//! The executor reads the OOM kill counter of the task's cgroup. Executors that share a cgroup
-//! detect nothing, since the killed process may belong to another task.
+//! The executor reads the OOM kill counter of the task's cgroup. If several executors share a
+//! cgroup, they do not watch it, since the killed process may belong to another task.
 //!
 //! Docker reports containers that run out of memory. Podman sends no OOM event, and sets
 //! `OOMKilled` only since version 5, so the executor also watches the cgroups of containers.
@@ -87,7 +87,7 @@ impl MemoryWatch {
     /// virtual machine.
     pub fn of_container(pid: i32, limit: Option<u64>) -> Option<Self> {
         let group = Group::of_process(&pid.to_string(), MEMORY)?;
-        // Only cgroup v2 includes OOM kills in child groups.
+        // Only on cgroup v2 does a group's counter include the OOM kills of its child groups.
         let group = match group {
             Group::V1(_) => group.of_container_with_limits(),
             Group::V2(_) => group.of_container(),
