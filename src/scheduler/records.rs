@@ -3,7 +3,7 @@
 //!
 //! Earlier versions of mesoform ignore unknown keys and fields, and drop those fields when they
 //! write the record again. A record with a field that must not be ignored therefore has a newer
-//! format ([`Record::format`]), which keeps earlier versions from leading.
+//! format ([`Record::format`]), which prevents schedulers of earlier versions from leading.
 
 use crate::model::{
     AppDefinition, AppId, Deployment, DrainedHost, Group, GroupId, GroupVersion, Instance,
@@ -38,7 +38,8 @@ pub const GROUP_VERSIONS: &str = "/mesoform/scheduler/group-versions/";
 /// drained hosts.
 pub const DRAINED: &str = "/mesoform/scheduler/drained/";
 
-/// Changes that are too large for a transaction, while they are written (`engine::journal`).
+/// The journal, which holds a change that is too large for one transaction while the leader writes
+/// that change (`engine::journal`).
 pub const JOURNAL: &str = "/mesoform/scheduler/journal/";
 
 /// Separates the app's path from the version in a key. Paths do not contain this character, so the
@@ -79,8 +80,8 @@ pub fn deployment_key(id: &str) -> String {
 
 /// A type that is stored as a record.
 pub trait Record: Serialize {
-    /// The oldest format that supports all fields in use, so that earlier versions can read the
-    /// record.
+    /// The oldest format that supports all fields that this record uses, so that earlier versions
+    /// of mesoform can read the record if possible.
     fn format(&self) -> u32 {
         1
     }

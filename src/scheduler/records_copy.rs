@@ -25,7 +25,7 @@ struct Records {
 }
 
 impl RecordsCopy {
-    /// Keeps the copy up to date until the future is dropped. Call [`Self::clear`] then.
+    /// Keeps the copy up to date until the future is dropped. Call [`Self::clear`] afterwards.
     pub async fn follow(&self, coordination: &Coordination) -> Infallible {
         loop {
             let (entries, position) = match coordination.list(PREFIX).await {

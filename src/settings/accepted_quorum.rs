@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[serde(deny_unknown_fields)]
 pub struct AcceptedQuorum {
     pub format: u32,
-    /// The Raft cluster id of that store, in hexadecimal as in etcd.
+    /// The Raft cluster id of the quorum to accept, in hexadecimal as in etcd.
     pub quorum: String,
 }
 

@@ -12,7 +12,7 @@ pub enum Launcher {
     Process,
 }
 
-/// An attribute of the host for the constraints of apps.
+/// An attribute of the host, to which the placement constraints of apps can refer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Attribute {
@@ -62,7 +62,7 @@ pub struct ContainerSettings {
 pub struct AgentSettings {
     pub format: u32,
     pub cluster: String,
-    /// This host's name with its domain, also for constraints on `hostname`.
+    /// This host's name with its domain. Constraints on `hostname` also use this name.
     pub hostname: String,
     /// The address at which tasks on this host are reached.
     pub address: String,
@@ -73,7 +73,7 @@ pub struct AgentSettings {
     pub pki: PkiPaths,
     /// The folder for sandboxes, the agent's id, and unacknowledged status updates.
     pub work_dir: PathBuf,
-    /// The folder for the executors' sockets, which a reboot empties.
+    /// The folder for the executors' sockets. A reboot empties this folder.
     pub run_dir: PathBuf,
     pub launcher: Launcher,
     /// The user for tasks if neither the task nor its framework names one. None: the agent's user.

@@ -11,7 +11,7 @@ pub const FORMAT: u32 = 1;
 pub struct PkiPaths {
     /// The cluster's root certificate.
     pub ca: PathBuf,
-    /// This service's certificate chain, which contains its role.
+    /// This service's certificate chain. The certificate contains the service's role.
     pub cert: PathBuf,
     /// The key of `cert`, mode 0600.
     pub key: PathBuf,
@@ -64,7 +64,7 @@ pub struct EtcdSettings {
 pub struct EtcdTls {
     /// The CA of etcd's certificates.
     pub ca: PathBuf,
-    /// The client certificate. If etcd has users, its common name is the user.
+    /// The client certificate. If etcd has users, the certificate's common name is the user name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<EtcdClient>,
 }
@@ -82,8 +82,8 @@ pub struct EtcdClient {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Scheme {
-    /// Without TLS: on 127.0.0.1, or with `mesoform_http=plain`. The port also accepts TLS with a certificate of the
-    /// cluster.
+    /// Plain HTTP, used on 127.0.0.1 or if the inventory sets `mesoform_http=plain`. The port also
+    /// accepts TLS with a certificate of the cluster.
     Http,
     /// With TLS and this service's certificate.
     Https,
@@ -105,7 +105,7 @@ impl Scheme {
 pub struct HttpSettings {
     /// Address on which the service listens.
     pub listen: SocketAddr,
-    /// `host:port` of this API for other hosts.
+    /// The `host:port` at which other hosts reach this API.
     pub advertise: String,
     pub scheme: Scheme,
     /// The file with the credentials for Basic authentication (see `mesoform-http`). `None`

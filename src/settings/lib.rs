@@ -53,7 +53,7 @@ pub fn load<S: Settings>(path: &Path) -> Result<S, SettingsError> {
 /// # Errors
 /// See [`load`].
 pub fn parse<S: Settings>(text: &str, path: &Path) -> Result<S, SettingsError> {
-    // Check this first, since a newer format may have keys that this version does not know.
+    // Check the format first, since a newer format may have keys that this version does not know.
     if let Ok(FormatNumber { format: found }) = serde_saphyr::from_str(text)
         && found > FORMAT
     {

@@ -12,9 +12,9 @@ pub struct Voter {
     pub slot: u8,
     /// The host's name in the inventory. `etcdctl member list` shows it as the member's name.
     pub name: String,
-    /// `host:port` for the other voters.
+    /// The `host:port` at which the other voters reach this voter.
     pub peer: String,
-    /// `host:port` for clients.
+    /// The `host:port` at which clients reach this voter.
     pub client: String,
 }
 
@@ -30,7 +30,7 @@ pub struct QuorumSettings {
     /// All voters including this one, sorted by slot.
     pub voters: Vec<Voter>,
     pub listen_client: SocketAddr,
-    /// Address for the other voters.
+    /// The address on which this voter listens for the other voters.
     pub listen_peer: SocketAddr,
     pub data_dir: PathBuf,
     pub pki: PkiPaths,
@@ -38,8 +38,8 @@ pub struct QuorumSettings {
     pub heartbeat_ms: u64,
     /// A follower that receives nothing from the leader starts an election after 1 to 1.5 times this timeout.
     pub election_timeout_ms: u64,
-    /// Interval of the progress notifications for watches without events. The default template does not
-    /// contain it.
+    /// Interval of the progress notifications for watches without events. The default template of
+    /// `quorum.yml` omits this key.
     #[serde(default = "QuorumSettings::default_progress_ms")]
     pub progress_ms: u64,
 }

@@ -46,10 +46,10 @@ fn agent_settings_without_containers_are_read() {
     assert_eq!(read.containers, ContainerSettings::default());
 }
 
-/// Commit c2e32be wrote the fixtures. They must never be changed.
+/// The fixtures are settings files that mesoform wrote at commit c2e32be. Never change them.
 #[test]
 fn settings_of_the_release_are_read() {
-    // Unknown keys are errors, so a file that can be read is read whole.
+    // Unknown keys are errors, so a successful load shows that no key of the file was ignored.
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/c2e32be");
     let agent: AgentSettings = load(&dir.join("agent.yml")).unwrap();
     let master: MasterSettings = load(&dir.join("master.yml")).unwrap();

@@ -45,7 +45,7 @@ pub struct Failure {
     pub unit: String,
     pub exit: UnitExit,
     pub log: PathBuf,
-    /// Its last lines of output.
+    /// The last lines of the unit's output.
     pub tail: Vec<String>,
 }
 

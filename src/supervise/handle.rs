@@ -36,8 +36,9 @@ impl Handle {
     /// Waits until all units have been ready, without a time limit.
     ///
     /// # Errors
-    /// The first unit that ended before it was ready ([`SuperviseError::Failed`], with its last
-    /// output; it is restarted anyway), or the supervisor was stopped before all units were ready.
+    /// A unit ended before it was ready, or the supervisor was stopped before all units were ready.
+    /// [`SuperviseError::Failed`] has the first such unit and its last output. The supervisor still
+    /// restarts that unit.
     pub async fn wait_until_ready(&self) -> Result<(), SuperviseError> {
         let mut readiness = self.readiness.clone();
         let result = readiness.wait_for(|r| !matches!(r, Readiness::Pending)).await;

@@ -8,10 +8,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// In bytes. A log of this size is renamed to `<log>.1`, replacing the previous one.
 const MAX_SIZE: u64 = 16 * 1024 * 1024;
 
-/// Bytes at the end of the output that are kept in memory, for errors.
+/// Bytes at the end of the output that are kept in memory, for error messages.
 const TAIL_SIZE: usize = 4096;
 
-/// Maximum number of lines in an error.
+/// Maximum number of output lines in an error message.
 const TAIL_LINES: usize = 10;
 
 /// The log file of a unit.
@@ -65,7 +65,7 @@ impl Log {
         }
     }
 
-    /// The last lines of the current process.
+    /// The last lines of output of the current process.
     pub fn last_lines(&self) -> Vec<String> {
         let mut state = self.lock_state();
         let is_truncated = state.tail.len() == TAIL_SIZE;

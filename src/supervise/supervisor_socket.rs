@@ -28,7 +28,7 @@ impl SupervisorSocket {
     }
 
     /// Shuts down the supervisor's end for writing, so that all processes see EOF and exit. Returns
-    /// whether they have exited within `limit`.
+    /// whether the processes have exited within `limit`.
     pub async fn close(self, limit: Duration) -> bool {
         // Close the supervisor's copy of the units' end. Otherwise the socket would stay open after
         // the last process has ended.

@@ -12,8 +12,8 @@ use crate::one_line::one_line;
 /// long as it runs.
 const MAX_TEXTS: usize = 5;
 
-/// Messages of a ProxyCommand's `ssh` after which another attempt would fail, too. Such attempts
-/// are not repeated, since hosts block clients that try too often.
+/// Messages with which the `ssh` in a ProxyCommand reports a permanent failure. mesoform does not
+/// retry after these messages, since hosts block clients that try too often.
 const REFUSALS: [&str; 3] =
     ["Permission denied", "Host key verification failed", "Too many authentication failures"];
 

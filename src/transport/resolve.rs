@@ -78,7 +78,7 @@ fn check_supported(host: &str, alias: &str, config: &SshConfig) -> Result<()> {
 }
 
 /// The arguments for `ssh -G`. They include the options that the inventory sets, since `Match`
-/// blocks depend on these. For each option, the first value wins.
+/// blocks depend on these options. For each option, `ssh` uses the first value.
 fn arguments(host_options: &TargetOptions) -> Vec<String> {
     let mut options = Vec::new();
     options.extend(host_options.user.as_ref().map(|user| format!("User={user}")));

@@ -23,7 +23,7 @@ const PROMPT_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// If sudo takes longer, the user is told the likely reason.
 pub(crate) const SLOW_SUDO: Duration = Duration::from_secs(5);
 
-/// A shell that runs as root: started by sudo, or by the login itself.
+/// A shell that runs as root, either through sudo or because the login user is root.
 pub(crate) struct RootShell {
     host: String,
     /// The prefix of the line that the shell prints after each command (see `root_shell.sh`).

@@ -20,7 +20,7 @@ pub enum Volume {
     Secret { container_path: String, secret: String },
 }
 
-/// Unsupported kinds of volumes, and alternatives.
+/// Unsupported kinds of volumes, each with an error message that suggests an alternative.
 const REFUSED: [(&str, &str); 2] = [
     (
         "persistent",

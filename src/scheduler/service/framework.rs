@@ -7,7 +7,7 @@ use mesoform_identity::{Identity, Role};
 use mesoform_mesos::{ClientOptions, FrameworkId, FrameworkInfo, SchedulerClient, capability};
 use mesoform_settings::SchedulerSettings;
 
-/// The name that Marathon uses.
+/// The framework's name, the same as Marathon's.
 const NAME: &str = "marathon";
 /// Empty: tasks of apps without a user run as the user in the agent's settings (`task_user`).
 const USER: &str = "";
@@ -83,7 +83,7 @@ mod tests {
         let any_port = (Ipv4Addr::LOCALHOST, 0).into();
         let server = HttpServer::mutual_tls(any_port, &master, &[Role::Scheduler]).await.unwrap();
         let address = server.local_addr().to_string();
-        // The client returns the body of an error response.
+        // Respond with an error status, since the client returns the body of an error response.
         let show_caller = post(|Extension(caller): Extension<Caller>| async move {
             (http::StatusCode::IM_A_TEAPOT, caller.to_string())
         });

@@ -231,7 +231,7 @@ impl LeaderLoop {
     }
 
     /// Runs the core and its connection to the master until the leadership ends or a write fails.
-    /// Returns the last committed state, and why the engine has stopped.
+    /// Returns the leadership, the last committed state, and why the engine has stopped.
     async fn run_engine(
         &self,
         state: State,

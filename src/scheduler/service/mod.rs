@@ -23,7 +23,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long requests wait for a leader. After a leader has resigned, the next one is elected within
 /// this time.
 const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout of the consensus check that explains why no scheduler leads.
+/// Timeout of the consensus check with which the API finds out why no scheduler leads.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the scheduler until `shutdown`.

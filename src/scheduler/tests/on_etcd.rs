@@ -27,7 +27,7 @@ struct Scheduler {
     address: String,
     http: Client,
     shutdown: CancellationToken,
-    /// The port of the API, and a port without a listener, which is the address of the master.
+    /// The port of the API, and a closed port that the settings name as the master's port.
     _ports: [Port; 2],
     task: tokio::task::JoinHandle<Result<(), mesoform_scheduler::SchedulerError>>,
 }

@@ -1,7 +1,8 @@
 use crate::UnitExit;
 use std::time::Duration;
 
-/// An event. Units are identified by index, and the processes of a unit by `generation`, the number of its starts.
+/// An event for the state machine. Units are identified by index. The processes of a unit are
+/// identified by `generation`, which counts the starts of the unit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Input {
     Begin,

@@ -6,7 +6,7 @@ pub(super) struct SupervisedUnit {
     pub needs: Vec<usize>,
     pub needed_by: Vec<usize>,
     pub state: State,
-    /// Number of starts, to ignore events of earlier processes.
+    /// Number of starts of the unit. The core uses it to ignore events of earlier processes.
     pub generation: u64,
     pub has_been_ready: bool,
     pub backoff: Backoff,

@@ -30,7 +30,7 @@ fn main() {
             "touch" => drop(File::create(value).unwrap()),
             "supervise" => supervise(Path::new(value)),
             other => {
-                // A failed test shows the log of the unit.
+                // This message goes to the unit's log, which a failed test shows.
                 println!("{other:?} is not a command of this program");
                 std::process::exit(64);
             }
@@ -52,7 +52,7 @@ fn ignore_term() {
     unsafe { signal(Signal::SIGTERM, SigHandler::SigIgn) }.unwrap();
 }
 
-/// Ends the process when the supervisor has ended, like a service.
+/// Ends the process when the supervisor has ended, as mesoform's services do.
 fn end_with_supervisor() {
     let fd = std::env::var(SUPERVISOR_FD).unwrap().parse().unwrap();
     // SAFETY: the supervisor passed this descriptor.
@@ -72,7 +72,7 @@ fn connect(value: &str) -> UnixStream {
     stream
 }
 
-/// Starts a process in a separate process group, which ends only with the supervisor.
+/// Starts a process in a separate process group. The process ends only with the supervisor.
 fn orphan(value: &str) {
     let program = std::env::current_exe().unwrap();
     let mut command = Command::new(program);

@@ -58,7 +58,8 @@ pub(super) fn identities_to_offer<'a>(
     list.identities
 }
 
-/// The key files whose private key neither this machine nor the agent has: those of hardware keys and smart cards.
+/// The key files whose private key is neither in the file nor in the agent, as with hardware keys
+/// and smart cards.
 pub(super) fn files_without_private_key<'a>(
     keys: &'a Keys,
     agent: &[AgentIdentity],

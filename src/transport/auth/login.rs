@@ -124,7 +124,7 @@ impl<H: Handler> Login<'_, H> {
         self.try_passwords().await
     }
 
-    /// Whether the host may accept this method. Before its first answer, it may accept all.
+    /// Whether the host may accept this method. True for all methods until the host has answered.
     pub(super) fn accepts(&self, method: MethodKind) -> bool {
         self.methods.as_ref().is_none_or(|methods| methods.contains(&method))
     }
@@ -253,7 +253,8 @@ impl<H: Handler> Login<'_, H> {
         }
     }
 
-    /// Builds the error for a failed login. Reports an accepted but still encrypted key first, as the likely cause.
+    /// Builds the error for a failed login. If the host has accepted a key that could not be
+    /// decrypted, the error reports that key, since it is the likely cause.
     fn failure(&mut self, messages: &HostMessages) -> TransportError {
         let (host, user) = (self.target.name.clone(), self.target.user.clone());
         if let Some(path) = self.locked_key.take() {

@@ -131,7 +131,7 @@ impl<H: Handler> Login<'_, H> {
                     self.stop_trying = true;
                     return Ok(false);
                 }
-                // The host expects an answer to each prompt, so a missing one is empty.
+                // The host expects an answer to each prompt, so send an empty one if there is none.
                 answers.push(answer.map_or_else(String::new, |answer| answer.expose().to_owned()));
             }
             let request_with_answers =
@@ -144,9 +144,9 @@ impl<H: Handler> Login<'_, H> {
         Ok(false)
     }
 
-    /// Whether a prompt asks for the password. Any prompt without echo counts as such, unless the
-    /// host also accepts the password method. In that case the prompt must contain "assword", as in
-    /// `sshpass`.
+    /// Whether a prompt asks for the password. Any prompt without echo counts as a password prompt,
+    /// unless the host also accepts the password method. In that case the prompt must contain
+    /// "assword", as in `sshpass`.
     fn is_for_password(&self, question: &Question) -> bool {
         !question.echo
             && (question.prompt.contains("assword") || !self.accepts(MethodKind::Password))

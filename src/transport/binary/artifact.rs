@@ -79,7 +79,7 @@ impl Artifact {
         self.compressed().await.map(drop)
     }
 
-    /// Deletes the cached gzip form after a host has refused it, since the file may be damaged.
+    /// Deletes the cached gzip form after a failed upload, since the cache file may be damaged.
     pub(super) fn delete_cache(&self) {
         let _ = std::fs::remove_file(cache_path(&self.inner.path, &self.inner.sha256));
     }
@@ -183,8 +183,9 @@ fn cache_path(path: &Path, sha256: &str) -> PathBuf {
     path.with_file_name(name)
 }
 
-/// Caches the gzip form. If that fails, the next run compresses the binary again. Unlike those of the crate `files`,
-/// the temporary file has a name by which [`remove_old_caches`] finds it after a run was killed.
+/// Caches the gzip form. If that fails, the next run compresses the binary again. Does not use the
+/// crate `files`, because the temporary file needs a name that [`remove_old_caches`] recognises
+/// after a run was killed.
 fn save(path: &Path, cache: &Path, gz: &[u8]) {
     let temporary = cache.with_extension(format!("gz.{}", std::process::id()));
     let write = || {

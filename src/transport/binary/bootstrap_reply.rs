@@ -35,7 +35,7 @@ pub(super) struct BootstrapError {
     pub message: String,
 }
 
-/// Reads the next message. Does not read beyond its line.
+/// Reads the next message. Does not read beyond the end of the message's line.
 async fn read_reply(
     stdout: &mut (impl AsyncRead + Unpin),
 ) -> Result<Result<BootstrapReply, BootstrapError>, String> {
@@ -78,8 +78,8 @@ pub(super) async fn next_message(
     match read_reply(&mut channel.stdout).await {
         Ok(reply) => Ok(reply.map_err(BootstrapFailure::Reported)),
         Err(cause) => {
-            // After endless output, or none at all, the command is still running, so wait only
-            // briefly for its exit.
+            // If the output was too long or the read timed out, the command may still be running,
+            // so wait only briefly for its exit.
             let exit = match timeout(EXIT_TIMEOUT, channel.end.wait()).await {
                 Ok(exit) => format!(" ({})", exit?),
                 Err(_) => String::new(),

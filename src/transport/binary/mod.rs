@@ -33,9 +33,9 @@ const SESSION: &str = "apply --session";
 /// When to upload the binary before a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UploadMode {
-    /// The host is known to lack the binary: upload it without asking.
+    /// The host is known to lack the binary: upload it without a check.
     Now,
-    /// Ask the host first, which costs one round trip.
+    /// First check whether the host has the binary, which costs one round trip.
     IfMissing,
     /// The host is known to have the binary: fail if it does not.
     Never,
@@ -72,7 +72,7 @@ impl Connection {
     }
 
     /// Starts `mesoform apply --session` if the host has this binary. Otherwise the host waits for
-    /// an instruction to upload or download it.
+    /// an upload, or for an instruction to download the binary.
     pub async fn try_session<'a>(&'a self, artifact: &'a Artifact) -> Result<BinaryStatus<'a>> {
         start_or_wait(self, artifact, SESSION, VERSIONS_DIR).await
     }
@@ -119,7 +119,7 @@ async fn session(
     context.wait_until_ready(channel).await
 }
 
-/// Starts a session if the host has the binary. Otherwise the host waits for it.
+/// Starts a session if the host has the binary. Otherwise the host waits for the binary.
 async fn start_or_wait<'a>(
     connection: &'a Connection,
     artifact: &'a Artifact,

@@ -69,8 +69,8 @@ fn record_time_limits(tools: &Path, log: &Path) {
     std::fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
 }
 
-/// Output of the script on a host where `tool` is the only one that can download, and the time
-/// limits of its commands.
+/// Runs `bootstrap.sh` with `tool` as the only download tool. Returns the script's output, and the
+/// time limits that the script passed to `timeout`.
 async fn output_with_download_tool(tool: Option<&str>) -> Option<(String, String)> {
     let dir = TempDir::new().unwrap();
     let tools = dir.path().join("tools");

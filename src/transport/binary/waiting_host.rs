@@ -70,6 +70,6 @@ impl<'a> WaitingHost<'a> {
 pub enum FetchResult<'a> {
     /// The host has the binary. The channel belongs to the session.
     Done(Channel),
-    /// The host waits for other instructions.
+    /// The download has failed. The host still waits for an upload or for another URL.
     Failed { why: String, host: WaitingHost<'a> },
 }

@@ -18,7 +18,7 @@ pub enum KeyStatus {
     Known,
     /// There is no key for this name.
     Unknown,
-    /// There are other keys for this name. Contains the first of them.
+    /// known_hosts has only other keys for this name. Contains the first of those entries.
     Changed(Box<KnownHost>),
     Revoked(FileLine),
 }

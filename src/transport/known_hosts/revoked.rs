@@ -91,7 +91,8 @@ fn parse_key(line: &str) -> Option<KeyData> {
     }
 }
 
-/// Asks `ssh-keygen`, which ends with exit code 1 for revoked keys. `key` is a public key or a certificate.
+/// Runs `ssh-keygen -Q`, which exits with code 1 if `key` is revoked. `key` is a public key or a
+/// certificate.
 async fn is_in_revocation_list(file: &Path, key: &str) -> Result<bool, String> {
     let run_keygen = async {
         let mut process = Command::new("ssh-keygen");

@@ -7,7 +7,7 @@ use crate::target_options::TargetOptions;
 use crate::tokens::Tokens;
 use crate::{Result, TransportError};
 
-/// If there are more jump hosts before one host, the configuration probably contains a loop.
+/// Maximum length of a chain of jump hosts. A longer chain is probably a loop in the configuration.
 const MAX_JUMP_HOSTS: usize = 8;
 
 /// Resolves the jump hosts of `ProxyJump` (`[user@]host[:port],…`). Each has its own configuration. Only the
@@ -37,7 +37,7 @@ pub(super) async fn resolve_all(
     Ok(jump_hosts)
 }
 
-/// Resolves one jump host, with its own jump hosts before it.
+/// Resolves one jump host. Returns the jump hosts through which it is reached, followed by itself.
 pub(super) async fn resolve_one(host_options: TargetOptions, depth: usize) -> Result<Vec<Target>> {
     if depth >= MAX_JUMP_HOSTS {
         return Err(TransportError::SshConfig {

@@ -208,7 +208,7 @@ async fn su_and_doas_are_supported() {
     assert!(error.contains("doas: Authentication required") && error.contains("nopass"), "{error}");
 }
 
-/// The scripts repeat what the programs print on Debian 12.
+/// The scripts imitate the output of sudo, su and doas on Debian 12.
 #[tokio::test]
 async fn questions_that_need_a_terminal_end_the_attempt() {
     use BecomeMethod::{Doas, Su, Sudo};

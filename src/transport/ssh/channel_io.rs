@@ -1,5 +1,5 @@
-//! Copies data between an SSH channel and the pipes of the caller. Channel messages are always
-//! received, so that a blocked input does not block the output.
+//! Copies data between an SSH channel and the pipes of the caller. Each direction has its own task,
+//! so that a blocked input does not block the output.
 
 use std::sync::Arc;
 
@@ -64,8 +64,8 @@ async fn copy_input(
     let _ = write.close().await;
 }
 
-/// Copies the output to the caller. If the connection is lost before the end of the output, reports this before it
-/// closes the output, so that the reader gets an error.
+/// Copies the output to the caller. If the connection is lost before the end of the output, this
+/// function reports the loss before it closes `stdout`, so that the reader gets an error.
 async fn copy_output(
     mut read: ChannelReadHalf,
     stdout: DuplexStream,

@@ -17,7 +17,7 @@ use crate::known_hosts::{KnownHosts, NewHostKeys};
 use crate::target::{HostKeyChecking, Target};
 use crate::{Result, TransportError};
 
-/// Interval of keepalive messages. After three without an answer the connection is lost.
+/// Interval of keepalive messages. The connection counts as lost after three unanswered ones.
 const KEEPALIVE: Duration = Duration::from_secs(5);
 
 /// Number of retries if the host closes the connection before the login, as a busy sshd does (`MaxStartups`).
@@ -31,7 +31,7 @@ const KEY_EXCHANGE_FACTOR: u32 = 3;
 /// Why an attempt failed.
 struct Failure {
     error: TransportError,
-    /// The host accepted the connection and closed it.
+    /// The host accepted the connection, and then closed it before the login had succeeded.
     is_dropped: bool,
 }
 

@@ -21,13 +21,14 @@ use crate::{Result, TransportError};
 pub(super) trait HostStream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> HostStream for T {}
 
-/// Limits concurrent ProxyCommand starts. By default, sshd starts dropping at ten pending logins (`MaxStartups`).
+/// Limits concurrent ProxyCommand starts. By default, sshd starts to drop connections at ten
+/// pending logins (`MaxStartups`).
 static PROXY_COMMAND_STARTS: Semaphore = Semaphore::const_new(8);
 
 /// Maximum length in bytes of a line of a ProxyCommand's stderr. Longer lines are split.
 const MAX_LINE: u64 = 4096;
 
-/// Waits until a ProxyCommand may start. Other connections need not wait.
+/// Waits until a ProxyCommand may start. Returns at once for a target without a ProxyCommand.
 pub(super) async fn proxy_command_permit(target: &Target) -> Option<SemaphorePermit<'static>> {
     match target.proxy_command {
         Some(_) => PROXY_COMMAND_STARTS.acquire().await.ok(),

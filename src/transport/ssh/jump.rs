@@ -18,14 +18,14 @@ use crate::{Result, TransportError};
 /// How long a refused login is cached instead of retried, since jump hosts block clients after a few failures.
 const REFUSAL_TTL: Duration = Duration::from_secs(30);
 
-/// An authenticated connection to a jump host. It ends when the last host behind it is closed.
+/// An authenticated connection to a jump host. It is closed with the last connection through it.
 pub(super) struct JumpHost {
     pub handle: Handle<Client>,
-    /// Keeps the connection to the previous jump host open, which carries this connection.
+    /// Keeps the connection to the previous jump host open, since this connection runs through it.
     _previous: Option<Arc<JumpHost>>,
 }
 
-/// The last connection to a jump host, which all hosts behind it use.
+/// The most recent connection to a jump host. All hosts behind the jump host use this connection.
 #[derive(Default)]
 struct SharedConnection {
     open: Weak<JumpHost>,

@@ -25,7 +25,7 @@ pub fn check(app: &AppDefinition, problems: &mut Problems) {
         }
     }
     // Several checks with commands are allowed, since earlier versions of Marathon accepted them.
-    // The executor runs only the first one.
+    // The executor runs only the first check.
     if app.health_checks.iter().filter(|check| is_mesos_network_check(check)).count() > 1 {
         problems.add("/", "AppDefinition can contain at most one Mesos health check");
     }

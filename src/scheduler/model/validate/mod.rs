@@ -6,7 +6,7 @@ mod network;
 use super::{AppDefinition, ContainerKind, EnvValue, Problems, ResourceLimit, Volume};
 use std::collections::BTreeSet;
 
-/// Maximum size of a definition, in bytes, so that it fits into a record.
+/// Maximum size of a definition, in bytes, so that it fits into a record of the key-value store.
 pub const MAX_BYTES: usize = 128 * 1024;
 const MAX_PORTS: usize = 1000;
 
@@ -62,7 +62,7 @@ fn check_command(app: &AppDefinition, problems: &mut Problems) {
             "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.",
         );
     }
-    // With an image, a group may follow the user: `1000:1000`.
+    // If the app has an image, `user` may also name a group: `1000:1000`.
     let is_invalid = |c: char| matches!(c, '\0' | '/') || c == ':' && !app.needs_image();
     if app.user.as_deref().is_some_and(|user| user.is_empty() || user.contains(is_invalid)) {
         problems.add("/user", "is not a valid user name");
