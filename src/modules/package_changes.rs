@@ -1,5 +1,5 @@
-//! Determines which packages a call has changed. A loop over packages may be merged into one module call, but each
-//! item still needs its own result.
+//! Determines which packages a module call has changed. A task's loop over packages may be merged
+//! into one module call, but each loop item still needs its own result.
 
 use crate::modules::package_facts::PackageFacts;
 use crate::{Arguments, Module as _, System, text_of};
@@ -69,8 +69,8 @@ impl PackageChanges {
         if !is_check {
             return self.before.get(package) != after.get(package);
         }
-        // In check mode, `before` and `after` are equal, so the change must be predicted. A version
-        // in the task may differ from the installed one.
+        // In check mode, `before` and `after` are equal, so the change must be predicted. A name
+        // with a version counts as a change, since the installed version may differ.
         let has_version = package != name && Some(package) != without_arch;
         is_removal || self.state == "latest" || has_version
     }

@@ -106,7 +106,7 @@ pub const ALL: &[&dyn Module] = &[
     &modules::yum_repository::YumRepository,
 ];
 
-/// The module with this name. The name may contain its collection.
+/// The module with this name. The name may start with an Ansible collection: `ansible.builtin.apt`.
 pub fn find(name: &str) -> Option<&'static dyn Module> {
     let short = short_name(name)?;
     ALL.iter().copied().find(|module| module.names().contains(&short))

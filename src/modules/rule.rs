@@ -10,11 +10,13 @@ pub enum Rule {
     Together(&'static [&'static str]),
     /// At least one of the arguments is set.
     AnyOf(&'static [&'static str]),
-    /// If the first argument is set, the others are required.
+    /// If the argument (first field) is set, all listed arguments are required.
     Requires(&'static str, &'static [&'static str]),
-    /// If the first argument has the value, all the others are required.
+    /// If the argument (first field) has the value (second field), all listed arguments are
+    /// required.
     RequiredIf(&'static str, &'static str, &'static [&'static str]),
-    /// If the first argument has the value, at least one of the others is required.
+    /// If the argument (first field) has the value (second field), at least one of the listed
+    /// arguments is required.
     AnyRequiredIf(&'static str, &'static str, &'static [&'static str]),
 }
 

@@ -97,7 +97,7 @@ impl Module for Npm {
     }
 }
 
-/// Whether npm lists a package that is missing, or has the wrong version.
+/// Whether `npm list` reports that the package is missing or has the wrong version.
 fn is_broken(package: &Value) -> bool {
     package["missing"] == true || !matches!(package["invalid"], Value::Null | Value::Bool(false))
 }

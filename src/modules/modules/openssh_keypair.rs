@@ -75,8 +75,8 @@ fn size(kind: &str, requested_size: Option<i64>) -> Result<i64> {
     is_allowed.then_some(size).ok_or_else(message)
 }
 
-/// Creates a private key, unless the file has one of the right type and size. Returns its public key, and whether
-/// the file has changed.
+/// Creates a private key, unless the file already holds a key of the right type and size. Returns
+/// the public key, and whether the file has changed.
 fn save_private_key(
     path: &Path,
     kind: &str,
@@ -108,7 +108,8 @@ fn save_private_key(
     Ok((public_key, true))
 }
 
-/// Writes a public key, unless the file has it. An existing comment is kept if the task sets none.
+/// Writes a public key, unless the file already holds that key. The comment of that key is kept if
+/// the task sets no comment.
 fn save_public_key(
     path: &Path,
     public_key: &str,

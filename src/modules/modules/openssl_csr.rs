@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 /// Generates or removes a certificate signing request (CSR).
 pub struct OpensslCsr;
 
-/// The arguments for single attributes of the subject, and the names of these attributes.
+/// Maps each argument that sets one attribute of the CSR's subject to the name of that attribute.
 const ATTRIBUTES: &[(&str, &str)] = &[
     ("country_name", "C"),
     ("state_or_province_name", "ST"),
@@ -144,7 +144,7 @@ fn subject(arguments: &Arguments) -> Result<Vec<(String, String)>> {
     Ok(subject)
 }
 
-/// The alternative names. By default, the common name is the only one.
+/// The subject alternative names. If the task lists none, they default to the common name.
 fn alt_names(subject: &[(String, String)], arguments: &Arguments) -> Vec<String> {
     let names = arguments.list("subject_alt_name");
     if !names.is_empty() || !arguments.flag("use_common_name_for_san") {
@@ -154,7 +154,7 @@ fn alt_names(subject: &[(String, String)], arguments: &Arguments) -> Vec<String>
     common.map(|(_, text)| format!("DNS:{text}")).into_iter().collect()
 }
 
-/// Writes a request, unless the file has one for the same names and the same key.
+/// Writes a CSR, unless the file already holds a CSR with the same subject, extensions and key.
 fn save(
     subject: &[(String, String)],
     alt_names: &[String],
@@ -193,7 +193,7 @@ fn has_subject(found: &Document, wanted: &DistinguishedName, is_ordered: bool) -
     if is_ordered { found == wanted } else { set(found) == set(wanted) }
 }
 
-/// Creates a request, in PEM.
+/// Creates a CSR, in PEM.
 fn request(
     subject: &DistinguishedName,
     extensions: &[Extension],

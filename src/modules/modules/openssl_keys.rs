@@ -53,7 +53,8 @@ const CURVES: &[(&str, &str, u64)] = &[
     ("1.3.132.0.39", "sect571r1", 571),
 ];
 
-/// Signature algorithms: key type, digest and OID. The digest is empty for EdDSA, which has a fixed one.
+/// Signature algorithms: key type, digest and OID. The digest is empty for EdDSA, whose hash
+/// function is fixed.
 const SIGNATURES: &[(&str, &str, &str)] = &[
     ("RSA", "md5", "1.2.840.113549.1.1.4"),
     ("RSA", "sha1", "1.2.840.113549.1.1.5"),
@@ -87,7 +88,8 @@ pub fn openssl_output(command: &Command, system: &System) -> Result<Vec<u8>> {
     Err(error.with("cmd", command.line()).with("rc", output.code))
 }
 
-/// Writes a file for a program, and returns its path. Other users cannot read it, which `ssh-keygen` requires.
+/// Writes an input file for `openssl` or `ssh-keygen`, and returns its path. Other users cannot
+/// read the file, which `ssh-keygen` requires.
 pub fn write_for_program(folder: &TempDir, name: &str, content: &[u8]) -> Result<String> {
     let path = folder.path().join(name);
     fs::write(&path, content)

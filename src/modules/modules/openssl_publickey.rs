@@ -81,7 +81,7 @@ fn to_openssh(key: &PublicKey) -> Result<String> {
     let (name, fields) = match (key.kind, elements.first()) {
         ("RSA", Some(numbers)) => {
             let numbers = der::elements(numbers.data);
-            // OpenSSH has the exponent first.
+            // OpenSSH's format has the exponent before the modulus, and DER has it after.
             let fields = numbers.iter().rev().map(|number| number.data).collect();
             ("ssh-rsa".to_owned(), fields)
         }

@@ -19,7 +19,7 @@ const STATES: &[&str] = &["absent", "installed", "latest", "present", "removed"]
 /// The commands of a package manager.
 struct PackageManager<'a> {
     program: &'static str,
-    /// Options of all calls that change something.
+    /// Options for every command that changes the host.
     options: Vec<String>,
     /// A program with arguments that succeeds if a package is installed.
     query: &'a [&'a str],
@@ -70,8 +70,8 @@ impl PackageManager<'_> {
         Ok(outcome.with("stdout", text + &rest))
     }
 
-    /// Installs, updates or removes packages. `refresh_output` is the output of the update of the
-    /// package lists, if the task has updated them.
+    /// Installs, updates or removes packages. `refresh_output` is the output of the `refresh`
+    /// command, if the task has refreshed the package lists.
     fn change_packages(
         &self,
         names: &[String],
@@ -124,7 +124,8 @@ impl PackageManager<'_> {
             .with("stderr", output.error_text()))
     }
 
-    /// Whether a package was installed explicitly. Its entry can have a version or a repository: `jq=1.7`, `jq@edge`.
+    /// Whether a package was installed explicitly. Its entry in the world file can have a version
+    /// or a repository: `jq=1.7`, `jq@edge`.
     fn is_in_world(&self, name: &str) -> bool {
         let is_entry = |entry: &str| {
             let rest = entry.strip_prefix(name);
@@ -206,7 +207,7 @@ impl Module for Zypper {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        // With `--quiet`, zypper does not say that it has nothing to do.
+        // Do not pass `--quiet`: it hides `Nothing to do`, which the change detection needs.
         let mut options = words(&["--non-interactive"]);
         options.extend(arguments.flag("disable_gpg_check").then(|| "--no-gpg-checks".to_owned()));
         options.extend(split_words(&arguments.text("extra_args").unwrap_or_default())?);
@@ -258,7 +259,8 @@ impl Module for Pacman {
         options.extend(split_words(&arguments.text("extra_args").unwrap_or_default())?);
         let (mut refresh, mut remove) = (vec!["--sync", "--refresh"], vec!["--remove"]);
         if arguments.flag("force") {
-            // Given twice, these options download even unchanged package lists, and skip all dependency checks.
+            // A second `--refresh` downloads even unchanged package lists. A second `--nodeps`
+            // skips all dependency checks.
             refresh.push("--refresh");
             remove.extend(["--nodeps", "--nodeps"]);
         }

@@ -13,7 +13,7 @@ pub struct ServiceFacts;
 struct PackageManager {
     /// The value of `source` in the result.
     source: &'static str,
-    /// The names that select it in the argument `manager`.
+    /// The values of the argument `manager` that select this package manager.
     names: &'static [&'static str],
     program: &'static str,
     /// The arguments with which the program lists the packages. [`parse_package`] reads each line.

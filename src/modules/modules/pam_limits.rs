@@ -73,7 +73,7 @@ impl Module for PamLimits {
             let keeps_existing = match order {
                 Some(Ordering::Greater) => use_max,
                 Some(Ordering::Less) => use_min,
-                // `unlimited` and `infinity` are the same number.
+                // The texts of equal limits can differ, such as `unlimited` and `infinity`.
                 Some(Ordering::Equal) if use_max || use_min => true,
                 _ => existing == value,
             };

@@ -62,7 +62,7 @@ impl Module for Parted {
             "present" => {
                 script = partition_commands(&table, number, arguments);
                 disk.run_change(&script, arguments, system)?;
-                // Read the table again, since a new partition has neither a name nor flags.
+                // Read the table again, so that the name and flags are set on the new partition.
                 if !script.is_empty() && !system.check {
                     table = disk.read(system)?;
                 }
@@ -110,7 +110,7 @@ fn name_and_flag_commands(
 ) -> Vec<String> {
     let mut script = Vec::new();
     let existing = table.partition(number);
-    // Parted numbers new partitions by itself, so the new one may not have `number`.
+    // parted chooses the number of a new partition, which may differ from the task's `number`.
     if existing.is_none() && !check {
         return script;
     }
@@ -195,8 +195,8 @@ impl Disk {
     }
 }
 
-/// Whether the output of `parted --version`, which begins like `parted (GNU parted) 3.5`, names the minimum or a later
-/// version.
+/// Whether parted's version is at least `minimum`. `text` is the output of `parted --version`,
+/// which begins like `parted (GNU parted) 3.5`.
 fn has_version(text: &str, minimum: &[u32]) -> bool {
     let word = text.lines().next().and_then(|line| line.split_whitespace().last());
     let numbers = word.unwrap_or_default().split('.').map_while(|number| number.parse().ok());

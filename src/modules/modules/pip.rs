@@ -179,7 +179,7 @@ mod tests {
     use super::packages;
 
     #[test]
-    fn versions_and_extras_belong_to_their_package() {
+    fn version_ranges_and_extras_are_rejoined_after_the_split_at_commas() {
         let parts = ["flask>1", "<3", "celery[redis", "sqs]", "requests"].map(str::to_owned);
         let expected = ["flask>1,<3", "celery[redis,sqs]", "requests"];
         assert_eq!(packages(parts.to_vec()), expected);

@@ -211,8 +211,8 @@ fn dump_or_restore(name: &str, arguments: &Arguments, system: &mut System) -> Re
         .with("rc", output.code)
         .with("cmd", program.line())
         .with("executed_commands", vec![program.line()]);
-    // As in Ansible, `psql` continues after errors. If it stopped, one role that does not exist here, such as the owner of
-    // a table, would prevent the restore of all data.
+    // As in Ansible, `psql` continues after errors. Otherwise, a single role that the dump names
+    // and this server lacks, such as the owner of a table, would prevent the restore of all data.
     Ok(match first_error(&errors).filter(|_| !is_dump && format.is_none()) {
         Some(error) => outcome.with_warning(format!(
             "psql has restored {name} with errors, so that parts may be missing. The first one: {error}"
@@ -221,7 +221,8 @@ fn dump_or_restore(name: &str, arguments: &Arguments, system: &mut System) -> Re
     })
 }
 
-/// The first message of `psql` that is not a notice. The prefix of errors depends on the server's locale.
+/// The first message of `psql` that is not a notice. Errors cannot be found by the prefix `ERROR`,
+/// since the server may translate that word.
 fn first_error(stderr: &str) -> Option<&str> {
     stderr.lines().find(|line| !line.trim().is_empty() && !line.contains("NOTICE:  "))
 }

@@ -27,8 +27,8 @@ pub fn is_stored(password: &str, stored: &str, role: &str, method: &str) -> bool
         || (method != "scram-sha-256" && stored == md5_hash(password, role))
 }
 
-/// Hashes a password, so that it does not appear in the server's log. A password that is a hash
-/// already is returned unchanged, and so is one that SCRAM may have to normalize.
+/// Hashes a password, so that it does not appear in the server's log. Returns the password
+/// unchanged if it is already a hash, or if SCRAM may have to normalize it.
 pub fn hashed(password: &str, role: &str, method: &str) -> Result<String> {
     let is_md5 = password.starts_with("md5") && password.len() == 35;
     if is_md5 || password.starts_with(SCRAM) {

@@ -194,7 +194,7 @@ impl ObjectPrivileges {
             }
             let suffix = if option == Some(true) { " WITH GRANT OPTION" } else { "" };
             let statements = self.objects.iter().flat_map(|object| match is_present {
-                // The role gets exactly the privileges of the task.
+                // Revoke first, so that the roles end up with only the task's privileges.
                 true => vec![
                     format!("{alter} REVOKE ALL ON {object} FROM {roles}"),
                     format!("{alter} GRANT {privileges} ON {object} TO {roles}{suffix}"),

@@ -26,7 +26,8 @@ const OWN_ARGUMENTS: &[Argument] = &[
     Argument::flag("encrypted"),
 ];
 
-/// Properties of roles, and their columns in `pg_roles`. The prefix `NO` turns them off.
+/// Role attributes, and their columns in `pg_roles`. The prefix `NO`, as in `NOLOGIN`, turns an
+/// attribute off.
 const FLAGS: &[(&str, &str)] = &[
     ("BYPASSRLS", "rolbypassrls"),
     ("CREATEDB", "rolcreatedb"),
@@ -182,7 +183,8 @@ impl Role<'_> {
         let method = self.client.query("SHOW password_encryption", system)?.concat().concat();
         let query =
             format!("SELECT rolpassword FROM pg_authid WHERE rolname = {}", quoted(self.name));
-        // Only superusers can read hashes. For other users, the password always counts as changed.
+        // Only superusers can read hashes. If the login user is not a superuser, the password
+        // always counts as changed.
         let stored = match exists {
             true => self.client.query(&query, system).ok().map(|rows| rows.concat().concat()),
             false => Some(String::new()),

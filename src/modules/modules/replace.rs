@@ -36,7 +36,8 @@ impl Module for Replace {
         let range = match (non_empty("after"), non_empty("before")) {
             (None, None) => 0..old.len(),
             (after, before) => {
-                // With both arguments, the section between their matches is the shortest one; with one, the longest.
+                // If the task sets both `after` and `before`, match the shortest section between
+                // them. If it sets only one of them, match the longest section.
                 let lazy = if after.is_some() && before.is_some() { "?" } else { "" };
                 let (after, before) = (after.unwrap_or_default(), before.unwrap_or_default());
                 let section = format!("{after}(?P<subsection>.*{lazy}){before}");

@@ -109,7 +109,7 @@ fn run_init_script(
     Ok(outcome)
 }
 
-/// Whether the command line of a process contains the text.
+/// Whether the command line of any other process contains `pattern`.
 fn is_running(pattern: &str) -> bool {
     let processes = std::fs::read_dir("/proc").into_iter().flatten().flatten();
     let own = std::process::id().to_string();
@@ -161,8 +161,8 @@ fn link_kinds(etc: &Path, name: &str, system: &System) -> Vec<char> {
     links.filter_map(|link| link.chars().next()).collect()
 }
 
-/// The calls of `update-rc.d` that enable or disable a service. `defaults` creates missing links, but keeps those of a
-/// disabled service, which only `enable` changes.
+/// The subcommands of `update-rc.d` that enable or disable a service. `defaults` creates missing
+/// symlinks, but does not change the symlinks of a disabled service. Only `enable` does that.
 fn update_rc_verbs(enabled: bool, has_links: bool) -> &'static [&'static str] {
     match (enabled, has_links) {
         (true, true) => &["enable"],

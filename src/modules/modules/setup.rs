@@ -16,7 +16,7 @@ impl Module for Setup {
             Argument::integer("gather_timeout").default("10"),
             Argument::list("filter"),
             Argument::path("fact_path").default("/etc/ansible/facts.d"),
-            // Ignored: all facts come from this module.
+            // Ignored: this is the only fact module, so there is nothing to run in parallel.
             Argument::flag("parallel"),
         ]];
         ALL

@@ -17,8 +17,8 @@ impl Module for Supervisorctl {
             Argument::text("state").one_of(STATES).required(),
             Argument::text("signal"),
             Argument::path("config"),
-            // `username` and `password` are refused, since all users can read the arguments of a process. They belong
-            // in the `config` file.
+            // There are no arguments `username` and `password`, since all users can read the
+            // command line of a process. Credentials belong in the `config` file.
             Argument::text("server_url"),
             Argument::path("supervisorctl_path"),
         ]];
@@ -122,7 +122,8 @@ impl Client<'_> {
         Command::new(&program).args(config).args(url).args(args)
     }
 
-    /// Runs a command that changes something. Old versions report errors only in the output, with exit code 0.
+    /// Runs a command that changes something. Old versions of supervisorctl report errors only in
+    /// the output, with exit code 0.
     fn run_change(&self, args: &[&str], system: &System) -> Result<()> {
         let output = system.run_change(&self.command(args))?;
         let text = output.text();

@@ -58,7 +58,8 @@ impl Module for Synchronize {
         let mut dest = arguments.required_path("dest")?;
         let mut files = std::mem::take(&mut system.attachments);
         let name = Path::new(&source).file_name().unwrap_or_default();
-        // If the source is a single file, the attachment has an empty path.
+        // Attachments are the files that the operator's machine has sent. If the source is a single
+        // file, its attachment has an empty path.
         let is_folder =
             !matches!(&files[..], [file] if file.path.is_empty() && file.content.is_some());
         let keeps_name = match is_folder {
@@ -106,7 +107,7 @@ impl Module for Synchronize {
     }
 }
 
-/// Removes everything below a folder that is neither wanted nor excluded.
+/// Removes the files and folders below `dest` that are neither in `wanted` nor excluded.
 fn delete_others(
     dest: &Path,
     wanted: &BTreeSet<&str>,

@@ -90,7 +90,8 @@ fn with_single_spaces(value: &str) -> String {
     value.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Sets the value and removes duplicates, or removes the setting. Changes nothing if the last occurrence has the value.
+/// Returns `text` with the setting `name` set to `value` and its duplicates removed. Removes the
+/// setting if `value` is `None`. Changes nothing if its last occurrence already has that value.
 fn edited(text: &str, name: &str, value: Option<&str>) -> String {
     let is_setting = |line: &str| {
         let key = line.split_once('=').map(|(key, _)| key.trim());

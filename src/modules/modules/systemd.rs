@@ -124,7 +124,7 @@ impl Systemctl {
         let is_found = !matches!(property("LoadState"), "not-found" | "error" | "bad-setting")
             || has_init_script(&unit, system);
         if !is_found && (wanted.state.is_some() || wanted.is_enabled.is_some()) {
-            // In check mode, earlier tasks have not installed the service.
+            // In check mode, an earlier task that would install the service has changed nothing.
             if system.check {
                 return Ok(Outcome::new(true)
                     .with("name", name)

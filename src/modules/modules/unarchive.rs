@@ -37,7 +37,7 @@ impl Module for Unarchive {
                 Argument::list("extra_opts"),
                 // Ignored: the size of the buffers is fixed.
                 Argument::text("io_buffer_size"),
-                // The playbook interpreter decrypts the archive before it sends it.
+                // Unused here: the playbook interpreter decrypts the archive before sending it.
                 Argument::flag("decrypt").default("yes"),
                 Argument::flag("validate_certs").default("yes"),
             ],
@@ -77,7 +77,8 @@ impl Module for Unarchive {
     }
 }
 
-/// Opens the archive. `None` in check mode, if an earlier task would have created it.
+/// Opens the archive. `None` in check mode, if an earlier task would have created the archive and
+/// its content is unknown.
 fn open_archive(
     source: &str,
     arguments: &Arguments,

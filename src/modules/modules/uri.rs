@@ -115,7 +115,7 @@ impl Module for Uri {
     }
 }
 
-/// The path of the file to write: if `dest` is a folder, the server names a file in it.
+/// The path of the file to write. If `dest` is a folder, the file name is taken from the response.
 fn target_file(path: PathBuf, response: &HttpResponse, system: &System) -> Result<PathBuf> {
     if system.stat(&path)?.is_none_or(|file| file.kind != FileKind::Folder) {
         return Ok(path);

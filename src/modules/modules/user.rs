@@ -107,7 +107,7 @@ impl Module for User {
             }
         }
         let Some(account) = find_account(&name, arguments, system) else {
-            // In check mode, a new user does not exist.
+            // In check mode, the new user has not been created.
             let comment = arguments.text("comment").unwrap_or_default();
             return Ok(Outcome { changed, ..outcome.with("comment", comment) });
         };

@@ -95,8 +95,8 @@ pub fn set_password_age(name: &str, arguments: &Arguments, system: &System) -> R
     Ok(!args.is_empty())
 }
 
-/// Sets the password hash of a user. `chpasswd` reads it from standard input, since all users can read the arguments of
-/// a process.
+/// Sets the password hash of a user. Passes the hash to `chpasswd` on standard input, since all
+/// users can read the arguments of a process.
 pub fn set_password(name: &str, hash: &str, system: &System) -> Result<()> {
     let line = format!("{name}:{hash}\n");
     system.run_change(&Command::new("chpasswd").args(["-e"]).stdin(line)).map(drop)

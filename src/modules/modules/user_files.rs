@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// Creates the home folder if it is missing. As in Ansible, this includes users that existed before.
+/// Creates the home folder if it is missing. As in Ansible, it does so for existing users, too.
 pub fn make_home(account: &Account, arguments: &Arguments, system: &mut System) -> Result<bool> {
     let home = arguments.text("home").unwrap_or_else(|| account.home.clone());
     let path = Path::new(&home);
@@ -52,8 +52,8 @@ pub fn with_passphrase(
         .and_then(|()| fs::set_permissions(&program, fs::Permissions::from_mode(0o700)))
         .map_err(ModuleError::io("cannot write", &program))?;
     let program = program.display().to_string();
-    // Fails if the program cannot run, for example on a `noexec` file system. `ssh-keygen` would then create a
-    // key without a passphrase.
+    // Check that the askpass program can run. If it cannot, for example on a `noexec` file system,
+    // `ssh-keygen` would create a key without a passphrase.
     system.query(&Command::new(&program))?;
     Ok(command
         .env("MESOFORM_PASSPHRASE", phrase)

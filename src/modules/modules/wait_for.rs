@@ -8,10 +8,11 @@ use std::path::Path;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-/// Waits until a port is open, a file exists, or a file or the data of a port contains a string.
+/// Waits until a port is open, a file exists, or a pattern matches in a file or in the data that is
+/// read from a port.
 pub struct WaitFor;
 
-/// Maximum number of bytes from a port, or from a file at once, that are searched for a string.
+/// Maximum number of bytes to search for the pattern: in total for a port, per chunk for a file.
 const MAX_READ: usize = 16 * 1024 * 1024;
 /// The overlap in bytes between consecutive chunks of a file. Longer matches may not be found.
 const OVERLAP: usize = 64 * 1024;
@@ -120,7 +121,9 @@ struct Target<'a> {
 type Groups = (Vec<Value>, Map<String, Value>);
 
 impl Target<'_> {
-    /// Returns the groups if the port is open or has connections, the file exists or the text was found, else `None`.
+    /// Checks the target once. Returns the capture groups if the port is open or the file exists,
+    /// and the pattern, if any, matches. For `state: drained`, returns `Some` while the port has
+    /// connections.
     fn check(&self) -> Option<Groups> {
         if let (Some(port), Some(connections)) = (self.port, &self.drained) {
             return connections.has_match(port).then(Groups::default);

@@ -170,7 +170,7 @@ pub fn encode_extensions(extensions: &[Extension]) -> Result<Vec<u8>> {
     Ok(der::value(der::SEQUENCE, &encoded.concat()))
 }
 
-/// Whether two documents have the same extensions, in any order.
+/// Whether two certificates or CSRs have the same extensions, in any order.
 pub fn are_same_extensions(one: &[Extension], other: &[Extension]) -> bool {
     let has_same = |extension: &Extension| {
         other.iter().any(|found| {

@@ -262,7 +262,8 @@ fn read_ca(key: &PrivateKey, arguments: &Arguments, system: &System) -> Result<D
     Ok(ca)
 }
 
-/// The subject key identifier in the CA's certificate or else one computed from the CA's key.
+/// The subject key identifier in the CA's certificate. If the certificate has none, the identifier
+/// is computed from the CA's key.
 fn key_identifier(ca: &Document) -> Vec<u8> {
     let own = ca.extensions.iter().find(|found| found.identifier == SUBJECT_KEY_IDENTIFIER);
     let value = own.and_then(|extension| {

@@ -26,8 +26,9 @@ pub struct X509CertificateInfo;
 /// Reads the value of an extension for the result.
 type Reader = fn(&[u8]) -> Option<Value>;
 
-/// Each entry has a field of the result, the OID of the extension that the field shows, and its
-/// reader. A second field, such as `key_usage_critical`, says whether the extension is critical.
+/// The extensions that the result reports: the name of the result field, the extension's OID, and
+/// the function that parses its value. For each extension, the result also has a field such as
+/// `key_usage_critical`, which says whether the extension is critical.
 const EXTENSIONS: &[(&str, &str, Reader)] = &[
     ("key_usage", KEY_USAGE, key_usage),
     ("extended_key_usage", EXTENDED_KEY_USAGE, extended_key_usage),

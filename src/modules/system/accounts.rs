@@ -108,8 +108,8 @@ impl System {
         accounts.find(|account| account.name == name)
     }
 
-    /// The id of the group with this name in `/etc/group`. As [`Self::local_account`], this never asks a directory
-    /// service.
+    /// The id of the group with this name in `/etc/group`. Like [`Self::local_account`], this
+    /// function never queries a directory service.
     pub fn local_group_id(&self, name: &str) -> Option<u32> {
         let groups = self.read(Path::new("/etc/group")).ok()??;
         let text = String::from_utf8_lossy(&groups);
