@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 /// that a later run repeats neither.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// The hash of the last applied document. `document` is the stored name.
+    /// The hash of the last applied document. Its key in `record.json` is `document`.
     #[serde(rename = "document")]
     document_hash: String,
     /// Names of completed modules.

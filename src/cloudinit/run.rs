@@ -147,9 +147,9 @@ impl Progress {
     ) -> Result<bool> {
         let (mut has_changed, mut first_error) = (false, None);
         for action in actions {
-            let lacks_changes = action.runs_only_after_changes() && !has_changed;
+            let is_unneeded = action.runs_only_after_changes() && !has_changed;
             let is_stopped = first_error.is_some() && !action.continues_on_error();
-            if lacks_changes || is_stopped {
+            if is_unneeded || is_stopped {
                 continue;
             }
             match self.apply_action(module_index, action, context, record) {
@@ -223,7 +223,8 @@ impl Progress {
         self.failures.push(failure);
     }
 
-    /// The first failure, with the other ones as details.
+    /// The result of the run. If there are failures, reports the first and lists the rest as its
+    /// details.
     fn outcome(self) -> Outcome {
         let changed = self.changed;
         let mut failures = self.failures.into_iter();

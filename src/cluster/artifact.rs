@@ -38,7 +38,8 @@ pub fn build_reporter(observer: &dyn RunObserver) -> impl Fn(BuildEvent) + Sync 
     move |event| {
         observer.on_event(match event {
             BuildEvent::Notice(message) => RunEvent::Notice { message },
-            // The display has one line per host, and adds one for the binary.
+            // The progress display has one line per host. The build gets its own line under the
+            // placeholder host name "binary".
             BuildEvent::Progress(text) => RunEvent::Host { host: "binary".into(), text },
         });
     }

@@ -47,7 +47,8 @@ pub struct HealthProblem {
 }
 
 impl HealthProblem {
-    /// Creates a transient, cluster-wide problem. The builder methods below narrow it or make it permanent.
+    /// Creates a transient, cluster-wide problem. The builder methods below set its host or
+    /// service, or make it permanent.
     fn new(message: impl Into<String>, remedy: &str) -> Self {
         let (message, remedy) = (message.into(), remedy.into());
         Self { host: None, service: None, message, remedy, permanent: false, stopped: false }
@@ -112,7 +113,7 @@ pub struct Health {
     pub agents_registered: usize,
     /// Number of agents in the inventory.
     pub agents_wanted: usize,
-    /// `ailments` in the JSON output.
+    /// Current problems. Their key in the JSON output is `ailments`.
     #[serde(rename = "ailments")]
     pub problems: Vec<HealthProblem>,
     /// Problems that will occur if nothing is done.
@@ -253,7 +254,7 @@ impl Health {
         if self.voters_ready > 0 || !voters().any(|host| views.queried.contains(&host)) {
             return;
         }
-        // The state of a voter is unknown. `check_service` has reported this.
+        // If a voter's state is unknown, `check_service` has already reported that voter.
         if views.with_unknown_state.contains(&Service::Quorum) {
             return;
         }

@@ -112,8 +112,8 @@ impl LocalCluster {
         graph::service_dependencies().into_iter().map(local_service).collect()
     }
 
-    /// The ports on which the services listen, each with its service and its variable. Masters sign
-    /// no certificates in a local cluster, so the enrolment port is omitted.
+    /// The ports on which the services listen, each with its service and the variable that sets
+    /// the port. Masters sign no certificates in a local cluster, so the enrolment port is omitted.
     pub fn ports(&self) -> impl Iterator<Item = (u16, Service, &'static str)> {
         let all = self.spec.options.ports.all().into_iter();
         all.filter(|(_, _, variable)| *variable != crate::spec::ENROLMENT_PORT)

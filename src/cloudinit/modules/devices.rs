@@ -71,7 +71,7 @@ pub fn device_path(
     is_block_device(reader, &device, partition.as_deref()).then(|| partition.unwrap_or(device))
 }
 
-/// `server:/export`
+/// Whether the name has the form `server:/export`.
 fn is_network_share(name: &str) -> bool {
     name.split_once(':').is_some_and(|(server, _)| !server.is_empty())
 }
@@ -81,7 +81,7 @@ fn is_cloud_device_name(name: &str) -> bool {
     ["ami", "root", "swap"].contains(&name) || numbered
 }
 
-/// `sda1`, `xvdh`, `sr0`: names in `/dev`.
+/// Whether the name is a device name without `/dev/`, such as `sda1`, `xvdh` or `sr0`.
 fn is_device_name(name: &str) -> bool {
     let has_only_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
     if let Some(number) = name.strip_prefix("sr") {

@@ -60,8 +60,8 @@ impl FileSystem {
         Some(Self { disk, location: location?, wanted, mkfs: mkfs?, overwrite, replace, table })
     }
 
-    /// Returns the device for the new file system, `None` if the file system exists, or the reason
-    /// why there is no suitable device.
+    /// Returns the device for the new file system, or `None` if the file system exists. The inner
+    /// error says why there is no suitable device; it is only reported as a note.
     fn target(&self, reader: &dyn HostReader) -> Result<Result<Option<Device>, String>> {
         let mut all = disk::devices(reader, &self.disk)?;
         match self.location {

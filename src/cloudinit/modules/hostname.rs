@@ -33,7 +33,8 @@ impl Names {
     }
 }
 
-/// cloud-init accepts any text, but the kernel and `/etc/hosts` do not.
+/// Reads and validates a host name. cloud-init accepts any text, but the kernel and `/etc/hosts`
+/// do not.
 fn read_name(fields: &mut Fields<'_>, key: &'static str) -> Option<String> {
     let line = fields.node(key)?.line;
     let name = fields.text(key)?.trim().to_owned();

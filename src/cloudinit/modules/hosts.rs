@@ -12,7 +12,7 @@ const FILE: &str = "/etc/hosts";
 enum ManagedPart {
     /// The whole file comes from a template.
     Whole,
-    /// Only the line for the host's own name.
+    /// Only the line for the host's own name is managed.
     Line,
 }
 

@@ -105,7 +105,7 @@ pub fn actions(
     let file = FileAction { mode: 0o600, owner: owner.clone(), keep_attributes: true, ..file };
     let folder = match folder.starts_with(home) {
         true => Action::Folder { path: folder, mode: 0o700, owner, keep_existing: true },
-        // A folder with the keys of all users.
+        // A folder outside the user's home holds the keys of all users, so root owns it.
         false => {
             Action::Folder { path: folder, mode: 0o755, owner: Owner::root(), keep_existing: true }
         }

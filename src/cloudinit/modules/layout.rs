@@ -37,7 +37,8 @@ impl TableKind {
 }
 
 impl Layout {
-    /// Returns `None` if the disk must not be changed.
+    /// Reads `layout`. Returns `None` if the value is missing, false or invalid; the disk then
+    /// stays unchanged.
     pub fn read(fields: &mut Fields<'_>, table: TableKind) -> Option<Self> {
         let node = fields.node("layout")?;
         let location = fields.location_of("layout");

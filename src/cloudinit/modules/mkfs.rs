@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 pub struct Mkfs {
     wanted: Signature,
     options: Vec<String>,
-    /// A shell command with placeholders that replaces `mkfs`.
+    /// A shell command that runs instead of `mkfs`. It may contain placeholders.
     cmd: Option<String>,
 }
 
@@ -108,7 +108,8 @@ impl Mkfs {
     }
 }
 
-/// cloud-init always uses `-L`, which fails for some file systems.
+/// The `mkfs` option that sets the label. cloud-init always uses `-L`, which fails for some file
+/// systems.
 fn label_option(kind: &str) -> &'static str {
     match kind {
         "vfat" | "fat" | "msdos" => "-n",

@@ -1,4 +1,5 @@
-//! The modules of a document, with one file per module and cloud-init's names.
+//! The cloud-init modules that apply a cloud-config document. Each module has its own file, and
+//! the same name as in cloud-init.
 //!
 //! To add a module, create a file that reads its keys ([`Fields`] collects errors) and implements
 //! [`Module`], and add a line to [`read`] at its position in cloud-init's order.
@@ -123,7 +124,7 @@ pub fn read(fields: &mut Fields<'_>) -> Vec<Box<dyn Module>> {
     all
 }
 
-/// Keys of operating systems with a `#cloud-config` of their own, and what to write in their place.
+/// Keys from the `#cloud-config` dialects of other operating systems, each with its remedy.
 const OTHER_SYSTEMS: [(&str, &str); 2] = [
     (
         "coreos",

@@ -138,7 +138,8 @@ impl Mounts {
         old: &str,
         has_systemd: bool,
     ) -> Vec<Vec<String>> {
-        // cloud-init adds a dependency on its own unit, which does not exist here.
+        // cloud-init's default options also contain a dependency on its own systemd unit. That
+        // dependency is omitted, since mesoform does not install the unit.
         let options = if has_systemd { "defaults,nofail,_netdev" } else { "defaults,nobootwait" };
         let default_fields = [None, None, Some("auto"), Some(options), Some("0"), Some("2")];
         let default_fields: FstabFields =

@@ -34,7 +34,7 @@ struct Config {
 struct Client {
     /// The configuration file.
     confpath: PathBuf,
-    /// If the host lacks this program, the packages are installed.
+    /// If the host lacks this program, the module installs `packages`.
     check_exe: String,
     packages: Vec<String>,
     service: String,

@@ -19,7 +19,8 @@ pub struct Table {
 }
 
 impl Table {
-    /// Returns `None` if the disk must not be changed.
+    /// Reads an entry of `disk_setup`. Returns `None` if `disk` is `None` or the entry requests no
+    /// layout.
     pub fn read(fields: &mut Fields<'_>, disk: Option<String>) -> Option<Self> {
         let kind = match fields.text("table_type").as_deref() {
             None | Some("mbr") => TableKind::Mbr,
@@ -55,7 +56,7 @@ impl Table {
         }
         let output = reader.query("sfdisk", &["--dump", disk]).unwrap_or_default();
         let kinds = output.lines().filter_map(|line| line.split_once("type=")?.1.split(',').next());
-        // Skip extended partitions, which only contain others.
+        // Skip extended partitions, which only contain other partitions.
         let kinds = kinds.map(str::trim).filter(|kind| !["5", "f", "85"].contains(kind));
         kinds.map(str::to_owned).collect()
     }

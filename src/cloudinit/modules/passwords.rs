@@ -1,4 +1,4 @@
-//! Passwords of existing users, and whether they can be used for SSH.
+//! Passwords of existing users, and whether sshd accepts password logins.
 
 use super::user::{VALID_NAMES, is_valid_name};
 use super::users::RequestedAccounts;
@@ -174,7 +174,7 @@ impl NewPassword {
 }
 
 /// Expires the password by setting the day of its last change to 0.
-/// BusyBox has no `chage`, and no option of `passwd` for this.
+/// On BusyBox, edits `/etc/shadow`: `chage` is missing, and `passwd` cannot expire a password.
 fn expire_password(command: Command, reader: &dyn HostReader, user: &str) -> Command {
     if reader.which("chage").is_some() {
         return command.program("chage", &["-d", "0", user]);

@@ -9,7 +9,8 @@ use std::time::Duration;
 /// Time limit for the whole script; large installations take a while.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Writes the script. As in cloud-init, this happens in the config stage, and the script runs in the final stage.
+/// Writes the commands of `runcmd` to a script. As in cloud-init, the script is written in the
+/// config stage and runs in the final stage.
 struct Runcmd {
     script: String,
 }

@@ -4,12 +4,12 @@ use crate::fields::Fields;
 use crate::host::HostReader;
 use crate::{Action, Result};
 
-/// Options of root's keys if root may not log in.
+/// The default `authorized_keys` options for root's keys if root may not log in.
 const LOGIN_DISABLED: &str = "no-port-forwarding,no-agent-forwarding,no-X11-forwarding,command=\"echo 'Please \
                         login as the user \\\"$USER\\\" rather than the user \\\"$DISABLE_USER\\\".';\
                         echo;sleep 10;exit 142\"";
 
-/// Keys in the document, for the default user and for root.
+/// Adds the document's `ssh_authorized_keys` for the default user and for root.
 struct Ssh {
     keys: Vec<String>,
     accounts: RequestedAccounts,
@@ -35,7 +35,7 @@ impl Module for Ssh {
     fn actions(&self, reader: &dyn HostReader) -> Result<Vec<Action>> {
         let user = self.accounts.default_user(&Distro::of(reader)?)?;
         let mut actions = Vec::new();
-        // cloud-init's placeholder in `options` if there is no default user.
+        // Like cloud-init, replaces `$USER` in `options` with `NONE` if there is no default user.
         let mut name = "NONE".to_owned();
         if let Some(user) = &user {
             name = user.name.clone().unwrap_or_default();

@@ -13,7 +13,7 @@ const INCLUDE: &str = "Include /etc/ssh/sshd_config.d/*.conf";
 const FILE: &str = "/etc/ssh/sshd_config.d/50-cloud-init.conf";
 const KEYWORD: &str = "PasswordAuthentication";
 
-/// Changes the setting, and restarts sshd if it is running and the setting has changed.
+/// Sets `PasswordAuthentication`, and restarts sshd if it is running and the setting has changed.
 ///
 /// # Errors
 /// The state of the host cannot be read.

@@ -1,4 +1,4 @@
-//! Templates of cloud-init for whole files.
+//! cloud-init's templates for `/etc/hosts` and for the configuration files of NTP clients.
 
 use crate::{CloudInitError, Result};
 use minijinja::syntax::SyntaxConfig;
@@ -42,7 +42,7 @@ pub fn render(name: &str, values: Value) -> Result<String> {
     render_text(name, text, values)
 }
 
-/// Renders a template from the document.
+/// Renders the template `text`. `name` identifies the template in errors.
 ///
 /// # Errors
 /// The template cannot be rendered.

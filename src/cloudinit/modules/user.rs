@@ -16,7 +16,8 @@ pub struct User {
     pub options: Vec<(&'static str, String)>,
     /// Options for `useradd` without a value.
     pub flags: Vec<&'static str>,
-    /// `None`: not set; the default user gets the groups of the distribution.
+    /// `None` if the document sets no groups. The default user then gets the distribution's
+    /// default groups.
     pub groups: Option<Vec<String>>,
     pub primary_group: Option<String>,
     pub homedir: Option<String>,
@@ -49,7 +50,7 @@ impl User {
         Self { name, is_default, create_groups: true, lock_passwd: true, ..Self::default() }
     }
 
-    /// Reads an item of `users`, or `user`.
+    /// Reads an item of the list `users`, or the value of the key `user`.
     pub fn read(node: &Node, location: &str, errors: &ErrorCollector) -> Option<Self> {
         let node = &with_underscores(node);
         let mut fields = Fields::of(node, location, errors)?;
@@ -119,7 +120,8 @@ impl User {
     }
 }
 
-/// cloud-init also accepts keys with dashes, such as `lock-passwd`.
+/// Replaces dashes in the keys of a mapping, since cloud-init also accepts keys such as
+/// `lock-passwd`.
 fn with_underscores(node: &Node) -> Node {
     let mut node = node.clone();
     if let Value::Map(entries) = &mut node.value {
@@ -146,7 +148,7 @@ fn check_name(name: &str, fields: &Fields<'_>) -> bool {
     is_valid
 }
 
-/// A comma-separated text, a list, or the keys of a mapping.
+/// Reads names from a comma-separated text, a list, or the keys of a mapping.
 pub fn groups(node: &Node, fields: &Fields<'_>) -> Vec<String> {
     let names: Vec<String> = match &node.value {
         Value::Null => Vec::new(),

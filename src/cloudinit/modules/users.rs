@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 /// Groups and users in a document.
 #[derive(Debug, Clone, Default)]
 pub struct RequestedAccounts {
-    /// Names and members.
+    /// The name of each group, and its members.
     groups: Vec<(String, Vec<String>)>,
     users: Vec<User>,
 }

@@ -48,7 +48,7 @@ pub fn read(fields: &mut Fields<'_>) -> WriteFilesModules {
 
 /// State while the items of one document are read.
 struct ReadState {
-    /// Remaining bytes for unpacked contents.
+    /// How many more bytes may be decompressed before [`MAX_UNPACKED`] is reached.
     bytes_left: u64,
     /// How often the document has appended the same content to the same file so far, by path and
     /// content hash.
@@ -96,8 +96,8 @@ fn read_file(
     ))
 }
 
-/// Hashes the base64 form of the content. This must not change, since hosts have such hashes in
-/// their `record.json`.
+/// Hashes the base64 form of the content. The algorithm must not change, since hosts have such
+/// hashes in their `record.json`.
 fn hash(bytes: &[u8]) -> String {
     mesoform_plan::sha256_hex(STANDARD.encode(bytes))
 }

@@ -1,4 +1,5 @@
-//! Failed and repeated runs, links of other users, and differences between distributions.
+//! Failed and repeated runs, symlinks that root does not own, and differences between
+//! distributions.
 
 use super::fake::FakeHost;
 use crate::{ApplyContext, ApplyOptions, Document, apply};
@@ -105,13 +106,13 @@ fn content_is_appended_once_despite_failures() {
     }
     host.unlink("/opt/link");
     assert_eq!(host.apply(text).1, Outcome::Done { changed: 1 });
-    // The content has another position in this document.
+    // The appended content is still recognized after its items have moved within `write_files`.
     let text = text.replace("write_files:\n", "write_files:\n  - {path: /opt/first}\n");
     assert_eq!(host.apply(&text).1, Outcome::Done { changed: 1 });
     assert_eq!(host.read("/etc/log"), "a\na\n");
 }
 
-/// After a power failure, a run without this record would append the content again.
+/// If a power failure lost the record, the next run would append the content again.
 #[test]
 fn the_record_of_appended_content_is_flushed_at_once() {
     let text = "#cloud-config\nwrite_files: [{path: /etc/log, content: a, append: true}, {path: /etc/b}]\n";
@@ -144,7 +145,7 @@ fn power_state_condition_is_run_by_the_shell() {
         "{commands}"
     );
     host.set_broken("systemd-run", false);
-    // The next run schedules the reboot, and the run after it does not repeat that.
+    // The next run schedules the reboot, and the run after it does not schedule it again.
     assert_eq!(host.apply(&text).1, Outcome::Done { changed: 1 });
     assert_eq!(host.apply(&text).1, Outcome::Done { changed: 0 });
 }
@@ -161,7 +162,7 @@ fn installation_is_attempted_after_failed_list_update() {
 }
 
 #[test]
-fn failed_password_is_set_in_next_run() {
+fn password_is_set_in_next_run_after_chpasswd_failed() {
     let text =
         "#cloud-config\nusers: [{name: web, passwd: $6$hash}, {name: admin, passwd: $6$other}]\n";
     let host = FakeHost::new();

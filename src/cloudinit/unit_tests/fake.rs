@@ -67,7 +67,7 @@ impl FakeHost {
         self.0.borrow_mut().files.insert(path.into(), file);
     }
 
-    /// A link that belongs to the user admin.
+    /// Creates a symlink that the user `admin` owns.
     pub fn link_of_admin(&self, path: &str, target: &str) {
         self.0.borrow_mut().links.insert(path.into(), Link { target: target.into(), uid: 1000 });
     }

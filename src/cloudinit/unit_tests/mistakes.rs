@@ -170,7 +170,7 @@ fn header_is_found_despite_bom_crlf_blank_line_or_case() {
 }
 
 #[test]
-fn users_that_are_only_named_need_valid_names() {
+fn user_names_given_as_plain_strings_are_validated() {
     for setting in ["user: -r", "users: [default, -r]", "users: 'web, a b'"] {
         let errors = errors(&format!("#cloud-config\n{setting}\n"));
         assert!(errors.len() == 1 && errors[0].contains("is not a valid user name"), "{errors:?}");

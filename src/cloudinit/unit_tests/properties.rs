@@ -10,7 +10,7 @@ proptest! {
         drop(Document::parse("d", &format!("#cloud-config\n{text}\n")));
     }
 
-    /// Random YAML with the structure of a cloud-config causes no panic either.
+    /// Random YAML with the structure of a cloud-config causes no panic.
     #[test]
     fn any_structure_does_not_panic(
         key in prop::sample::select(vec![
@@ -22,7 +22,7 @@ proptest! {
         drop(Document::parse("d", &format!("#cloud-config\n{key}: {value}\n")));
     }
 
-    /// All files have the content in the document, and applying it again changes nothing.
+    /// Each file gets its content from the document, and a second run changes nothing.
     #[test]
     fn files_match_document(contents in prop::collection::vec("[ -~\\n]{0,40}", 1..6)) {
         let item = |(n, content): (usize, &String)| {

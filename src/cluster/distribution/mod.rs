@@ -1,7 +1,7 @@
 //! Delivers the binary to hosts that lack it. If there are few hosts or the uplink is fast, the
-//! operator uploads it to each host. Otherwise the operator seeds a few hosts, which serve it to
-//! their peers. One [`Swarm`] per binary chooses the source for each host; the rest of this module
-//! does the transfers.
+//! operator's machine uploads it to each host. Otherwise that machine uploads it to a few hosts,
+//! which serve it to their peers. One [`Swarm`] per binary chooses the source for each host; the
+//! rest of this module does the transfers.
 
 mod delivery;
 mod relay;
@@ -21,7 +21,7 @@ use relay::BinaryRelay;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Up to this number of hosts, the operator always uploads to each.
+/// Up to this number of hosts, the operator's machine always uploads the binary to each host.
 const MAX_DIRECT_UPLOADS: usize = 3;
 
 /// Sources of the binaries for the hosts of a run. Dropping it stops all servers on the hosts.
@@ -32,7 +32,7 @@ pub(crate) struct Distribution {
 }
 
 impl Distribution {
-    /// The operator uploads the binary to each host.
+    /// Creates a distribution in which the operator's machine uploads the binary to each host.
     pub fn direct(observer: Arc<dyn RunObserver>) -> Self {
         Self { observer, relays: BTreeMap::new() }
     }
@@ -63,7 +63,8 @@ impl Distribution {
         let on_progress = |sent: u64, total: u64| {
             self.observer.on_event(RunEvent::Bytes { host: host.spec.name.clone(), sent, total });
         };
-        // Plans for removals do not contain the binary, so the host may still lack it.
+        // A removal plan has no step for the binary, so the host may lack the binary even if
+        // `missing` is false.
         let mode = if missing { UploadMode::Now } else { UploadMode::IfMissing };
         Ok(host.connection()?.session(&artifact.binary, mode, &on_progress).await?)
     }

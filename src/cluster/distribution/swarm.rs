@@ -6,11 +6,11 @@ use std::time::Duration;
 
 /// Simultaneous downloads from one host.
 const FETCHES_PER_SERVER: usize = 4;
-/// Downloads that a host attempts before the operator uploads the binary to it.
+/// Downloads that a host attempts before the operator's machine uploads the binary to it.
 const FETCH_ATTEMPTS: usize = 2;
 /// A host with this many consecutive failures is no longer used as a source.
 const MAX_SERVER_FAILURES: usize = 2;
-/// If uploads to all hosts take no longer than this, no host waits for another one.
+/// If uploading to all hosts takes no longer than this, no host waits to download from a peer.
 const FAST_UPLOAD_THRESHOLD: Duration = Duration::from_secs(3);
 /// While no host has the binary, an additional upload starts when the latest upload has taken 1.5
 /// times as long as expected, since the cause may be that host's connection and not the uplink.
@@ -23,9 +23,9 @@ const MAX_SEED_UPLOADS: usize = 2;
 /// Where a host gets the binary.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum NextSource {
-    /// The operator uploads it.
+    /// The operator's machine uploads the binary.
     Upload,
-    /// Download it from this host.
+    /// The host downloads the binary from the named peer.
     Fetch(String),
     /// Retry after the next event, or at this time (since the start of the swarm).
     Wait(Duration),
@@ -100,8 +100,8 @@ impl Swarm {
         source
     }
 
-    /// Records the progress of an upload. Returns whether waiting hosts should ask again, because
-    /// the uplink is fast.
+    /// Records the progress of an upload. Returns whether the uplink has just been found to be
+    /// fast, so that waiting hosts should call [`Self::reserve_source`] again.
     pub fn upload_progressed(&mut self, host: &str, sent: u64, total: u64, now: Duration) -> bool {
         let before = self.is_uplink_fast();
         self.uplink.upload_progressed(host, sent, total, now);
@@ -188,7 +188,8 @@ impl Swarm {
             .filter(move |(name, peer)| peer.failures < MAX_SERVER_FAILURES && may_retry(name))
     }
 
-    /// When a host without a source should ask again. `None` if the operator should upload the binary.
+    /// When a host without a source should request a source again. `None` if the operator's
+    /// machine should upload the binary.
     fn retry_at(&self, host: &str, now: Duration) -> Option<Duration> {
         let attempts = self.failed_sources.get(host).map_or(0, BTreeSet::len);
         if attempts >= FETCH_ATTEMPTS || self.is_uplink_fast() || self.cannot_distribute() {

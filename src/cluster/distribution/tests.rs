@@ -33,7 +33,7 @@ struct Simulation {
     hosts: BTreeMap<String, HostState>,
     /// Hosts that fail as a source from this time on.
     failed_sources: BTreeMap<String, Duration>,
-    /// Hosts that cannot reach any other.
+    /// Hosts that cannot reach any other host.
     isolated: BTreeSet<String>,
     cannot_serve: BTreeSet<String>,
     /// Number of uploads that were started.
@@ -179,7 +179,7 @@ fn very_slow_uplink_sends_binary_three_times_at_most() {
     assert!(simulation.now <= 3 * simulation.upload_duration(), "{:?}", simulation.now);
 }
 
-/// Firewalls may allow known ports only.
+/// Firewalls that allow only known ports block downloads between hosts.
 #[test]
 fn isolated_hosts_get_binary_from_operator() {
     let mut simulation = Simulation::new(20, SLOW_UPLINK);
@@ -245,9 +245,9 @@ fn hosts_do_not_wait_for_a_failed_host() {
     assert!(!swarm.claim_server_start(), "b can serve the last host");
 }
 
-/// Another run may have installed the binary since the hosts were compared.
+/// Another run may have installed the binary since the hosts were compared with their plans.
 #[test]
-fn host_that_already_has_binary_counts_as_no_download() {
+fn finding_binary_on_host_does_not_count_as_successful_download() {
     let mut swarm = Swarm::new(12);
     let now = Duration::from_secs(1);
     assert_eq!(swarm.reserve_source("a", now), NextSource::Upload);

@@ -79,8 +79,8 @@ impl Uplink {
             .max()
     }
 
-    /// Duration of this many additional uploads, together with the current ones. `None` if the
-    /// speed is unknown.
+    /// Estimated time for the current uploads plus `additional` more uploads. `None` if the speed
+    /// is unknown.
     pub fn estimated_duration(&self, additional: usize) -> Option<Duration> {
         let count = u64::try_from(additional + self.uploads.len()).unwrap_or(u64::MAX);
         let millis = count.saturating_mul(self.size).saturating_mul(1000) / self.rate?.max(1);

@@ -6,7 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use mesoform_identity::{LIFETIME, Role};
 use std::time::Duration;
 
-/// The root CA is not renewed automatically, so the warning comes earlier.
+/// The root CA is not renewed automatically, so its warning comes earlier than for other
+/// certificates.
 const CA_WARNING_PERIOD: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Hosts renew certificates a month before they expire. A shorter remaining time means that the
@@ -14,7 +15,7 @@ const CA_WARNING_PERIOD: Duration = Duration::from_secs(365 * 24 * 3600);
 const WARNING_PERIOD: Duration = Duration::from_secs(20 * 24 * 3600);
 
 /// When a master's CA has less time left than this, the certificates that it signs expire together
-/// with the CA, before their usual lifetime.
+/// with the CA, before the end of their usual lifetime.
 const ISSUER_WARNING_PERIOD: Duration = LIFETIME;
 
 const SEE_RENEWAL_LOGS: &str = "see `journalctl -u mesoform-certificates` there; `mesoform up` renews expiring certificates \
@@ -80,7 +81,7 @@ impl Health {
     }
 
     /// Combines the certificates of a host into one message, since they usually expire together.
-    /// `host` is `None` for those in the operator's folder.
+    /// `host` is `None` for the certificates in the operator's folder.
     fn check_certificates(
         &mut self,
         host: Option<&String>,

@@ -12,7 +12,8 @@ const ALL_VOTERS_REFUSE_WRITES: &str = "so all voters refuse writes (etcd's NOSP
     schedulers and clients cannot change anything in the quorum";
 
 impl Health {
-    /// An agent stores each task before it starts it. With a full disk, new tasks wait for space.
+    /// An agent writes each task to disk before starting the task. With a full disk, new tasks wait
+    /// for space.
     pub(super) fn report_full_agent_disk(&mut self, host: &HostSpec, dir: &Path) {
         let message = "the disk with the data of its agent is full, so tasks cannot start or write \
             files";
@@ -31,7 +32,8 @@ impl Health {
         }
     }
 
-    /// Reports the full disk of the voter `id`, which may be known only from other voters.
+    /// Reports the full disk of the voter `id`. If that voter has not answered, its host is taken
+    /// from the member lists of the other voters.
     fn report_full_voter_disk(&mut self, id: u64, views: &Views) {
         let view_of_voter = views.quorum.iter().find(|(_, view)| view.member_id == id);
         let mut members = views.quorum.iter().flat_map(|(_, view)| &view.raft_members);

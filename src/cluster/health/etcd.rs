@@ -79,7 +79,8 @@ impl Health {
         }
     }
 
-    /// The owner of etcd issues this certificate, so mesoform does not renew it.
+    /// Checks the expiry of the cluster's client certificate for etcd. The administrator of etcd
+    /// issues that certificate, so mesoform does not renew it.
     pub(super) fn check_etcd_certificate(&mut self, reports: &Reports, now: Timestamp) {
         let Some(expires_at) = views(reports).filter_map(|(_, view)| view.not_after).min() else {
             return;
@@ -105,7 +106,7 @@ fn views(reports: &Reports) -> impl Iterator<Item = (&str, &EtcdView)> {
         .filter_map(|(host, report)| Some((host.as_str(), report.as_ref().ok()?.etcd.as_ref()?)))
 }
 
-/// The state of each member, from a host that reaches it if there is one.
+/// The state of each etcd member. Prefers the report of a host that can reach the member.
 fn members<'v>(etcd: &EtcdSpec, views: &[(&str, &'v EtcdView)]) -> Vec<&'v EtcdMember> {
     let urls = etcd.urls();
     let member_at = |url: &String| {

@@ -19,8 +19,8 @@ impl Health {
         };
         self.leading_scheduler = Some((*host).to_owned());
         self.scheduler_connected = view.connected_master.is_some();
-        // If a master outside of the inventory leads, that explains the missing connection and is
-        // already reported. It is the only permanent problem that masters can have.
+        // A leading master outside the inventory explains the missing connection, and is already
+        // reported. Such an unlisted leader is the only permanent problem that masters can have.
         let is_unlisted_master =
             |problem: &HealthProblem| problem.permanent && problem.service == Some(Service::Master);
         if !self.scheduler_connected && !self.problems.iter().any(is_unlisted_master) {
@@ -55,7 +55,8 @@ impl Health {
             .iter()
             .filter_map(|(_, leader)| *leader)
             .find(|leader| !is_listed(leader));
-        // An instance whose state is unknown may lead. `check_service` has reported it.
+        // An instance whose state is unknown may be the leader. `check_service` has already
+        // reported that instance.
         if known_leaders.is_empty() || views.with_unknown_state.contains(&service) {
             return;
         }

@@ -36,8 +36,8 @@ pub(super) fn lost_majority(views: &Views) -> Option<HealthProblem> {
         views.quorum.iter().filter(has_data).max_by_key(|(_, view)| view.raft_index)?;
     let answering: BTreeSet<u64> = views.quorum.iter().map(|(_, view)| view.member_id).collect();
     let voters: Vec<_> = newest.raft_members.iter().filter(|member| !member.learner).collect();
-    // A voter is lost if one with another id answers on its host: a voter whose data was deleted
-    // starts with a new id. Voters on unreachable hosts may still have their data.
+    // A voter is lost if the server on its host answers with a different id: a server whose data
+    // was deleted starts with a new id. Voters on unreachable hosts may still have their data.
     let is_lost = |name: &str, id: u64| {
         let answers = views.quorum.iter().any(|(host, _)| *host == name);
         answers && !answering.contains(&id)

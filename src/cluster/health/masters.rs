@@ -32,7 +32,8 @@ impl Health {
             }
         }
         self.check_unlisted_agents(spec, view);
-        // `check_schedulers` reports a disconnected scheduler of mesoform.
+        // Skip the framework of mesoform's own scheduler: `check_schedulers` reports it if it is
+        // disconnected.
         let scheduler_ids: Vec<&str> =
             views.schedulers.iter().filter_map(|(_, view)| view.framework_id.as_deref()).collect();
         for framework in &view.frameworks {
@@ -107,7 +108,8 @@ impl Health {
                 "if the first quorum is permanently lost, run `mesoform restart agent \
                  --accept-quorum`; otherwise start that quorum again"
             }
-            // A lower revision: the new quorum started empty, not from a backup.
+            // A revision up to `REVISION_BUMP` means that the new quorum started empty, not from
+            // a backup.
             _ => {
                 "if the first quorum is permanently lost, restore its backup (`mesoform restore FILE \
                  --overwrite`), or, without a backup, run `mesoform restart agent \

@@ -30,7 +30,8 @@ impl Health {
                 }
                 Some(_) => {}
                 None if view.cluster_id != 0 && view.cluster_id != newest.cluster_id => {
-                    // Drop the voter's own message. It lists manual steps that `up` performs automatically.
+                    // Drop the problems already reported for this voter. The voter's own message
+                    // lists manual steps that `up` performs automatically.
                     let is_from_voter = |problem: &HealthProblem| {
                         problem.service == Some(Service::Quorum)
                             && problem.host.as_ref() == Some(&host.name)

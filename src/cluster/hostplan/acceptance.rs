@@ -7,7 +7,7 @@ use mesoform_settings::{AcceptedQuorum, to_yaml};
 /// not part of the host's desired state: the agent deletes it.
 ///
 /// # Errors
-/// The acceptance cannot be serialised.
+/// The content of the file cannot be serialised.
 pub fn trusted_quorum_plan(
     spec: &ClusterSpec,
     host: &HostSpec,

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 pub(super) enum Accounts {
     /// One user per service, so that no service can read the keys or data of another.
     PerService,
-    /// The current user owns everything. Plans have an empty name for this user.
+    /// The current user owns everything. In plans, an empty user name stands for this user.
     CurrentUser,
 }
 

@@ -8,8 +8,8 @@ use mesoform_plan::{ContainerEngine, Ownership, Step, paths, sha256_hex, wants_l
 use mesoform_settings::Launcher;
 use std::path::{Path, PathBuf};
 
-/// Installs a container engine if the host has none. The settings come first, since packages on
-/// Debian start their services at once.
+/// Installs a container engine if the host has none. The engine's settings are written first, since
+/// Debian packages start their services during installation.
 pub(super) fn steps(host: &HostSpec) -> Vec<Step> {
     let Some(registries) = &host.engine else { return Vec::new() };
     let mut steps = remove_packages_unit();

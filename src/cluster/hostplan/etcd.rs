@@ -13,9 +13,9 @@ use std::path::PathBuf;
 /// The services that use the key-value store.
 const CLIENT_SERVICES: [Service; 2] = [Service::Master, Service::Scheduler];
 
-/// File that marks the host of a cluster with an external etcd, and contains the prefix of its
-/// keys. `up` refuses to change the prefix, or to switch between the bundled store and an external
-/// etcd, since it does not migrate the data.
+/// File that shows that the host's cluster uses an external etcd. It contains the cluster's key
+/// prefix. `up` refuses to change the prefix, or to switch between the bundled store and an
+/// external etcd, since `up` does not migrate the data.
 pub(crate) fn marker_file(paths: &HostPaths) -> PathBuf {
     paths.etc.join("etcd")
 }

@@ -43,9 +43,9 @@ fn extra_unit(extras: &Extras, name: &str) -> Vec<Step> {
     vec![file, Step::Unit { name: name.clone(), enabled: *enabled, inputs: vec![path] }]
 }
 
-/// A drop-in with the dependencies of a unit in `mesoform_unit_needs`: the unit starts them, and
-/// waits for them. Dependencies on services of other hosts are omitted. If none are left, an earlier
-/// drop-in is removed.
+/// Writes a drop-in with `Wants=` and `After=` for the unit's dependencies from
+/// `mesoform_unit_needs`. Dependencies on services of other hosts are omitted. If no dependency is
+/// left, an earlier drop-in is removed.
 fn needs_drop_in(extras: &Extras, host: &HostSpec, name: &str) -> Vec<Step> {
     let is_on_host = |need: &&String| match need.parse::<Service>() {
         Ok(service) => host.runs(service),

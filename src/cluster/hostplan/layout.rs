@@ -15,7 +15,8 @@ fn directory(path: &Path, user: &str, mode: u32) -> Step {
 pub(super) fn directories(host: &HostSpec, paths: &HostPaths, accounts: Accounts) -> Vec<Step> {
     let root = accounts.root();
     let mut steps = Vec::new();
-    // The services of a cluster on this machine run this program, not an installed version.
+    // The services of a cluster on this machine run the current executable, not an installed
+    // version.
     if accounts != Accounts::CurrentUser {
         let folders = [paths.opt.clone(), paths.opt.join("versions"), paths.bin.clone()];
         steps.extend(folders.iter().map(|folder| directory(folder, root, 0o755)));
@@ -33,8 +34,8 @@ pub(super) fn directories(host: &HostSpec, paths: &HostPaths, accounts: Accounts
     steps
 }
 
-/// Folder with the prepared data of an aborted restore, which the next restore creates again. The
-/// name is defined in the crate `quorum`.
+/// Folder in which a restore stages its data. The leftovers of an aborted restore can be deleted,
+/// since the next restore stages its data again. The name is defined in the crate `quorum`.
 const STAGED_RESTORE_DIR: &str = ".staged";
 
 pub(super) fn remove_staged_restore(host: &HostSpec, paths: &HostPaths) -> Option<Step> {
@@ -57,8 +58,8 @@ pub(super) fn binary(host: &HostSpec, paths: &HostPaths, binary: &BinaryRef) -> 
 }
 
 /// Removes the units that the user data from `mesoform render` installs for the first boot: they
-/// download the binary and join the cluster. `up` does both itself, and the services would wait for
-/// these units.
+/// download the binary and join the cluster. `up` does both itself. If the units stayed, the
+/// services would wait for them.
 pub(super) fn remove_first_boot_units() -> Vec<Step> {
     let absent = |path| Step::Absent { path, recursive: false };
     let units = [paths::JOIN_UNIT, paths::FETCH_UNIT];

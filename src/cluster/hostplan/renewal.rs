@@ -60,8 +60,8 @@ pub(super) fn remove_units(paths: &HostPaths) -> impl Iterator<Item = Step> {
 }
 
 impl HostContext<'_> {
-    /// Whether the host renews its certificates itself. For a cluster on one machine, `up` does
-    /// this, since it has the root CA.
+    /// Whether the host renews its certificates itself. In a local cluster, `up` renews them,
+    /// since it has the root CA.
     pub(super) fn renews(&self) -> bool {
         self.launcher == mesoform_settings::Launcher::Systemd
     }

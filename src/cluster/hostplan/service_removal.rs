@@ -17,7 +17,8 @@ pub(crate) fn installation_files(service: Service) -> [PathBuf; 2] {
     [paths.units.join(service.unit()), paths.etc.join(format!("{service}.yml"))]
 }
 
-/// Stops a service before its data is examined. Stopping an agent also ends its tasks.
+/// Stops a service, so that its data folder does not change while the caller lists it. Stopping an
+/// agent also ends its tasks.
 pub(crate) fn stop_plan(cluster: &str, host: &str, service: Service) -> Plan {
     let mut units = vec![service.unit()];
     if service == Service::Agent {

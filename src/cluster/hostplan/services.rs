@@ -53,7 +53,7 @@ pub(super) fn render_settings<S: Settings>(
 #[derive(Serialize)]
 struct UnitContext<'a> {
     cluster: &'a str,
-    /// `places` in templates.
+    /// Templates refer to this field as `places`.
     #[serde(rename = "places")]
     host_paths: &'a crate::HostPaths,
     user: &'a str,

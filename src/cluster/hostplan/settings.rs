@@ -11,7 +11,7 @@ use mesoform_settings::{
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::PathBuf;
 
-/// A host, and how its services run there. The settings and files of the services depend on this.
+/// The inputs from which the settings and files of one host's services are computed.
 pub(crate) struct HostContext<'a> {
     pub spec: &'a ClusterSpec,
     pub host: &'a HostSpec,
@@ -25,7 +25,8 @@ impl HostContext<'_> {
     pub fn quorum(&self) -> QuorumSettings {
         let ports = self.spec.options.ports;
         let timing = self.spec.options.timing;
-        // Each voter has a slot (its number among the voters), so the default is never used.
+        // Each voter has a slot (its number among the voters), so `unwrap_or_default` never
+        // falls back to 0.
         let voter = |h: &&HostSpec| Voter {
             slot: h.slot.unwrap_or_default(),
             name: h.name.clone(),

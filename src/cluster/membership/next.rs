@@ -118,8 +118,8 @@ fn running_non_member(quorum: &QuorumState, name: &str) -> Option<RunningServer>
     (!is_member).then_some(running)
 }
 
-/// Whether the server has the data of a quorum but is not a member of it. A server that knows a
-/// leader is joining instead.
+/// Whether the server has data from some quorum but is not a member of the current one. A server
+/// that knows a leader does not count, since it is joining.
 fn has_foreign_data(quorum: &QuorumState, name: &str) -> bool {
     running_non_member(quorum, name).is_some_and(|running| running.has_data && !running.has_leader)
 }

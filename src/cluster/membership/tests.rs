@@ -66,7 +66,7 @@ fn prune_removes_dead_voters_first() {
     assert_eq!(next("h1 h2 h3 h4 h5"), remove_voter(4, "h4"));
     assert_eq!(next("h1 h2 h3 h4 h5!"), remove_voter(5, "h5"));
     assert_eq!(next("h1 h2 h3 (h6) h5"), remove_voter(6, "h6"));
-    // h2 is removed only after h3 can vote.
+    // h4 is removed only after h3 can vote.
     assert_eq!(next("h1 h2 (h3) h4"), promote(3, "h3"));
     assert_eq!(next("h1 h2 h4"), NextStep::Done);
     assert_eq!(next("h1 h2 h4!"), remove_voter(4, "h4"));

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn agents_report_registration_without_masters() {
+fn unregistered_agent_is_reported_although_no_master_was_queried() {
     let mut reports = healthy_reports();
     reports.remove("m1");
     let Some(Ok(report)) = reports.get_mut("a1.example.org") else { panic!() };

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn full_voter_is_paused_if_the_others_continue() {
+fn voter_with_full_disk_is_paused_if_other_voters_accept_writes() {
     let view = |member_id, leader_id, full: &[u64]| QuorumView {
         member_id,
         leader_id,
@@ -47,7 +47,7 @@ fn full_disk_is_reported_with_host_and_remedy() {
             "m1: the disk with its voter's data {refused}; free some space in /var/lib/mesoform/quorum, {remedy}"
         )]
     );
-    // A voter that was not asked, or that is not in the inventory.
+    // Voter 12 was not queried, and voter 171 (0xab) is not in the member list.
     assert_eq!(
         messages("full: [12, 171], roster: [{id: 11, name: m1}, {id: 12, name: m2}]"),
         [

@@ -43,7 +43,8 @@ fn services_on_unlisted_hosts_are_reported() {
              disable --now mesoform-master.service`); or add the host to the inventory again, \
              and remove it with `mesoform down -l m9`"]
     );
-    // The scheduler may not find the master, and waiting does not solve either problem.
+    // If the scheduler is also disconnected, only the permanent cause is reported: the leading
+    // master that is not in the inventory.
     let Some(Ok(report)) = reports.get_mut("m1") else { panic!() };
     let scheduler = report.services.get_mut(&Service::Scheduler).unwrap();
     let Some(View::Scheduler(view)) = &mut scheduler.view else { panic!() };
@@ -58,7 +59,7 @@ fn services_on_unlisted_hosts_are_reported() {
     );
 }
 
-/// The master of m1 does not lead, and knows `host` as the leader.
+/// Makes the master of m1 a follower that reports `host` as the leader.
 fn set_known_leader(reports: &mut Reports, host: Option<&str>) {
     let Some(Ok(report)) = reports.get_mut("m1") else { panic!() };
     let master = report.services.get_mut(&Service::Master).unwrap();

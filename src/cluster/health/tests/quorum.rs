@@ -78,7 +78,7 @@ fn voter_has_no_leader_if_its_leader_has_stepped_down() {
 }
 
 #[test]
-fn leader_that_has_not_answered_is_named_by_the_others() {
+fn leader_that_has_not_answered_is_taken_from_other_voters_reports() {
     let other = "leader_id: 12, roster: [{id: 11, name: m1}, {id: 12, name: m2}]";
     let health = Health::of(&spec(), &reports_with("leader_id: 11", other));
     assert_eq!(health.quorum_leader.as_deref(), Some("m2"));
