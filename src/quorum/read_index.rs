@@ -1,6 +1,6 @@
-//! Linearizable reads: the voter asks the leader for its commit index, which the leader confirms with a
-//! majority, and waits until it has applied the log up to that index. Reads that wait at the same time share
-//! one request.
+//! Linearizable reads: the voter asks the leader for the commit index, which the leader confirms
+//! with a majority. The voter then waits until it has applied the log up to that index. Reads that
+//! wait at the same time share one request.
 
 use crate::disk_space::Alarms;
 use crate::leadership::Leader;

@@ -43,7 +43,7 @@ pub async fn open_log(data_dir: &DataDir, tuning: &Tuning, state: &State) -> Res
     // Entries stay in the log until the state machine has applied them.
     let (progress, state_failed) = (state.progress(), state.failure_token());
     log.set_watermark(AppliedWatermark { progress, state_failed });
-    // See `log::early_ack`.
+    // A leader sends entries to the followers while it still flushes them; see `log::early_ack`.
     log.acknowledge_early(data_dir.node_id());
     Ok(log)
 }

@@ -109,8 +109,8 @@ async fn wait_for_disk_space(folder: &Path, tuning: &Tuning, shutdown: &Cancella
     true
 }
 
-/// The error to report after Raft has stopped: that this version is too old for the cluster if it
-/// is, and otherwise `cause`.
+/// The error to report after Raft has stopped. If this version of mesoform is too old for the
+/// cluster, the error says so. Otherwise it contains `cause`.
 fn stop_reason(cluster_level: &ClusterLevel, cause: String) -> QuorumError {
     cluster_level.outdated_error().map_or(QuorumError::Raft { cause }, QuorumError::Level)
 }

@@ -53,10 +53,10 @@ impl RaftNode {
         let (state, event_buffer) =
             open_state(&data_dir, &tuning, lease_expiry.clone(), cluster_level.clone())?;
         let mut log = open_log(&data_dir, &tuning, &state).await?;
-        // This must be stored before Raft starts: once a voter may have voted, it must not start
-        // again with an empty database.
+        // Record that the databases exist before Raft starts: once a voter may have voted, it must
+        // not start again with an empty database.
         data_dir.mark_databases_created()?;
-        // Otherwise a restarted leader would keep leading without an election.
+        // With a committed vote, a restarted leader would keep leading without an election.
         uncommit_vote(&mut log).await.map_err(raft_error)?;
         let directory =
             MemberDirectory::new(&settings, data_dir.cluster_id(), cluster_level.clone());

@@ -12,7 +12,7 @@ pub enum SimulatedBug {
     Nothing,
     /// Disks report a flush without performing it.
     IgnoredFlushes,
-    /// Voters answer linearizable reads from their own state machine.
+    /// Voters answer linearizable reads from their own state machine, without asking the leader.
     StaleReads,
     /// Leaders raise the cluster's level (version of the data format, see [`crate::levels`])
     /// although not all members support the new level.

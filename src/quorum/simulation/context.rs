@@ -22,7 +22,7 @@ pub struct Simulation {
     files: Mutex<BTreeMap<PathBuf, Arc<Mutex<FileContent>>>>,
     /// The power switch of each voter's current run, by data folder.
     power_switches: Mutex<BTreeMap<PathBuf, PowerSwitch>>,
-    /// Free bytes on the voters' disks, by folder. Disks that are not listed have plenty.
+    /// Free bytes on the voters' disks, by folder. Disks that are not listed have unlimited space.
     free_bytes: Mutex<BTreeMap<PathBuf, u64>>,
     /// Renames that a power cut can still undo.
     pending_renames: Mutex<Vec<PendingRename>>,
@@ -89,7 +89,8 @@ impl Simulation {
 
     /// Opens the database at `path`.
     pub fn open_file(&self, path: &Path) -> OpenFile {
-        // An empty real file, since the voter checks whether its files exist. The content is in `files`.
+        // Create an empty real file, since the voter checks whether its files exist. The content is
+        // in `files`.
         std::fs::write(path, "").unwrap();
         let power = self.power(path);
         let mut files = self.files.lock().unwrap();
@@ -113,7 +114,8 @@ impl Simulation {
         *self.rename_counts.lock().unwrap()
     }
 
-    /// Sets the free bytes on the disk of the voter with its data in `folder`; `None`: plenty.
+    /// Sets the free bytes on the disk of the voter with its data in `folder`. `None` means
+    /// unlimited space.
     pub fn set_free_bytes(&self, folder: &Path, free: Option<u64>) {
         let mut all = self.free_bytes.lock().unwrap();
         match free {

@@ -49,7 +49,8 @@ impl FileContent {
             _ => 95,
         };
         for write in std::mem::take(&mut self.pending) {
-            // The length is never lost, so a file can have zeros in the place of lost bytes.
+            // A change of the file's length is never lost, so a file can have zeros in the place of
+            // lost bytes.
             if matches!(write, Write::Length(_)) || rng.percent(kept_percent) {
                 write.apply(&mut self.durable);
             }

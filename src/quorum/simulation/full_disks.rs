@@ -6,9 +6,10 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Status;
 
 const MIB: u64 = 1024 * 1024;
-/// Longer than a change of the leader takes.
+/// The timeout for each wait. It is longer than a change of the leader takes.
 const MAX_WAIT: Duration = Duration::from_secs(10);
-/// More writes than the voters' logs keep.
+/// The number of writes while a disk is full. It is larger than the number of entries that the
+/// voters' logs keep.
 const ROUNDS: usize = 120;
 
 async fn wait_until(what: &str, holds: impl Fn() -> bool) -> Result<(), String> {

@@ -69,9 +69,9 @@ fn writes_are_refused_while_the_log_cannot_be_purged() {
     .unwrap();
 }
 
-/// The largest size that a log can reach. A leader accepts no writes of clients while its log has
-/// more than twice the size at which it is purged. But each client may have one write in progress
-/// when the log reaches that size.
+/// The largest size that a log can reach. A leader accepts no writes of clients while its log is
+/// larger than twice the purge threshold. But each client may have one write in progress when the
+/// log reaches that limit.
 fn max_log_size() -> u64 {
     let in_flight = u64::try_from(WRITERS * (VALUE_BYTES + ENTRY_OVERHEAD)).unwrap();
     2 * tuning().bytes_to_snapshot + in_flight
@@ -86,7 +86,7 @@ fn writers<'w, F: Future<Output = ()> + 'w>(
     (0..WRITERS).map(|writer| write(grpc_channel(writer), writer)).collect()
 }
 
-/// Waits for `work`, and returns the size of the largest log meanwhile.
+/// Waits for `work`, and returns the largest size that any voter's log had during the wait.
 async fn largest_log<F: Future<Output = ()>>(
     scenario: &Scenario,
     mut work: FuturesUnordered<F>,

@@ -74,7 +74,8 @@ impl Network {
         self.blocked.lock().unwrap().clear();
     }
 
-    /// The delay of a message, and whether it is delivered twice; none if it is lost.
+    /// The delay of a message, and whether it is delivered twice. Returns `None` if the message is
+    /// lost.
     fn delivery(
         &self,
         simulation: &Simulation,
@@ -132,7 +133,8 @@ impl Dialler {
                 deliver(port, again).await
             });
         }
-        // In a task, so that the receiver handles the message even if the sender cancels the call.
+        // Deliver in a separate task, so that the receiver handles the message even if the sender
+        // cancels the call.
         let answer = tokio::spawn(deliver(port.clone(), message(&parts, &body))).await??;
         self.transmit(port.voter, self.from).await?;
         Ok(answer.map(Body::new))
@@ -143,7 +145,7 @@ impl Dialler {
         let delivery = self.simulation.network.delivery(&self.simulation, from, to);
         sleep(delivery.map_or(CONNECTION_TIMEOUT, |(delay, _)| delay)).await;
         if self.power.is_off() {
-            // The sender does not exist any more.
+            // The calling voter has lost its power, so its call never returns.
             std::future::pending::<()>().await;
         }
         delivery.map(|(_, twice)| twice).ok_or_else(connection_lost)

@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 /// Cuts the power of all voters right after a write was acknowledged. The first read afterwards
-/// must see the write, even if the old leader restarts before the other voters notice that it was gone,
-/// and does not know yet what is committed.
+/// must see the write, even if the old leader restarts before the other voters notice its absence.
+/// At that time the old leader does not know yet which entries are committed.
 #[test]
 fn first_read_after_a_power_cut_is_current() {
     run_with_seed(1, async |mut scenario: Scenario| {
@@ -61,9 +61,9 @@ fn power_cut_in_any_flush_of_a_snapshot_is_safe() {
     assert!(cuts.iter().all(|was_cut| *was_cut), "{cuts:?}");
 }
 
-/// Cuts a voter's power, possibly the leader's, in one of the flushes while another voter joins
-/// again without its data. In the end there must be as many voters as before: an unfinished change
-/// of members would leave a dead voter among them.
+/// Cuts a voter's power, possibly the leader's, in one of the flushes while another voter, whose
+/// data was deleted, joins again. In the end there must be as many voters as before: an unfinished
+/// change of members would leave a dead voter among them.
 #[test]
 fn power_cut_in_any_flush_of_a_member_change_is_safe() {
     let mut cuts = 0;
@@ -114,7 +114,7 @@ fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
     // Each pair is the number of renames, and the number of renames that the power cut has undone.
     // The power cut comes before the new file is renamed (0, 0), after the rename is durable (1,
     // 0), or in between, where it undoes the rename (1, 1). The last case needs a flush of another
-    // file at that moment, which not every seed has.
+    // file at that moment, which happens only with some seeds.
     let all = BTreeSet::from([(0, 0), (1, 0), (1, 1)]);
     let mut seen = BTreeSet::new();
     for seed in 13..33 {
@@ -124,7 +124,8 @@ fn power_cut_in_any_flush_of_a_defragmentation_is_safe() {
             .map(|flushes| run_with_cut_after(seed, flushes).unwrap())
             .collect();
         let first_after_rename = cuts.iter().position(|(_, renames)| *renames != (0, 0)).unwrap();
-        // The flushes between the last cut before the rename and the first one after it.
+        // Also cut the power in the flushes that were skipped between the last cut before the
+        // rename and the first cut after the rename.
         let skipped_flushes =
             (0..100).skip((first_after_rename - 1) * flush_step + 1).take(flush_step - 1);
         cuts.extend(skipped_flushes.map(|flushes| run_with_cut_after(seed, flushes).unwrap()));

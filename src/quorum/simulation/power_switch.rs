@@ -6,7 +6,8 @@ use tokio_util::sync::CancellationToken;
 /// The argument of [`PowerSwitch::fail_after`] with which the power never fails.
 pub const NEVER: i64 = -1;
 
-/// The power switch of a voter; each start gets a new one. When it is off, the voter's disks and connections fail.
+/// The power switch of a voter. The voter gets a new switch at each start. When the switch is off,
+/// the voter's disks and connections fail.
 #[derive(Debug, Clone, Default)]
 pub struct PowerSwitch(Arc<Inner>);
 

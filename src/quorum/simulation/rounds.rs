@@ -5,7 +5,8 @@ use mesoform_checks::{Change, ClientRequest, ClientResponse, GrpcChannel, Keys, 
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Whether `MESOFORM_LONG` asks for all cases and the full time.
+/// Whether `MESOFORM_LONG` is set to a value other than 0. Tests then run all their cases, and run
+/// random seeds for longer.
 pub fn is_long() -> bool {
     std::env::var_os("MESOFORM_LONG").is_some_and(|long| long != "0")
 }

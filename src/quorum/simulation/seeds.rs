@@ -16,7 +16,7 @@ fn budget() -> Duration {
     Duration::from_secs(if is_long() { 300 } else { 12 })
 }
 
-/// Runs the seed in `MESOFORM_SEED`. Does nothing without it.
+/// Runs the seed in `MESOFORM_SEED`. Does nothing if the variable is not set.
 #[test]
 fn one_seed() {
     let Some(seed) = std::env::var(SEED_VAR).ok().and_then(|seed| seed.parse().ok()) else {

@@ -7,7 +7,7 @@ use crate::levels::{LevelRange, NEWEST};
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Longer than it takes to raise the level.
+/// A wait that is longer than the cluster needs to raise its level.
 const LEVEL_RAISE_TIME: Duration = Duration::from_secs(4);
 
 fn newest_version() -> LevelRange {
@@ -18,8 +18,8 @@ fn previous_version() -> LevelRange {
     LevelRange::up_to(NEWEST - 1)
 }
 
-/// Upgrades the last voter, and cuts the power of one voter in the flush of the command that raises the level, or
-/// in a later one. The level must be raised in the end, and no write may be lost.
+/// Upgrades the last voter, and cuts the power of one voter in the flush of the command that raises
+/// the level, or in a later flush. The level must be raised in the end, and no write may be lost.
 #[test]
 fn power_cut_in_any_flush_of_a_level_raise_is_safe() {
     let mut cuts = 0;
@@ -67,7 +67,8 @@ fn downgrade_after_the_level_raise_is_refused() {
             scenario.set_version(last, previous_version());
             scenario.start_voter(last).await;
             sleep(LEVEL_RAISE_TIME).await;
-            // A voter whose version is refused gets the newest one.
+            // If the old version is refused, the scenario restarts the voter with the newest
+            // version.
             let stays_old = scenario.running_version(last)? == previous_version();
             retry(&scenario.grpc_channels[0], &put(2)).await;
             let raised = scenario.level() == NEWEST;

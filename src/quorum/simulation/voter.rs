@@ -76,7 +76,7 @@ impl SimulatedVoter {
             let connections = Arc::new(Connections::simulated(dialler));
             match RaftNode::start(settings.clone(), tuning.clone(), connections).await {
                 Ok(node) => break node,
-                // The tasks of the stopped voter have not ended yet.
+                // The tasks of the voter's previous run still hold the lock on its data.
                 Err(QuorumError::Locked { .. }) => sleep(Duration::from_millis(1)).await,
                 Err(QuorumError::NewerFormat { .. }) => return Err(LevelRefused),
                 Err(error) => panic!("voter {index} does not start: {error}"),
@@ -143,12 +143,13 @@ impl SimulatedVoter {
         *self.log.byte_size().borrow()
     }
 
-    /// Sets the free bytes on the disk of the voter with this index, whether or not it runs; `None`: plenty.
+    /// Sets the free bytes on the disk of the voter with this index, whether or not the voter runs.
+    /// `None` means unlimited space.
     pub fn set_free_space(simulation: &Simulation, home: &Path, index: usize, free: Option<u64>) {
         simulation.set_free_bytes(&folder(home, index), free);
     }
 
-    /// Deletes a voter's data. Its power must be off.
+    /// Deletes a voter's data. The voter's power must be off.
     pub fn wipe(simulation: &Simulation, home: &Path, index: usize) {
         simulation.wipe(&folder(home, index));
     }

@@ -12,8 +12,8 @@ use bytes::Bytes;
 use std::fmt;
 use std::io;
 
-/// The content of a snapshot: a view of this voter's state machine, or a file with the state
-/// machine of another voter.
+/// The content of a snapshot: a view (read transaction) of this voter's state machine, or a file
+/// with the state machine of another voter.
 ///
 /// Creating a snapshot only flushes the database. The records are written when another voter needs them,
 /// directly from the view into the connection.

@@ -1,5 +1,5 @@
-//! The encoding of a snapshot: length-delimited [`Record`]s with all leases and events. The current keys,
-//! and their leases, follow from the events.
+//! The encoding of a snapshot: length-delimited [`Record`]s with all leases and events. The reader
+//! rebuilds the current keys, and their leases, from the events.
 
 use crate::levels::{LevelError, LevelRange};
 use crate::mvcc::{self, MvccError, ReadTables, Tables, WriteTables};
@@ -11,7 +11,8 @@ use std::io::{BufReader, Read};
 
 /// Approximate size of a chunk.
 const CHUNK_BYTES: usize = 256 * 1024;
-/// Far above the size of any event. A larger record means that the file is damaged.
+/// The size limit of a record, far above the size of any event. A larger record means that the file
+/// is damaged.
 const MAX_RECORD_BYTES: usize = 64 * 1024 * 1024;
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -69,7 +70,8 @@ mod record {
 
 use record::{Header, Kind, Lease, RecordedEvent};
 
-/// Encodes a view in chunks until its end, or until `send` returns false.
+/// Encodes `tables` as records, and passes them to `send` in chunks. Stops early if `send` returns
+/// false.
 ///
 /// # Errors
 /// The storage failed.
@@ -126,7 +128,7 @@ impl<F: FnMut(Bytes) -> bool> Chunks<F> {
 /// that this version can read.
 ///
 /// # Errors
-/// The records are damaged or have a higher level, or the storage failed.
+/// The records are damaged or have an unsupported level, or the storage failed.
 pub fn read_records(
     tables: &mut WriteTables<'_>,
     file: &mut File,

@@ -20,8 +20,8 @@ impl State {
             self.cluster_level.prepare_for(level)?;
         }
         let flush = self.must_flush();
-        // Readers wait while entries are applied without committing the database transaction, so
-        // that must not take long.
+        // `apply_uncommitted` blocks readers while it runs, so use it only for entries that do not
+        // take long to apply.
         let result = if decoded.takes_bounded_time() && !flush {
             self.apply_uncommitted(&decoded)?
         } else {
@@ -33,8 +33,8 @@ impl State {
         if let Some(level) = raised_level {
             self.raise_level(level);
         }
-        // Notify before the client gets its response, so that watches are never behind what a
-        // client has seen.
+        // Notify the listener before the client gets its response, so that watches are never behind
+        // what a client has seen.
         self.listener.changes_applied(result.changes);
         self.set_progress(Progress { applied: Some(last), revision: result.revision });
         Ok(result.replies)

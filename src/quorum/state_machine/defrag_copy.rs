@@ -15,7 +15,7 @@ type Result<T, E = DefragmentError> = std::result::Result<T, E>;
 pub struct DefragCopy {
     state: Arc<State>,
     path: PathBuf,
-    /// None only after [`Self::replace_original`] has taken it.
+    /// `None` only after [`Self::replace_original`] has taken it.
     database: Option<Database>,
 }
 
@@ -29,8 +29,8 @@ impl DefragCopy {
         Ok(Self { state, path, database: Some(database) })
     }
 
-    /// Returns a view of the state machine, and starts to record the entries that are applied from
-    /// now on. The caller must hold `write_lock`.
+    /// Returns a view (read transaction) of the state machine, and starts to record the entries
+    /// that are applied from now on. The caller must hold `write_lock`.
     pub fn start_recording(&self) -> Result<ReadTables> {
         let view = self.state.read()?;
         self.state.start_recording();
@@ -92,7 +92,8 @@ impl DefragCopy {
         Ok(old)
     }
 
-    /// Copies the metadata that a flush writes without a log entry. Everything else must be equal already.
+    /// Copies the metadata, which a flush changes without a log entry. All other data of the copy
+    /// must already equal the original's.
     fn copy_meta(&self) -> Result<()> {
         let original = self.state.read()?;
         let transaction = self.begin_write()?;

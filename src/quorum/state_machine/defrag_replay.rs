@@ -14,7 +14,7 @@ pub struct DefragReplay {
     loss_reason: Option<LossReason>,
 }
 
-/// Why the entries are not complete.
+/// Why the recorded entries were discarded.
 #[derive(Clone, Copy)]
 enum LossReason {
     TooManyWrites,

@@ -1,7 +1,8 @@
 //! Defragments the state machine's database while it is in use.
 //!
 //! 1. The state machine is copied into a new file. Entries that are applied meanwhile are recorded.
-//! 2. The recorded entries are applied to the copy, and writes are blocked during the last round.
+//! 2. The recorded entries are applied to the copy in several rounds. Writes are blocked only
+//!    during the last round.
 //! 3. The new file replaces the old one. Readers that are still active continue in the old file.
 //!
 //! If the process is killed, the file at the database's usual path is complete, and the next start

@@ -28,11 +28,11 @@ pub enum EntryContent {
 }
 
 impl DecodedEntries {
-    /// Decodes entries for a version that supports the levels (versions of the data format)
-    /// `known`.
+    /// Decodes entries. `known` are the levels (versions of the data format) that this version of
+    /// mesoform supports.
     ///
     /// # Errors
-    /// An entry is damaged, or has a higher level. This voter must then stop.
+    /// An entry is damaged, or has a level above `known`. This voter must then stop.
     pub fn decode(
         entries: impl IntoIterator<Item = Entry>,
         known: LevelRange,

@@ -39,7 +39,8 @@ impl StateMachine {
         blocking(self.state.clone(), ErrorSubject::StateMachine, verb, work).await
     }
 
-    /// Like [`Self::blocking`], but for writes.
+    /// Like [`Self::blocking`], but holds `write_lock` during `work`, and marks the state machine
+    /// as failed after an error.
     async fn write_blocking<T: Send + 'static>(
         &self,
         write_lock: OwnedMutexGuard<()>,

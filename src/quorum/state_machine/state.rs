@@ -50,7 +50,7 @@ pub struct State {
     pub(super) defragmenting: Arc<Mutex<()>>,
     /// Whether the disk is nearly full. Set by [`crate::disk_space::Alarms`].
     pub disk_is_low: Arc<AtomicBool>,
-    /// Cancelled after an error, when nothing is applied any more.
+    /// Cancelled after an error. The state machine then applies no more entries.
     failure_token: CancellationToken,
     pub cluster_level: ClusterLevel,
 }
@@ -76,7 +76,7 @@ impl State {
         cluster_level: ClusterLevel,
     ) -> Result<Self> {
         let fail = |cause: String| QuorumError::Database { path: path.to_owned(), cause };
-        // An interrupted defragmentation leaves its copy.
+        // Remove the copy that an interrupted defragmentation may have left.
         files::remove(&defrag_copy::copy_path(path)).map_err(|e| fail(e.to_string()))?;
         let database = database::open(path, cache_bytes)?;
         let (progress, level) = create_tables(&database).map_err(|e| fail(e.to_string()))?;
@@ -145,7 +145,7 @@ impl State {
         *self.progress.borrow()
     }
 
-    /// Cancelled after an error, when nothing is applied any more.
+    /// Cancelled after an error. The state machine then applies no more entries.
     pub fn failure_token(&self) -> CancellationToken {
         self.failure_token.clone()
     }
@@ -154,7 +154,7 @@ impl State {
         self.progress.send_replace(progress);
     }
 
-    /// Sets the cluster's level after the state machine has applied it.
+    /// Raises the cluster's level in memory, after the state machine has stored the new level.
     pub(super) fn raise_level(&self, level: u32) {
         if level > self.cluster_level.level() {
             tracing::info!(level, "the cluster's level is raised");
@@ -208,7 +208,7 @@ impl State {
         Ok(())
     }
 
-    /// Counts applied commands until the next flush.
+    /// Counts an applied batch of `bytes` as unflushed, or resets the counters if it was `flushed`.
     pub(super) fn count_unflushed(&self, bytes: usize, flushed: bool) {
         if flushed {
             return self.reset_unflushed();

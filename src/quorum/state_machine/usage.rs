@@ -22,7 +22,7 @@ pub struct Usage {
     /// Total bytes of the commands that were applied since the process started.
     written_bytes: AtomicU64,
     measurements: Mutex<Measurements>,
-    /// Held during a measurement. Reading the last result does not wait for it.
+    /// Held during a measurement. Reading the last result does not need this lock.
     measuring: Mutex<()>,
 }
 

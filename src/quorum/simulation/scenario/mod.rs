@@ -51,7 +51,7 @@ fn run_scenario<T: Send + 'static>(
             .start_paused(true)
             .build()
             .unwrap();
-        // Everything is created within the runtime, since only there the clock is simulated.
+        // Create the scenario within the runtime, since the clock is simulated only there.
         let report = runtime.block_on(async {
             let scenario = Scenario::new(&mut rng, home.path(), bug);
             run(scenario, rng).await
@@ -153,8 +153,8 @@ impl Scenario {
         result.map_err(|_| format!("not all vote again\nfaults: {}", self.faults.join(", ")))
     }
 
-    /// Prepares voters that have lost their power, or whose version is too old for the cluster, for another start. Any
-    /// other stopped voter is an error.
+    /// Prepares a restart of the voters that have lost their power or whose version is too old for
+    /// the cluster. Any other stopped voter is an error.
     fn handle_stopped_voters(&mut self) -> Result<(), String> {
         if let Some(unsupported_level) = &self.unsupported_level {
             return Err(format!("{unsupported_level}\nfaults: {}", self.faults.join(", ")));
@@ -177,7 +177,7 @@ impl Scenario {
         Ok(())
     }
 
-    /// Cuts the power of a voter in a flush, after this number of successful ones.
+    /// Cuts the power of a voter in a flush, after `flushes` successful flushes.
     pub fn cut_power_after(&self, index: usize, flushes: u64) {
         if let Some(voter) = &self.voters[index] {
             voter.power().fail_after(i64::try_from(flushes).unwrap());
@@ -268,8 +268,8 @@ impl Scenario {
         self.voters[index] = Some(voter);
     }
 
-    /// Upgrades a voter that does not support `level`. Records an error unless the voter has
-    /// supported that level before a downgrade.
+    /// Upgrades a voter that does not support `level`. Records an error if the voter never ran a
+    /// version that supports this level, since the cluster must then not have reached the level.
     fn use_newest_version(&mut self, index: usize, level: u32) {
         if self.newest_known_levels[index] < level {
             self.unsupported_level =

@@ -172,7 +172,8 @@ impl Scenario {
     }
 }
 
-/// This version, or the previous one.
+/// The levels (versions of the data format) that the current or the previous version of mesoform
+/// supports, chosen at random.
 fn random_version(rng: &mut SeededRng) -> LevelRange {
     LevelRange::up_to(if rng.percent(70) { NEWEST } else { NEWEST - 1 })
 }

@@ -180,7 +180,8 @@ async fn defragmentation_needs_space_for_the_copy() {
     let measurements = std::sync::atomic::AtomicU64::new(0);
     let shrinking_space =
         headroom(move || match measurements.fetch_add(1, std::sync::atomic::Ordering::SeqCst) {
-            // The free space is measured twice: for the reserve, and for the copy.
+            // Before the copy starts, the free space is measured twice: to compute the reserve, and
+            // to check that the copy fits.
             0 | 1 => in_use + 9 * MIB,
             _ => 7 * MIB,
         });

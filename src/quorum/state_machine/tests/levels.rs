@@ -9,7 +9,7 @@ use crate::error::QuorumError;
 use crate::levels::{ClusterLevel, LevelError, LevelRange};
 use crate::mvcc::level;
 
-/// The state machine of a version that supports these levels.
+/// The state machine of a mesoform version that supports the levels `known`.
 fn machine_of_version(dir: &Path, known: LevelRange) -> (StateMachine, Arc<State>) {
     let state = open(dir, known).unwrap();
     (StateMachine::new(state.clone(), dir.to_owned(), headroom(|| u64::MAX / 4)), state)

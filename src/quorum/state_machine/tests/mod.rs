@@ -45,7 +45,7 @@ fn machine_with(dir: &Path, headroom: Headroom) -> (StateMachine, Arc<State>) {
     (StateMachine::new(state.clone(), dir.to_owned(), headroom), state)
 }
 
-/// Limits for a disk with this free space, of which 8 MiB are reserved.
+/// The disk space check for a disk with `free()` free bytes, of which 8 MiB are reserved.
 fn headroom(free: impl Fn() -> u64 + Send + Sync + 'static) -> Headroom {
     let probe = FreeSpace::of_small_disk(move |_| free());
     let reusable = ReusableBytes::from_fn(|| 0);
@@ -166,7 +166,8 @@ async fn truncated_or_damaged_snapshot_changes_nothing() {
     }
 }
 
-/// A snapshot is sent in chunks from a read transaction, while writes continue. `MESOFORM_LONG` makes it large.
+/// A snapshot is sent in chunks from a read transaction, while writes continue. With
+/// `MESOFORM_LONG`, the snapshot is much larger.
 #[tokio::test]
 async fn a_large_snapshot_is_sent_in_chunks_during_writes() {
     let keys = if std::env::var("MESOFORM_LONG").is_ok() { 200_000 } else { 4_000 };

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 const MIB: u64 = 1024 * 1024;
 
-/// Receives chunks of 256 KiB. Returns the number of accepted chunks, and the error for the next one.
+/// Receives chunks of 256 KiB. Returns the number of accepted chunks, and the error for the first
+/// refused chunk. If all are accepted, the text is the error of the space check for the
+/// installation, or `complete`.
 async fn receive(
     machine: &mut StateMachine,
     chunks: usize,

@@ -1,4 +1,5 @@
-//! The checkers detect each fault of a faulty server. The members themselves are healthy.
+//! The checkers detect each fault of a faulty server. That server is a proxy in front of a healthy
+//! cluster member.
 
 use crate::faulty_server::{ServerFault, serve};
 use crate::support::{Cluster, Kind, TEST_TIMEOUT};
@@ -79,8 +80,8 @@ async fn expect_detected(
     }
 }
 
-/// Repeats the workload until a violation of one of these rules is found, and returns the rule. A short run may not
-/// trigger a fault, or may make it look like another one.
+/// Repeats the workload until a violation of one of these rules is found, and returns the rule. A
+/// short run may not trigger a fault, or the fault may show up as a violation of another rule.
 async fn detected_rule(
     fault: ServerFault,
     rules: &[Rule],

@@ -1,5 +1,5 @@
-//! A leader that is paused with SIGSTOP does not notice that another one was elected. After it is
-//! resumed, it must not serve stale reads.
+//! A leader that is paused with SIGSTOP does not notice that another leader was elected. After the
+//! old leader is resumed, it must not serve stale reads.
 
 use crate::support::{Cluster, Kind, TEST_TIMEOUT};
 use mesoform_checks::{

@@ -91,7 +91,7 @@ async fn await_calls(test_run: &Arc<TestRun>) {
     assert!(test_run.done() >= wanted, "the clients get no responses");
 }
 
-/// Restarts a member as another version.
+/// Restarts a member as the mesoform version that supports `levels`.
 async fn restart_with_levels(cluster: &mut Cluster, index: usize, levels: LevelRange) {
     cluster.kill(index);
     cluster.start_with_levels(index, levels);
@@ -136,8 +136,9 @@ async fn await_newest_level(cluster: &mut Cluster) {
     timeout(TEST_TIMEOUT, until_raised).await.expect("not all voters are at the newest level");
 }
 
-/// Restarts a member as the old version, first with its data and then without, and checks that the
-/// member exits with a clear message. With the new version the member can join again.
+/// Restarts a member as the old version, first with its data and then with its data deleted, and
+/// checks that the member exits with a clear message. With the new version the member can join
+/// again.
 async fn check_old_version_is_refused(cluster: &mut Cluster, index: usize, old: LevelRange) {
     cluster.kill(index);
     cluster.start_with_levels(index, old);

@@ -38,7 +38,8 @@ pub struct Cluster {
 
 /// The election timeout. It is long enough to avoid unexpected elections on a busy machine.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
-/// A single member can have a short timeout.
+/// The election timeout of a cluster with one member. It can be short, since no other member can
+/// start an election.
 const SINGLE_VOTER_ELECTION_TIMEOUT: Duration = Duration::from_millis(300);
 
 struct RunningMember {
@@ -155,7 +156,7 @@ impl Cluster {
                     token.clone(),
                 );
                 match serve_future.await {
-                    // The killed member may still hold its lock.
+                    // The killed previous run of this member may still hold the lock on its data.
                     Err(
                         mesoform_quorum::QuorumError::Locked { .. }
                         | mesoform_quorum::QuorumError::Database { .. },
@@ -195,7 +196,8 @@ impl Cluster {
         issue_for(&self.authority, &home, Role::Quorum, name, lifetime);
     }
 
-    /// Changes a member's peer address (`host:port`) in the settings of members that start next. Returns the old one.
+    /// Changes a member's peer address (`host:port`) in the settings of members that start next.
+    /// Returns the old address.
     pub fn set_peer_address(&mut self, slot: u8, peer: &str) -> String {
         std::mem::replace(&mut self.voters[usize::from(slot) - 1].peer, peer.to_owned())
     }

@@ -4,8 +4,9 @@ use bytes::Bytes;
 use mesoform_etcd::pb::Compare;
 use mesoform_etcd::pb::compare::{CompareResult, CompareTarget, TargetUnion};
 
-/// Reads a comparison like `(version a = 1)`, or `(value a z > x)` for the range from `a` to `z`. Fields and operators can
-/// also be numbers, to send invalid ones. Revisions like `+3` are relative to `base`.
+/// Reads a comparison like `(version a = 1)`, or `(value a z > x)` for the range from `a` to `z`.
+/// Fields and operators can also be given as numbers, so that tests can send invalid values.
+/// Revisions like `+3` are relative to `base`.
 pub fn compare(words: &[Word], base: i64) -> Compare {
     let text = |word: &Word| match word {
         Word::Text { bytes, .. } => bytes.clone(),

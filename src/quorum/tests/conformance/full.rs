@@ -59,7 +59,7 @@ async fn fill(client: &mut Client) -> (i64, Status) {
         match client.put(&format!("k{puts}"), &value).await {
             Ok(_) => puts += 1,
             Err(refused) if refused.code() == Code::ResourceExhausted => return (puts, refused),
-            // An election may come in between on a busy machine.
+            // On a busy machine, a put may fail because of an election.
             Err(error) => assert!(start.elapsed() < TEST_TIMEOUT * 4, "{error}"),
         }
         assert!(puts < 5000, "the database does not reach its quota");
@@ -104,7 +104,7 @@ async fn check_alarm_reports(engine: &Engine, client: &mut Client) {
         !wanted.is_empty() && client.status().await.errors == wanted
     })
     .await;
-    // Like etcd 3.5 and later. etcd 3.4 reports no reason.
+    // mesoform reports a reason, like etcd 3.5 and later. etcd 3.4 reports no reason.
     let reason = if engine.is_etcd() { "" } else { r#""reason":"ALARM NOSPACE""# };
     wait_until("the health check fails", async || {
         let health = http_request(engine, "GET", "/health").await;

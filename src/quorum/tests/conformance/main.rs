@@ -1,4 +1,4 @@
-//! Compares the quorum's responses with those of Debian's etcd.
+//! Compares the responses of the quorum (mesoform's key-value store) with those of Debian's etcd.
 //!
 //! Each file in `answers/` contains requests with the responses of etcd. Set
 //! `MESOFORM_RECORD_ANSWERS=1` and run the tests `by_etcd` to record them again. The tests send the

@@ -22,7 +22,8 @@ pub fn is_complete(text: &str) -> bool {
     text.matches('(').count() <= text.matches(')').count()
 }
 
-/// Reads words up to a `)` without a `(`, or to the end. `text` is the whole request, for error messages.
+/// Reads words up to an unmatched `)`, or to the end of the input. `text` is the whole request, for
+/// error messages.
 fn read_words(chars: &mut std::iter::Peekable<std::str::Chars<'_>>, text: &str) -> Vec<Word> {
     let mut words = Vec::new();
     while let Some(next) = chars.peek().copied() {
@@ -118,7 +119,7 @@ impl Args {
         number(&self.text_at(index), self.base)
     }
 
-    /// The value of `name=number`, or 0 without it.
+    /// The value of the option `name=number`, or 0 if the option is missing.
     pub fn number(&self, name: &str) -> i64 {
         self.options.get(name).map_or(0, |text| number(text, self.base))
     }

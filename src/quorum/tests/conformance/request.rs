@@ -1,4 +1,4 @@
-//! Requests, which are read from the files or created randomly.
+//! Requests, which are read from the files in `answers/` or created randomly.
 //!
 //! A request in a file has plain arguments in a fixed order, options with a value, and flags. `get a z rev=+2 -keys`
 //! reads the keys from `a` to `z` at the second revision of the case, without their values.
@@ -263,7 +263,7 @@ fn range(args: &Args) -> RangeRequest {
     }
 }
 
-/// `if (…) (…) then (…) else (…)`.
+/// Reads a transaction of the form `if (…) (…) then (…) else (…)`.
 fn txn(words: &[Word], base: i64) -> TxnRequest {
     let mut request = TxnRequest::default();
     let mut part = "";
@@ -285,7 +285,8 @@ fn txn(words: &[Word], base: i64) -> TxnRequest {
     request
 }
 
-/// `3 (txn …)`: a transaction that is nested in 3 others, which never execute it.
+/// Reads the form `3 (txn …)`: a transaction that is nested in 3 outer transactions. Their
+/// conditions are false, so the inner transaction is never executed.
 fn nested(words: &[Word], base: i64) -> TxnRequest {
     let [Word::Text { bytes: times, .. }, Word::List(inner)] = words else {
         panic!("not a transaction: {words:?}")

@@ -1,8 +1,8 @@
 //! Reads and runs the files of requests and responses.
 //!
-//! `== title` begins a case. Requests are not indented, and responses follow with two spaces. For
-//! an intended difference, the lines of the response begin with `etcd: ` or `mesoform: `, and the
-//! line with the reason begins with `because: `.
+//! `== title` begins a case. Requests are not indented, and each response follows its request,
+//! indented by two spaces. For an intended difference, the lines of the response begin with
+//! `etcd: ` or `mesoform: `, and the line with the reason begins with `because: `.
 
 use super::common::TEST_TIMEOUT;
 use super::engine::Engine;
@@ -20,7 +20,8 @@ const ETCD_MARKER: &str = "etcd: ";
 const MESOFORM_MARKER: &str = "mesoform: ";
 const REASON_MARKER: &str = "because: ";
 
-/// How many times a file is run against a follower, if elections disturb the runs.
+/// The maximum number of times that a file is run against a follower. A run is repeated if it fails
+/// and there was an election.
 const ATTEMPTS: usize = 10;
 
 /// After this time a membership change is sent to etcd again. etcd's Raft drops a change that

@@ -124,7 +124,7 @@ impl Show {
         lines
     }
 
-    /// Sorted by id, since etcd sorts them by remaining time.
+    /// Shows the leases sorted by id, since etcd sorts them by remaining time.
     pub fn leases(self, response: LeaseLeasesResponse) -> Vec<String> {
         let mut ids: Vec<i64> = response.leases.iter().map(|lease| lease.id).collect();
         ids.sort_unstable();
@@ -242,7 +242,7 @@ impl Show {
     }
 }
 
-/// Ids that the server has chosen are large numbers.
+/// Shows a lease id. A large id was chosen by the server, and is shown as `some id`.
 fn lease(id: i64) -> String {
     if id > 1_000_000 { "some id".to_owned() } else { id.to_string() }
 }

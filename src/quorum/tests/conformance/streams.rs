@@ -1,5 +1,5 @@
-//! Long-running calls: watches, keep-alives, and campaigns or locks that wait for others. The files give each call a
-//! name, to refer to it later.
+//! Long-running calls: watches, keep-alives, and campaigns or locks that wait for another client.
+//! The files in `answers/` give each call a name, to refer to it later.
 //!
 //! | request | meaning |
 //! |---|---|

@@ -34,7 +34,8 @@ async fn peer_url(client: &mut Client, slot: u8) -> String {
     members.iter().find(|member| member.name == name).unwrap().peer_urls.concat()
 }
 
-/// The leader's settings do not contain the new address, so it must use the one that the moved member reports.
+/// The leader's settings do not contain the new address, so the leader must use the address that
+/// the moved member reports.
 #[tokio::test]
 async fn voter_reports_its_new_address_to_the_leader() {
     let mut cluster = Cluster::up(3).await;

@@ -1,5 +1,5 @@
-//! A member is killed at random times, and must keep all acknowledged writes. `MESOFORM_SEED` repeats the times of a run,
-//! and `MESOFORM_LONG` runs longer.
+//! A member is killed at random times, and must keep all acknowledged writes. `MESOFORM_SEED`
+//! repeats the random kill times of a run, and `MESOFORM_LONG` makes the test run longer.
 
 // Only tests use this code.
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, clippy::print_stderr)]
@@ -136,7 +136,7 @@ async fn check_keys(client: &mut Client, keys: &[Arc<Key>], newest: i64) {
     }
 }
 
-/// Writes for this time, and kills the member while writes are in progress.
+/// Writes for the duration `length`, and kills the member while writes are in progress.
 async fn write_then_kill(
     length: Duration,
     voter: Voter,

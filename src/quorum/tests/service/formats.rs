@@ -86,8 +86,8 @@ async fn older_version_refuses_newest_format() {
     assert!(error.to_string().contains("run the version that wrote it ("), "{error}");
 }
 
-/// Creates the fixture of a new level. Run it once, when the level is complete:
-/// `cargo test -p mesoform-quorum --test service -- --ignored create_fixture`.
+/// Creates the fixture of a new level. Run this test once, when the level's format is final: `cargo
+/// test -p mesoform-quorum --test service -- --ignored create_fixture`.
 #[tokio::test]
 #[ignore = "creates a new fixture"]
 async fn create_fixture() {

@@ -10,7 +10,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tonic::{Code, Status};
 
-/// The election timeout. It is much longer than a leadership transfer, so that the tests can distinguish the two.
+/// The election timeout. It is much longer than a leadership transfer, so that the tests can
+/// distinguish a transfer from an election after a timeout.
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The leader and a follower.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Far longer than this test takes.
+/// The lease's time to live in seconds, far longer than this test takes.
 const TTL: i64 = 3600;
 const MOVES: usize = 12;
 
@@ -62,7 +62,8 @@ async fn live_lease_is_never_reported_expired() {
     let (stopped, answers) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
     let mut clients = tokio::task::JoinSet::new();
     for slot in cluster.slots() {
-        // With several clients for each member, some requests arrive just when it becomes the leader.
+        // With several clients for each member, some requests arrive just when the member becomes
+        // the leader.
         for _ in 0..4 {
             clients.spawn(renew_and_check(
                 cluster.client(slot),

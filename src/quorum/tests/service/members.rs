@@ -85,7 +85,7 @@ async fn members_are_added_and_removed_while_serving() {
         client.retry_put("a", &slot.to_string()).await;
     }
     assert_eq!(members(&mut client).await, (vec![1, 2, 3, 4, 5], vec![]));
-    // The quorum keeps working without two of five members.
+    // The quorum keeps working after its leader is killed.
     let leader = cluster.leader_seen_by(1).await;
     cluster.kill(leader);
     let others: Vec<u8> = cluster.slots().into_iter().filter(|slot| *slot != leader).collect();
@@ -93,7 +93,7 @@ async fn members_are_added_and_removed_while_serving() {
     client.retry_put("a", "6").await;
     cluster.start(leader).await;
     cluster.client(leader).ready().await;
-    // Remove all but one, also the leader.
+    // Remove all members but one, including the former leader.
     for slot in [others[3], leader, others[2], others[1]] {
         client.retry_put("b", &slot.to_string()).await;
         remove_with_retry(&mut client, slot).await;
@@ -179,7 +179,7 @@ async fn member_errors_match_etcd() {
         code_and_message(duplicate),
         (Code::FailedPrecondition, "etcdserver: Peer URLs already exists".to_owned())
     );
-    // Unlike in etcd, a voter joins when it starts, and cannot be added before.
+    // Unlike in etcd, a voter joins when it starts, and `MemberAdd` cannot add it in advance.
     let error = client.cluster.member_add(add(url.clone())).await.unwrap_err();
     assert_eq!(error.code(), Code::FailedPrecondition);
     assert!(error.message().contains("mesoform up"), "{error}");

@@ -35,7 +35,7 @@ async fn promote_to(client: &mut Client, voters: usize) {
                 return;
             }
             for member in members.iter().filter(|member| member.is_learner) {
-                // The quorum refuses learners that are not in sync.
+                // The quorum refuses to promote learners that are not in sync.
                 let _ = client.cluster.member_promote(MemberPromoteRequest { id: member.id }).await;
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
@@ -82,7 +82,8 @@ async fn quorum_is_restored_from_a_backup() {
     other.ready().await;
     assert_eq!(other.get("kept").await.unwrap().as_deref(), Some("2"));
     assert_eq!(other.get("lost").await.unwrap(), None);
-    // The new quorum has another id, and only higher revisions.
+    // The new quorum has another cluster id, and its revisions are higher than all revisions of the
+    // old quorum.
     let new = other.status().await.header.unwrap();
     assert_eq!(new.cluster_id, staged.cluster_id);
     assert_ne!(new.cluster_id, old.cluster_id);
@@ -132,7 +133,7 @@ async fn one_of_three_voters_starts_a_new_quorum() {
         loop {
             match mesoform_quorum::stage_own_data(&settings) {
                 Ok(_) => return,
-                // The killed member may still hold its lock.
+                // The killed member may still hold the lock on its data.
                 Err(error) => eprintln!("{error}"),
             }
             tokio::time::sleep(Duration::from_millis(20)).await;

@@ -13,8 +13,8 @@ use tonic::{Request, Response, Status, Streaming, async_trait};
 
 /// A time to live in seconds, longer than any test run.
 const NO_EXPIRY_TTL: i64 = 3600;
-/// The time to live for `EarlyExpiry`, in seconds. It is long, since leases expire late on a busy
-/// machine, which could hide the early expiry of a short lease.
+/// The time to live for `EarlyExpiry`, in seconds. It is long, since a busy machine delays the
+/// expiry of leases. With a short lease, that delay could hide the early expiry.
 const EARLY_EXPIRY_TTL: i64 = 12;
 
 impl FaultyServer {

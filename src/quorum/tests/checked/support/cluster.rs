@@ -27,7 +27,8 @@ pub enum Kind {
     Etcd,
 }
 
-/// Members on this machine. Each has its own process, and its own links to the others.
+/// Members on this machine. Each has its own process, and its own links (TCP proxies) to the other
+/// members.
 pub struct Cluster {
     kind: Kind,
     members: Vec<TestMember>,

@@ -1,4 +1,4 @@
-//! Clusters of processes, with links between them that can be interrupted.
+//! Clusters of processes, connected by links (TCP proxies) that tests can interrupt.
 
 mod cluster;
 mod link;

@@ -6,7 +6,8 @@ use tokio::time::{Instant, sleep};
 /// Longest wait for the cluster to recover before the next fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// The minimum number of calls. On a slow machine, the run is extended.
+/// The minimum number of client calls in a run. On a slow machine, the run is extended to reach
+/// this number.
 const MIN_CALLS: u64 = 300;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +36,7 @@ impl Nemesis {
         Self { rng, log: Vec::new() }
     }
 
-    /// Injects faults for this time. Returns their descriptions.
+    /// Injects faults for the duration `length`. Returns their descriptions.
     pub async fn inject_faults(
         mut self,
         cluster: &mut Cluster,
@@ -98,7 +99,7 @@ impl Nemesis {
     async fn apply_fault(&mut self, cluster: &mut Cluster, test_run: &TestRun, fault: Fault) {
         let count = cluster.len();
         let leader = cluster.leader().await;
-        // The leader is hit more often than the others.
+        // Choose the leader as the target of the fault more often than the other members.
         let index = leader.filter(|_| self.rng.percent(60)).unwrap_or(self.rng.index(count));
         let other = (index + 1 + self.rng.index(count - 1)) % count;
         self.log.push(format!("{:.1}s {fault:?} {index}", test_run.elapsed().as_secs_f32()));

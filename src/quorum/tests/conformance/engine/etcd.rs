@@ -11,8 +11,8 @@ pub struct Etcd {
 }
 
 impl Etcd {
-    /// Starts etcd with a member's certificate and this database quota in bytes (0: the default). Returns `None` if it
-    /// is not installed.
+    /// Starts etcd with a member's certificate and this database quota in bytes (0: the default).
+    /// Returns `None` if etcd is not installed.
     pub fn start(cluster: &Cluster, quota: u64) -> Option<Self> {
         if !is_installed() {
             return None;

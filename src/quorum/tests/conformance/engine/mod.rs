@@ -47,7 +47,8 @@ impl Engine {
         Some(Self::when_ready(cluster, 1, Some(etcd), "etcd").await)
     }
 
-    /// A quorum with one member: the program in [`program::COMMAND_VAR`], if set, or else in this process.
+    /// A quorum with one member. The member runs as the program in [`program::COMMAND_VAR`] if that
+    /// variable is set, and otherwise in this process.
     pub async fn one_voter() -> Self {
         let cluster = Self::create_cluster(1, Tuning::default(), ELECTION_TIMEOUT).await;
         let Some(program) = Program::start(&cluster) else {

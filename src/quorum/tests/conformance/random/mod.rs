@@ -17,7 +17,7 @@ use std::time::Duration;
 use strategy::{KEYS, history_watch, live_watch, request};
 use tokio::time::timeout;
 
-/// The default number of rounds. `MESOFORM_RANDOM_ROUNDS` sets another one, up to 255.
+/// The default number of rounds. `MESOFORM_RANDOM_ROUNDS` overrides it, up to 255.
 const ROUNDS: u8 = 8;
 const REQUESTS: usize = 150;
 /// The number of requests between the starts of two watches.

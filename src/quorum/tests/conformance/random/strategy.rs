@@ -47,8 +47,9 @@ pub fn live_watch(allow_prev_kv: bool) -> impl Strategy<Value = WatchCreateReque
     })
 }
 
-/// A watch for events up to the revision `now`. It must receive at least one event, or the error that its revision is
-/// compacted; otherwise the test cannot know when it has received everything.
+/// A watch that starts at a past revision, at most `now`. The watch must receive at least one
+/// event, or the error that its revision is compacted; otherwise the test cannot know when the
+/// watch has received everything.
 pub fn history_watch(base: i64, now: i64) -> impl Strategy<Value = WatchCreateRequest> {
     let is_delivered = |watch: &WatchCreateRequest| watch.filters.len() < 2 && watch.key != "q";
     (watch().prop_filter("it receives no events", is_delivered), base + 1..now.max(base + 1) + 1)
@@ -189,8 +190,8 @@ fn deletes(txn: &TxnRequest) -> bool {
     })
 }
 
-/// Sets `ignore_value` and `ignore_lease` to false, since etcd 3.4 crashes if a transaction deletes a key and then puts it
-/// with one of them.
+/// Sets `ignore_value` and `ignore_lease` to false, since etcd 3.4 crashes if a transaction deletes
+/// a key and then puts the key with one of these flags.
 fn clear_ignore_flags(txn: &mut TxnRequest) {
     for op in txn.success.iter_mut().chain(&mut txn.failure) {
         match &mut op.request {

@@ -77,8 +77,9 @@ async fn expect_errors(client: &mut Client, expected: &[String]) {
     }
 }
 
-/// Repeats a put until it is refused for lack of disk space. Before that, a voter may pause or transfer
-/// the leadership.
+/// Repeats a put until it is refused for lack of disk space. Earlier puts may fail for other
+/// reasons: replication to a full voter may be paused, or a full leader may transfer the
+/// leadership.
 async fn put_until_no_space(client: &mut Client) -> Status {
     let start = Instant::now();
     loop {
@@ -107,7 +108,8 @@ async fn majority_continues_without_a_full_voter() {
         expect_errors(&mut disks.clients[other], &[]).await;
         expect_alarms(&mut disks.clients[other], &[]).await;
         assert_ne!(disks.clients[other].status().await.leader, disks.ids[full]);
-        // Clients treat a paused voter like one without a leader. It still serves stale reads.
+        // Replication to the full voter is paused, so it answers as if it had no leader. It still
+        // serves stale reads.
         let refused = disks.clients[full].put("x", "v").await.unwrap_err();
         assert_eq!(
             (refused.code(), refused.message()),
