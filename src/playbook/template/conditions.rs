@@ -60,7 +60,8 @@ impl ScopeData {
             )));
         }
         let expression = source::single_expression(text);
-        // In old versions, the text of a variable can be a condition itself. Text from hosts is never evaluated.
+        // In old versions of Ansible, the text of a variable can be a condition itself. Text from
+        // hosts is never evaluated.
         if self.context.dialect == Dialect::Legacy
             && let Some((inner @ Json::String(_), true)) = self.raw(expression.unwrap_or(text))
         {
@@ -129,7 +130,8 @@ impl ScopeData {
     }
 }
 
-/// Whether a string is a number, or a variable with its attributes. Evaluating it cannot call functions.
+/// Whether a string is a number or a variable name with optional attributes, such as `a.b`.
+/// Evaluating such a string cannot call functions.
 pub fn is_name_or_number(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|c| c.is_alphanumeric() || c == '_' || c == '.')
 }

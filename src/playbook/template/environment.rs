@@ -23,7 +23,8 @@ pub fn environment(dialect: Dialect) -> &'static Environment<'static> {
 
 /// Whether any dialect has a filter with this name.
 pub fn is_filter(name: &str) -> bool {
-    // minijinja does not list its filters. Without a value, a known filter fails with another error.
+    // minijinja does not list its filters, so call the filter without arguments. Only an unknown
+    // name fails with `UnknownFilter`.
     let result = environment(Dialect::Legacy).empty_state().apply_filter(name, &[]);
     !result.is_err_and(|error| error.kind() == ErrorKind::UnknownFilter)
 }
@@ -56,7 +57,7 @@ fn build(dialect: Dialect) -> Environment<'static> {
 fn format(out: &mut Output<'_>, state: &mut State<'_, '_>, value: &Value) -> Result<(), Error> {
     let value = match value.kind() {
         ValueKind::None => return Ok(()),
-        // Rendering the items may fail.
+        // `to_json` renders the templates in the items, and returns their errors.
         ValueKind::Map | ValueKind::Seq | ValueKind::Iterable => {
             let mut items = to_json(value)?;
             remove_omitted(&mut items);
@@ -92,8 +93,8 @@ struct Printed {
 pub fn value_of(rendered: &Captured<'_>) -> Value {
     let text = rendered.output();
     match rendered.state().get_extension::<Printed>() {
-        // Compare with the output, since values that are printed inside a block such as
-        // `{% set a %}` do not appear in it.
+        // Compare the last printed value with the output, since values that are printed inside a
+        // block such as `{% set a %}` do not appear in the output.
         Some(Printed { count, has_empty, last: Some((value, printed)) })
             if printed.as_str() == text && (*count == 1 || !has_empty) =>
         {

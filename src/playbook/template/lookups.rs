@@ -63,10 +63,10 @@ fn lookup(
     })
 }
 
-/// The results of a lookup, also for `with_NAME`.
+/// Runs the lookup `name` for the functions `lookup` and `query`, or for a `with_NAME` loop.
 ///
 /// # Errors
-/// The terms are wrong, or the answer of the operator's machine is missing.
+/// The terms are invalid, or the operator's machine has not yet answered the lookup's request.
 pub fn evaluate(
     scope: &Arc<ScopeData>,
     name: &str,
@@ -77,7 +77,7 @@ pub fn evaluate(
     let lookup_error = |cause: &str| EvalError::Failed(format!("lookup '{name}': {cause}"));
     let lists = |terms: &[Json]| terms.iter().map(as_list).collect::<Vec<_>>();
     Ok(match name {
-        // One level is flattened.
+        // Flattens one level of nested lists.
         "items" => terms.into_iter().flat_map(|term| as_list(&term)).collect(),
         "list" => terms,
         "flattened" => {

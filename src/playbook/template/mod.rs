@@ -71,10 +71,10 @@ pub enum EvalError {
     Failed(String),
 }
 
-/// The items of `with_NAME`.
+/// The items of a `with_NAME` loop: the results of the lookup `name`.
 ///
 /// # Errors
-/// The terms are wrong, or the answer of the operator's machine is missing.
+/// The terms are invalid, or the operator's machine has not yet answered the lookup's request.
 pub fn lookup(scope: &Arc<Scope>, name: &str, terms: Vec<Value>) -> Result<Vec<Value>, EvalError> {
     lookups::evaluate(scope, name, terms, Map::new())
 }

@@ -172,8 +172,8 @@ impl Object for List {
             }
             "remove" => {
                 let (item,): (Value,) = from_args(args)?;
-                // Compare with a copy: if the item contains this list, comparing would lock the
-                // list again.
+                // Search a copy of the list: if `item` contains this list, the comparison would
+                // lock the list's mutex a second time.
                 let items = self.items().clone();
                 let at = items.iter().position(|existing| *existing == item).ok_or_else(missing)?;
                 self.items().remove(at);
@@ -259,7 +259,7 @@ impl Object for Mapping {
                 self.set(key, value.clone())?;
                 return Ok(value);
             }
-            // Keyword arguments are a mapping, too.
+            // minijinja passes keyword arguments as one more mapping.
             "update" => args.iter().try_for_each(|other| self.update(other))?,
             _ => return Err(Error::from(ErrorKind::UnknownMethod)),
         }

@@ -74,7 +74,7 @@ impl Object for Lazy {
     }
 }
 
-/// `hostvars`
+/// The value of the variable `hostvars`.
 pub fn host_vars(scope: &Arc<ScopeData>) -> Value {
     Value::from_object(HostVars(Arc::clone(scope)))
 }

@@ -89,7 +89,7 @@ impl TemplateOptions {
         source::prepared(&text, delimiters)
     }
 
-    /// A rendered text with the line breaks that the options name.
+    /// Converts the line endings of a rendered text to the option `newline_sequence`.
     pub(super) fn with_newlines(&self, rendered: String) -> String {
         match self.newline.as_str() {
             "\n" => rendered,
@@ -155,7 +155,7 @@ fn included(
             Error::new(ErrorKind::InvalidOperation, cause)
         })?;
         let text = options.prepared(&text);
-        // Only the including file keeps its last line break.
+        // An included file loses its trailing newline. Only the top-level template keeps it.
         return Ok(text.strip_suffix('\n').unwrap_or(&text).to_owned());
     }
     Err(Error::new(ErrorKind::TemplateNotFound, missing.unwrap_or_else(|| name.to_owned())))

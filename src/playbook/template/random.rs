@@ -3,7 +3,7 @@
 
 use std::sync::{Mutex, PoisonError};
 
-/// The letters of salts.
+/// The alphabet for the salts of password hashes.
 pub const LETTERS: &str = "abcdefghijklmnopqrstuvwxyz";
 
 /// The random numbers of one task. Without a seed, they differ each time.

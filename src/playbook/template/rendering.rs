@@ -163,7 +163,7 @@ mod tests {
         }
         let context = TaskContext { answers: Arc::new(answers), ..TaskContext::default() };
         let scope = Scope::new(vec![Layer::template(&vars)], context);
-        // The threads that run playbooks have an even larger stack.
+        // Deep recursion needs a large stack. The threads that run playbooks have a larger one.
         let thread = std::thread::Builder::new().stack_size(64 << 20);
         std::thread::scope(|threads| {
             thread.spawn_scoped(threads, || scope.expression(code)).unwrap().join().unwrap()
@@ -172,7 +172,8 @@ mod tests {
 
     #[test]
     fn values_that_contain_themselves_are_an_error() {
-        // Two items each: without stopping at the first error, the time would double with each level.
+        // `a` and `b` contain themselves twice. If rendering did not stop at the first error, its
+        // time would double with each nesting level.
         let lists = json!({
             "a": ["{{ a }}", "{{ a }}"], "b": ["{{ b }}", "{{ b }}"],
             "c": ["{{ c == d }}"], "d": ["{{ c == d }}"],
@@ -220,7 +221,7 @@ mod tests {
         assert_eq!(evaluate(&vars.into(), "v50.id").unwrap(), 50);
     }
 
-    /// By itself, minijinja ignores such errors, and panics if it sorts two of them.
+    /// minijinja ignores errors in items that it compares, and panics if it sorts two error values.
     #[test]
     fn errors_in_compared_items_are_reported() {
         let key = "{{ 'x' | combine }}";

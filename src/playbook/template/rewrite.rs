@@ -44,7 +44,7 @@ pub fn map_code(
     let mut out = String::with_capacity(source.len());
     let mut rest = source;
     while let Some(at) = [variable[0], block[0]].iter().filter_map(|open| rest.find(open)).min() {
-        // In a comment nothing is code.
+        // Copy template comments unchanged.
         if let Some(begin) = rest.find(comment[0]).filter(|begin| *begin < at) {
             let end = rest[begin..].find(comment[1]);
             let end = end.map_or(rest.len(), |end| begin + end + comment[1].len());
@@ -305,7 +305,7 @@ mod tests {
         );
     }
 
-    /// All of these give the default in Ansible, however they are written.
+    /// In Ansible, `d` and `is defined` accept an undefined parent in each of these spellings.
     #[test]
     fn parents_of_optional_values_may_be_any_code() {
         for (code, expected) in [

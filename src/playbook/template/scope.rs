@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 /// The internal variable through which filters and functions get the current scope.
 pub const HANDLE: &str = "__mesoform_scope";
 
-/// Variables of one source.
+/// The variables from one source, such as the inventory or a host's facts.
 #[derive(Debug, Clone)]
 pub struct Layer {
     pub vars: Arc<Map<String, Json>>,
@@ -59,10 +59,11 @@ pub struct TaskContext {
     pub allows_any_condition: bool,
 }
 
-/// All variables of one task on one host; the first layer wins.
+/// All variables of one task on one host. Earlier layers take precedence over later ones.
 ///
-/// minijinja values hold references to the [`ScopeData`], but not to the `Scope`. Dropping the `Scope` clears the
-/// caches, which breaks the reference cycles. Its methods return JSON, so no minijinja value is in use at that point.
+/// minijinja values hold references to the [`ScopeData`], but not to the `Scope`. Dropping the
+/// `Scope` clears the caches, which breaks the reference cycles. The scope's methods return JSON,
+/// so no minijinja value is still in use when the scope is dropped.
 pub struct Scope(Arc<ScopeData>);
 
 impl Scope {
@@ -172,7 +173,7 @@ impl ScopeData {
     /// The value of a variable.
     ///
     /// # Errors
-    /// It is undefined, or its template cannot be rendered.
+    /// The variable is undefined, or its template cannot be rendered.
     pub fn value(self: &Arc<Self>, name: &str) -> Result<Json, EvalError> {
         let undefined = || Error::new(ErrorKind::UndefinedError, format!("'{name}' is undefined"));
         self.rendering
@@ -285,7 +286,7 @@ impl ScopeData {
             return Ok(text.map_or(value, Value::from));
         }
         let rendered = source::with_last_newlines(rendered.output(), text);
-        // Old playbooks build lists and mappings as text.
+        // Old playbooks build lists and mappings as text, such as `[{{ n }}, 2]`. Parse that text.
         if rendered.starts_with(['[', '{']) {
             let read = python_literal(&rendered);
             if !read.is_string() {
@@ -388,7 +389,7 @@ pub fn unsafe_value(value: Json) -> Json {
     }
 }
 
-/// The text of an unsafe value, or an error for an encrypted one.
+/// The text of a value that is tagged as unsafe. Fails for a value that is still vault-encrypted.
 fn tagged_value(map: &Map<String, Json>) -> Result<Value, Error> {
     match map.get(UNSAFE) {
         Some(text) => Ok(from_json(text)),

@@ -40,7 +40,7 @@ pub fn with_last_newlines(rendered: &str, template: &str) -> String {
     format!("{rendered}{}", "\n".repeat(missing))
 }
 
-/// The expression in a string that has nothing else: `{{ a.b }}`.
+/// The expression in a string that consists of a single `{{ … }}`. `None` for other strings.
 pub fn single_expression(text: &str) -> Option<&str> {
     let inner = text.strip_prefix("{{")?;
     let end = end_of_expression(inner, "}}")?;
@@ -101,8 +101,8 @@ pub(super) fn end_of_expression(text: &str, close: &str) -> Option<usize> {
     None
 }
 
-/// Doubles the backslashes of strings in expressions, so that playbooks can write `'\1'` for a backslash and a digit. As
-/// in Ansible, blocks stay as they are.
+/// Doubles the backslashes of string literals in `{{ … }}`, so that playbooks can write `'\1'` for
+/// a backslash and a digit. As in Ansible, `{% … %}` blocks stay as they are.
 pub fn double_backslashes(source: &str) -> String {
     if !source.contains('\\') {
         return source.to_owned();

@@ -30,7 +30,7 @@ fn has_times(source: &str) -> bool {
     TIME_MARKERS.iter().any(|word| source.contains(word))
 }
 
-/// Rewrites `a - b` to a call of the function.
+/// Rewrites `a - b` to a call of [`FUNCTION`].
 fn rewrite_subtractions(code: &str) -> String {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     let (mut sum, mut rest) = (Sum::default(), code);

@@ -21,7 +21,7 @@ const TESTS: &[(&[&str], Test)] = &[
     (&["unreachable"], |value, _| Ok(is_truthy(&value["unreachable"]))),
     (&["reachable"], |value, _| Ok(!is_truthy(&value["unreachable"]))),
     (&["timedout"], |value, _| Ok(is_truthy(&value["timedout"]))),
-    // As in Ansible, a task without `async` has started and finished.
+    // As in Ansible, a task without `async` counts as started and finished.
     (&["started"], |value, _| Ok(value.get("started").is_none_or(is_truthy))),
     (&["finished"], |value, _| Ok(value.get("finished").is_none_or(is_truthy))),
     (&["match"], |value, call_args| matches(value, call_args, r"\A(?:", ")")),
@@ -154,8 +154,9 @@ fn matches(value: &Json, call_args: &Arguments, begin: &str, end: &str) -> Resul
     Ok(pattern.is_match(&text))
 }
 
-/// The scheme of a URI in lower case, and the rest of the URI. As in Ansible, the scheme may be missing, but it must be
-/// one of those that the test names. `None`: the value is not such a URI.
+/// The scheme of a URI in lower case, and the rest of the URI. As in Ansible, the scheme may be
+/// missing. `None`: the value is not a string, or the test's argument `schemes` lists only other
+/// schemes.
 fn uri<'v>(value: &'v Json, call_args: &Arguments) -> Option<(String, &'v str)> {
     let text = value.as_str()?;
     let is_scheme = |text: &str| {

@@ -37,7 +37,8 @@ pub fn add(environment: &mut Environment<'static>) {
     environment.add_filter("to_datetime", |text: String, format: Option<String>| {
         let format = format.unwrap_or_else(|| "%Y-%m-%d %H:%M:%S".to_owned());
         let read = |format: &str| strtime::parse(format, &text).and_then(|time| time.to_datetime());
-        // jiff does not read names of time zones. As in Python, they do not change the time.
+        // jiff cannot parse zone names (`%Z`), so match `UTC` and `GMT` literally. As in Python,
+        // the zone name does not change the time.
         let time = read(&format.replace("%Z", "UTC"));
         let time = time.or_else(|_| read(&format.replace("%Z", "GMT")));
         let time = time.and_then(|time| time.to_zoned(TimeZone::UTC));
@@ -51,7 +52,7 @@ pub fn add(environment: &mut Environment<'static>) {
                 return Ok(Value::from_object(difference));
             }
             for value in [&left, &right].into_iter().filter(|value| value.is_undefined()) {
-                // Any access to an undefined value returns the engine's error, which names the value.
+                // Accessing an undefined value returns minijinja's error, which names the value.
                 value.get_item(&Value::from(0))?;
             }
             state.env().compile_expression("left - right")?.eval(context! { left, right })

@@ -89,7 +89,7 @@ fn variables_are_rendered_when_they_are_used() {
     let huge =
         scope.render(&json!("{{ query('sequence', 'count=9223372036854775807 stride=9') }}"));
     assert!(huge.unwrap_err().to_string().contains("too large"));
-    // For example `end={{ count }}`, where the count is 0.
+    // An end before the start is an error. It can come from `end={{ count }}` with a count of 0.
     for range in ["0", "start=1 end=0", "start=1 end=2 stride=-1"] {
         let items = scope.render(&json!(format!("{{{{ query('sequence', '{range}') }}}}")));
         assert!(items.unwrap_err().to_string().contains("stride negative"), "{range}");
@@ -147,7 +147,7 @@ fn conditions_depend_on_the_dialect() {
     assert!(error.ends_with("; write 'flag | bool'"), "{error}");
 }
 
-/// With `allow_broken_conditionals`, as in versions before 2.19.
+/// With `allow_broken_conditionals`, conditions behave as in Ansible versions before 2.19.
 #[test]
 fn conditions_can_have_values_of_any_type() {
     let vars = json!({"n": 1, "zero": 0, "list": [], "text": "n == 2", "no": "no", "empty": ""});
@@ -249,7 +249,7 @@ fn templates_mutate_lists_as_in_python() {
     assert!(error.contains("cannot contain itself"), "{error}");
 }
 
-/// The results of Python's `normpath` and `relpath`.
+/// Expected values are from Python's `normpath` and `relpath`.
 #[test]
 fn paths_are_normalized_as_in_python() {
     let scope = scope(json!({}), Dialect::Modern);
@@ -353,7 +353,7 @@ fn omitted_values_are_left_out_of_all_results() {
 }
 
 #[test]
-fn own_variables_are_in_hostvars() {
+fn hostvars_of_the_current_host_need_no_request() {
     let vars = json!({ "inventory_hostname": "a", "x": "{{ y }}", "y": 1 });
     let own = Layer::template(&Arc::new(vars.as_object().cloned().unwrap()));
     let own_vars = Arc::new(vec![own.clone()]);

@@ -26,7 +26,7 @@ fn to_json_at_depth(value: &Value, depth: usize) -> Result<Json, Error> {
         return Err(Error::new(ErrorKind::InvalidOperation, "recursive loop detected in template"));
     }
     Ok(match value.kind() {
-        // Any access to an undefined value returns the engine's error, which names the value.
+        // Any access to an undefined value returns minijinja's error, which names the value.
         ValueKind::Undefined => value.get_item(&Value::from(0)).map(|_| Json::Null)?,
         ValueKind::None => Json::Null,
         ValueKind::Bool => Json::Bool(value.is_true()),
@@ -73,7 +73,7 @@ pub fn remove_omitted(value: &mut Json) {
     }
 }
 
-/// The message of an error, which the engine prints as `<invalid value: …>`.
+/// The message of an error, which minijinja prints as `<invalid value: …>`.
 fn error_message(text: &str) -> String {
     let text = text.strip_prefix("<invalid value: ").unwrap_or(text);
     text.strip_suffix('>').unwrap_or(text).to_owned()

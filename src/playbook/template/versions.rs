@@ -20,12 +20,13 @@ pub fn compare_as(kind: &str, one: &str, other: &str) -> Result<Ordering, String
     }
 }
 
-/// Compares any versions, for sorting: numbers as numbers, and words by letters. A number is newer than a word.
+/// Compares versions of any format, for sorting. Numeric parts compare numerically, and words
+/// alphabetically. A number is newer than a word.
 pub fn compare(one: &str, other: &str) -> Ordering {
     parts(one.trim()).cmp(&parts(other.trim()))
 }
 
-/// Same as [`compare`]. Like Python's `LooseVersion`, it refuses to compare a number with a word.
+/// Same as [`compare`], but like Python's `LooseVersion` refuses to compare a number with a word.
 fn compare_loose(one: &str, other: &str) -> Result<Ordering, String> {
     let (parts, other_parts) = (parts(one), parts(other));
     match parts.iter().zip(&other_parts).find(|(part, other)| part != other) {
@@ -105,7 +106,7 @@ fn semantic(version: &str) -> Result<Semantic, String> {
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Pep440 {
     epoch: u128,
-    /// Without zeros at the end.
+    /// The numbers of the release, without trailing zeros.
     release: Vec<u128>,
     /// The kind of a pre-release and its number.
     pre_release: (Stage, u128),

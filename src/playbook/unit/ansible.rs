@@ -23,7 +23,8 @@ fn install(script: &str, args: &[&str]) -> Result<PathBuf, String> {
     }
 }
 
-/// The folder with the programs of ansible-core. `None` if it cannot be installed, which is a failure in CI.
+/// The folder with the programs of ansible-core. If ansible-core cannot be installed, panics in CI
+/// and returns `None` elsewhere.
 pub fn programs() -> Option<PathBuf> {
     let installed = install("ansible.sh", &[]).inspect_err(|error| {
         assert!(std::env::var("CI").as_deref() != Ok("true"), "{error}");
@@ -91,12 +92,12 @@ pub struct Ansible {
 
 pub struct AnsibleLog {
     pub lines: Vec<Line>,
-    /// The counts of each host.
+    /// The play recap: how many tasks were ok, changed, failed and so on, by host.
     pub recap: Value,
 }
 
 impl Ansible {
-    /// Runs `site.yml` on these hosts, which are all this machine.
+    /// Runs `site.yml` on these hosts, all with the connection `local`.
     pub fn run(&self, site: &Site, hosts: &str, options: &[&str]) -> AnsibleLog {
         let inventory = format!("{hosts}[all:vars]\nansible_connection=local\n");
         std::fs::write(site.path("hosts"), inventory).unwrap();

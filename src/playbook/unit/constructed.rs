@@ -91,8 +91,8 @@ fn expressions_create_variables_and_groups() {
         let vars = inventory.hosts().map(|host| host.var(name));
         vars.map(|var| var.map(|var| var.value.clone()).unwrap_or_default()).collect()
     };
-    // `last` is read after the expressions. As in Ansible, a group outside of `all`, such as that of `alone`, gets the
-    // variables of `all` only after all inventories were read.
+    // The host `last` is read after the expressions have run. `alone` has no `fqdn`: as in Ansible,
+    // its group `own` inherits the variables of `all` only after all inventories were read.
     let fqdn = |host: &str| format!("{host}.example.net");
     let expected = json!([null, fqdn("web1"), fqdn("web2"), fqdn("db1"), null, fqdn("late")]);
     assert_eq!(values("fqdn"), expected);

@@ -82,7 +82,7 @@ RESCUE
     assert_eq!(run("").text(), "once: a=failed(bad)\nalways: a=x b=x\n");
 }
 
-/// As in Ansible, a task with `any_errors_fatal` fails on all hosts if it fails on one.
+/// As in Ansible, a task with `any_errors_fatal` fails on all hosts if it fails on any host.
 #[test]
 fn fatal_errors_lead_all_hosts_to_rescue_and_always() {
     let play = "\

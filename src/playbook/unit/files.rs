@@ -15,6 +15,7 @@ fn read(site: &Site, name: &str) -> String {
     std::fs::read_to_string(site.path(name)).unwrap()
 }
 
+/// A segment is the part of a play that a host runs without waiting.
 #[test]
 fn files_are_prefetched_and_sent_with_the_first_segment() {
     let site = Site::new(&[
@@ -68,7 +69,7 @@ fn files_that_the_play_changes_are_read_again() {
     assert_eq!(read(&site, "out/copied"), "new");
 }
 
-/// The first host fetches its file last.
+/// Host `a` is slower and fetches its file last, but host `b` must still be able to copy that file.
 #[test]
 fn all_hosts_can_read_fetched_files() {
     let site = Site::new(&[

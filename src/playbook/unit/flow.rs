@@ -90,8 +90,8 @@ fn old_playbooks_name_the_package_manager_by_a_variable() {
     assert_eq!(site.run("a\n").normalized().text(), "install: a=skipped\n");
 }
 
-/// Host `a` creates a file that host `b` needs. Each host still runs all its tasks in a single
-/// segment.
+/// Host `a` creates a file that host `b` needs. Each host still gets all its tasks in a single
+/// segment (the part of a play that is sent to a host at once).
 #[test]
 fn hosts_wait_after_tasks_with_host_specific_conditions() {
     let play = r#"- hosts: all
@@ -249,7 +249,7 @@ fn end_play_ends_all_batches_and_end_batch_only_one() {
     }
 }
 
-/// For example, all hosts reboot, and the operator's machine waits for each of them.
+/// Delegated tasks must run concurrently, for example to wait for several rebooting hosts.
 #[test]
 fn hosts_delegate_slow_tasks_at_the_same_time() {
     let site = Site::new(&[(
@@ -292,7 +292,7 @@ fn keywords_with_omit_have_no_effect() {
     assert!(test_hosts.calls.lock().unwrap().is_empty(), "the task runs on its own hosts");
 }
 
-/// Each answer to the lookup `pipe` is valid for one loop item only.
+/// The result of the lookup `pipe` must not be reused for the next loop item.
 #[test]
 fn keywords_can_have_lookups() {
     let site = Site::with_handlers(

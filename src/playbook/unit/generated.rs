@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// The number of plays in a run. Each has two hosts of its own.
+/// The number of plays in a run. Each play has two hosts of its own.
 const PLAYS: usize = 20;
 
 const HANDLERS: [&str; 2] = ["one", "two"];
@@ -33,7 +33,7 @@ impl Generator {
         ((mixed ^ (mixed >> 31)) % limit as u64) as usize
     }
 
-    /// A play whose last task writes the results of the others to `out`.
+    /// A play whose last task writes the results of the other tasks to a file in the folder `out`.
     fn play(&mut self, number: usize, out: &Path) -> Value {
         self.tasks = 0;
         let tasks = self.steps(0);
@@ -64,8 +64,8 @@ impl Generator {
             Version::Current => ["failed", "changed", "skipped", "msg"]
                 .map(|name| format!("{result}.{name} | default('none')"))
                 .join(", "),
-            // mesoform returns the result fields of the current version in both dialects, so
-            // compare the outcomes of tests instead of the fields.
+            // mesoform returns the result fields of current Ansible in both dialects, so compare
+            // the outcomes of Jinja2 tests such as `failed` instead of the fields.
             _ => {
                 ["failed", "changed", "skipped"].map(|test| format!("{result} | {test}")).join(", ")
             }
@@ -92,7 +92,7 @@ impl Generator {
         let mut task = match self.below(kinds) {
             0 => json!({ "debug": { "msg": "{{ seen | default([]) | length }}" } }),
             1 => {
-                // In Ansible 1.9, an item does not see what earlier ones have set.
+                // In Ansible 1.9, a loop item does not see the facts that earlier items have set.
                 let seen =
                     if is_1_9 { "{{ [item] }}" } else { "{{ seen | default([]) + [item] }}" };
                 // In old versions, the result of a loop whose items are all skipped has no `skipped`.
@@ -136,7 +136,7 @@ struct HostLog {
 }
 
 /// The logs of a run by host. Removes the files that the hosts have written, since the next run writes them again.
-/// `recap`: the counts of each host.
+/// `recap` has the task counts of the play recap, by host.
 fn take_host_logs(
     lines: Vec<Line>,
     recap: &Value,
@@ -161,7 +161,8 @@ fn take_host_logs(
     hosts
 }
 
-/// Ansible takes a minute, so these tests need `MESOFORM_LONG`. `MESOFORM_SEED` repeats a run.
+/// Ansible takes a minute, so these tests run only if `MESOFORM_LONG` is set. Set `MESOFORM_SEED`
+/// to reproduce a run.
 fn compare_with(version: Version) {
     let Some(ansible) = is_long_run().then(|| version.install()).flatten() else { return };
     let seed = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
@@ -177,7 +178,7 @@ fn compare_with(version: Version) {
     let ours = take_host_logs(lines_of(&log), &json!(log.recap.0), version, out.path());
     let AnsibleLog { mut lines, recap } = ansible.run(&site, &hosts, &[]);
     if version == Version::V2_7 {
-        // Only this version runs the handlers of a host that has failed in a block with `always`.
+        // Only Ansible 2.7 runs the handlers of a host that has failed in a block with `always`.
         let has_failed = |host: &str| log.recap.0[host].failed > 0;
         lines.retain(|(task, host, _)| !(HANDLERS.contains(&task.as_str()) && has_failed(host)));
     }

@@ -3,7 +3,7 @@
 use super::harness::Site;
 use crate::run::RunOptions;
 
-/// A play without facts.
+/// A play that gathers no facts.
 fn play(hosts: &str, tasks: &str) -> String {
     format!("- hosts: '{hosts}'\n  gather_facts: no\n  tasks:\n{tasks}")
 }

@@ -22,7 +22,8 @@ impl Site {
         Self(folder)
     }
 
-    /// A play without facts. `tasks` and `handlers` are lines of YAML, indented by two spaces.
+    /// A site with one play that gathers no facts. `tasks` and `handlers` are lines of YAML,
+    /// indented by two spaces.
     pub fn with_handlers(tasks: &str, handlers: &str) -> Self {
         let play = format!(
             "\
@@ -39,7 +40,7 @@ impl Site {
         self.0.path().join(name)
     }
 
-    /// The errors of `site.yml`.
+    /// The errors from loading `site.yml`.
     pub fn errors(&self) -> String {
         let errors = load(&[self.path("site.yml")], &LoadOptions::default()).unwrap_err();
         errors.to_string().replace(&format!("{}/", self.0.path().display()), "")
@@ -78,7 +79,7 @@ impl Site {
         self.run_in(names, inventory(hosts), options, &test_hosts, recorder)
     }
 
-    /// The error that ends the run.
+    /// Runs `site.yml`, and returns the error that aborts the run.
     pub fn run_error(&self, hosts: &str, options: &RunOptions) -> String {
         let playbook = load(&[self.path("site.yml")], &options.load).unwrap();
         let (test_hosts, recorder) = (TestHosts::default(), Recorder::default());
@@ -129,7 +130,7 @@ pub struct RunLog {
     pub lines: Vec<(String, Vec<String>)>,
     /// Warnings of modules.
     pub warnings: Vec<String>,
-    /// What the operator was asked.
+    /// The prompts that the run has shown to the operator.
     pub questions: Vec<String>,
     pub recap: crate::run::Recap,
     /// The number of segments (parts of a play) that were sent to hosts.
@@ -158,7 +159,7 @@ struct Recorder {
     lines: Mutex<Vec<(String, Vec<String>)>>,
     warnings: Mutex<Vec<String>>,
     questions: Mutex<Vec<String>>,
-    /// The answers to the next questions. Further questions get none, as without a terminal.
+    /// The answers to the next questions. Later questions get no answer, as without a terminal.
     answers: Mutex<VecDeque<&'static str>>,
 }
 

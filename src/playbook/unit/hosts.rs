@@ -1,5 +1,5 @@
-//! Hosts for tests. All of them are this machine, but requests and results are serialized as for
-//! remote hosts.
+//! Fake hosts for tests. They run all modules on this machine, but requests and results are
+//! serialized as for remote hosts.
 
 use crate::run::{
     HostLink, Hosts, LocalRunner, ModuleResult, ModuleRunner, RemoteRunner, Segment, Unreachable,
@@ -14,14 +14,14 @@ use std::sync::{Arc, Mutex};
 /// The host (`None`: this machine), module and password of a call.
 pub type DirectCall = (Option<String>, String, Option<String>);
 
-/// Hosts that run all modules on this machine. Those whose names begin with `lost` are unreachable.
+/// Hosts that run all modules on this machine. Hosts whose names begin with `lost` are unreachable.
 #[derive(Default)]
 pub struct TestHosts {
     /// Changes the results that hosts send.
     pub modify_result: Option<fn(&mut ModuleResult)>,
-    /// The user who logs in. `None`: the user of the tests.
+    /// The login user on the hosts. `None`: the user who runs the tests.
     pub login: Option<&'static str>,
-    /// The number of connections that fail before the others succeed.
+    /// The number of initial connection attempts that fail. Later attempts succeed.
     pub failing_connections: Mutex<usize>,
     /// The calls of [`Hosts::call`], such as delegated tasks and reboots.
     pub calls: Mutex<Vec<DirectCall>>,

@@ -76,7 +76,7 @@ fn playbooks_can_have_cr_crlf_a_bom_or_utf16() {
     }
 }
 
-/// Such a playbook may be a truncated file.
+/// A playbook without plays may be a truncated file.
 #[test]
 fn playbooks_without_plays_are_errors() {
     for text in ["", "# later\n", "[]\n"] {
@@ -119,7 +119,7 @@ fn yaml_errors_have_a_position() {
     assert!(errors.starts_with("site.yml:3:") && errors.contains("quotes"), "{errors}");
 }
 
-/// The names use only variables that Ansible also resolves before the run.
+/// The file names in this test use only variables that Ansible also resolves before the run.
 #[test]
 fn names_of_files_can_have_variables() {
     let site = Site::new(&[
@@ -184,7 +184,8 @@ fn facts_are_gathered_as_configured() {
     }
 }
 
-/// As in Ansible, the defaults of a block replace all those that the play has for the module.
+/// As in Ansible, a block's `module_defaults` for a module replace all of the play's defaults for
+/// that module.
 #[test]
 fn defaults_of_modules_can_have_any_name_of_the_module() {
     let site = Site::new(&[(
@@ -225,7 +226,7 @@ fn defaults_of_modules_can_be_templates() {
 
 #[test]
 fn encrypted_texts_can_be_anywhere() {
-    // `secret`, with the password `pw`.
+    // The text `secret`, encrypted with the password `pw`.
     let vault = "\
 !vault |
         $ANSIBLE_VAULT;1.1;AES256
@@ -375,7 +376,8 @@ fn missing_modules_are_warnings_in_tasks_that_may_be_skipped() {
     }
 }
 
-/// A template for all arguments is rendered only during the run, but the loader needs the name.
+/// A template in `args` is rendered only during the run, but the loader needs the name of the role
+/// or file before the run.
 #[test]
 fn name_of_an_include_cannot_come_from_templated_args() {
     for (task, key) in

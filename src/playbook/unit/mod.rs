@@ -1,4 +1,4 @@
-//! Runs whole playbooks. Their hosts are all this machine.
+//! Tests that run whole playbooks. All hosts are simulated on this machine.
 
 mod ansible;
 mod constructed;

@@ -3,7 +3,7 @@
 use super::ansible::{Version, is_long_run};
 use super::harness::Site;
 
-/// Installing old versions takes a minute, so this test needs `MESOFORM_LONG`.
+/// Installing old versions takes a minute, so this test runs only if `MESOFORM_LONG` is set.
 #[test]
 fn old_playbooks_run_as_in_old_versions() {
     if !is_long_run() {

@@ -69,7 +69,7 @@ fn loops_can_name_variables_without_braces() {
         ("with_items: d.l", "3"),
         ("with_items: \"d['l']\"", "3"),
         ("with_items: word", "word"),
-        // A package can have the name of a variable.
+        // List items stay literal, since a package can have the same name as a variable.
         ("with_items: [l, d]", "l d"),
         ("with_flattened: [l, d.l]", "1 2 3"),
     ] {
@@ -154,8 +154,9 @@ fn old_keywords_set_the_method_of_become() {
     }
 }
 
-/// In current versions, the role runs once, and the last handler wins. Only the last task has old
-/// syntax, so the dialect is detected after the roles were read.
+/// In current versions of Ansible, the role runs once, and the last of the handlers with the same
+/// name wins. Only the last task has old syntax, so the dialect is detected after the roles were
+/// read.
 #[test]
 fn plays_run_roles_as_often_as_they_name_them() {
     let run = |last: &str| {
@@ -259,12 +260,12 @@ add*) echo "$*" >>log; shift; printf '%s\n' "$@" >>installed ;;
 esac
 "#;
 
-/// Old playbooks (`sudo`) install all packages with one call. Current ones (`become`) call the
-/// module for each item.
+/// Old playbooks (`sudo`) install all packages with one call. Current playbooks (`become`) call
+/// the module for each item.
 #[test]
 fn packages_of_a_loop_are_installed_together() {
-    // The module uses the first package manager that lists any installed packages. The others are
-    // replaced by empty scripts, so that it uses the fake `apk`.
+    // The module uses the first package manager that lists any installed packages. Empty scripts
+    // replace the other package managers, so that the module uses the fake `apk`.
     let nothing = "#!/bin/sh\n";
     for (keyword, expected) in [("sudo", "add b d\n"), ("become", "add b\nadd d\n")] {
         for options in [RunOptions::default(), remote()] {

@@ -1,4 +1,4 @@
-//! Runs the same plays with Ansible, and compares task lines, results and files.
+//! Runs the same plays with mesoform and with Ansible, and compares task lines, results and files.
 
 use super::ansible::{Line, Version, is_long_run, lines_of};
 use super::harness::Site;
@@ -106,7 +106,7 @@ impl RunResults {
     }
 }
 
-/// Shows only the lines that differ.
+/// Asserts that the texts are equal. The failure message lists the lines that only one text has.
 fn assert_same_lines(expected: &str, here: &str) {
     let only = |one: &str, other: &str| -> String {
         one.lines()
@@ -132,7 +132,8 @@ fn plays_do_the_same_as_in_ansible() {
         .assert_matches(&serde_json::from_str(&expected).unwrap());
 }
 
-/// Ansible takes a minute, so this test needs `MESOFORM_LONG`. `MESOFORM_RECORD_ANSWERS` stores Ansible's results.
+/// Checks that Ansible still gives the results recorded in `answers.json`. Ansible takes a minute,
+/// so this test needs `MESOFORM_LONG`. With `MESOFORM_RECORD_ANSWERS`, it rewrites that file.
 #[test]
 fn ansible_gives_these_answers() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();

@@ -104,7 +104,7 @@ fn connections_include_hosts_that_tasks_are_delegated_to() {
 }
 
 #[test]
-fn the_first_remote_user_logs_in() {
+fn first_remote_user_of_the_plays_is_the_login_user() {
     let site = Site::new(&[(
         "site.yml",
         "\
@@ -172,8 +172,8 @@ see: a=1 new port_1 b=1 new port_2
     assert_eq!(site.run("a port=1\nb port=2\n").normalized().text(), expected);
 }
 
-/// As in Ansible, new variables and groups of a known host count as changes. So does `group_by`
-/// with a group that was only an indirect child of `all`.
+/// As in Ansible, new variables and groups of a known host count as changes. `group_by` also
+/// reports a change if it makes its group a direct child of `all`.
 #[test]
 fn adding_a_host_again_changes_nothing() {
     let site = Site::new(&[(

@@ -159,7 +159,7 @@ see: a=1 True 0
 }
 
 #[test]
-fn unreachable_hosts_end_at_the_next_task_without_ignore_unreachable() {
+fn unreachable_hosts_stop_at_the_next_task_without_ignore_unreachable() {
     let site = Site::new(&[(
         "site.yml",
         "\
@@ -208,7 +208,8 @@ fn tasks_run_as_the_user_who_logs_in_after_a_failed_connection() {
     assert_eq!(text, format!("lost: a=unreachable\nagain: a={failed}\n"));
 }
 
-/// If such a task ran, it would change the operator's machine instead of its host.
+/// If a task with `connection: ssh` ran in a local play, it would change the operator's machine
+/// instead of the task's host.
 #[test]
 fn tasks_that_need_their_host_fail_in_local_plays() {
     let play = "\

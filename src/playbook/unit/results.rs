@@ -3,7 +3,7 @@
 use super::harness::{Site, remote};
 use crate::run::RunOptions;
 
-/// A play without facts whose tasks are these lines.
+/// A site with one play that gathers no facts. `tasks` are lines of YAML.
 fn site(tasks: &str) -> Site {
     let play = format!("- hosts: all\n  gather_facts: no\n  tasks:\n{tasks}");
     Site::new(&[("site.yml", &play)])
@@ -103,8 +103,8 @@ fn conditions_see_the_variables_that_their_task_sets() {
     assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
-/// The host and the operator's machine must agree which items have changed. Otherwise the results do not match the
-/// tasks, and the host counts as unreachable.
+/// The host and the operator's machine must agree which items have changed. Otherwise the host
+/// sends results for other module calls than expected, and counts as unreachable.
 #[test]
 fn random_conditions_are_the_same_on_both_machines() {
     let site = site(

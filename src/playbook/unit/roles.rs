@@ -4,7 +4,8 @@ use super::harness::Site;
 use crate::run::RunOptions;
 use crate::{LoadOptions, Tags};
 
-/// As in Ansible, handlers are looked up when they run.
+/// As in Ansible, a notified handler is looked up by name when it runs, so it comes from the role's
+/// latest inclusion.
 #[test]
 fn included_roles_replace_their_handlers() {
     let site = Site::new(&[
@@ -26,7 +27,8 @@ fn included_roles_replace_their_handlers() {
     assert!(text.ends_with("r : other: a=x\nr : handle: a=2\n"), "{text}");
 }
 
-/// As in Ansible, `import_tasks` first looks beside its own file, and `include_tasks` in the folder of the role's tasks.
+/// As in Ansible, `import_tasks` first searches the folder of the importing file, and
+/// `include_tasks` first searches the role's `tasks` folder.
 #[test]
 fn files_of_roles_can_have_the_same_name_in_subfolders() {
     let debug_task = |text: &str| format!("- {{name: see, debug: {{msg: {text}}}}}\n");

@@ -193,7 +193,8 @@ last: a=x
     assert_eq!(site.run("a\n").normalized().text(), expected);
 }
 
-/// A missing file fails the host, unless a block has a `rescue`. Only errors in the template of a name can be ignored.
+/// A missing file fails the host, unless a block has a `rescue`.
+/// `ignore_errors` applies only to errors in the template of the file name.
 #[test]
 fn errors_in_included_files_cannot_be_ignored() {
     let site = Site::new(&[(

@@ -63,7 +63,7 @@ impl Address {
         length.is_none_or(|length| length <= width).then_some(Self { ip, width, length })
     }
 
-    /// Without a length, the network has only this address.
+    /// An address without a prefix length counts as a network with a single address.
     fn prefix_length(&self) -> u32 {
         self.length.unwrap_or(self.width)
     }
@@ -160,7 +160,7 @@ fn apply_query(value: &Json, call_args: &Arguments, width: Option<u32>) -> Resul
     Ok(found.into())
 }
 
-/// Evaluates a query. Returns null if the address has no such part.
+/// Evaluates a query such as `broadcast`. Returns null if the query does not apply to the address.
 fn evaluate(address: &Address, value: &Json, query: &str) -> Result<Json, String> {
     const PRIVATE: &[&str] =
         &["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "fc00::/7", "fe80::/10"];

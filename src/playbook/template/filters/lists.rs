@@ -173,7 +173,7 @@ fn selections(items: &[Json], size: usize, keeps_order: bool) -> Result<Json, St
     Ok(rows.into_iter().map(taken).collect())
 }
 
-/// Keeps or removes the entries of mappings whose keys match `target`.
+/// Keeps or removes the entries of mappings whose keys match the filter's argument `target`.
 fn filter_keys(value: Json, call_args: &Arguments, keeps_targets: bool) -> Result<Json, String> {
     let targets: Vec<String> = list(call_args.get(0, "target")).iter().map(text_of).collect();
     let kind = call_args.text(1, "matching_parameter").unwrap_or_else(|| "equal".to_owned());

@@ -109,7 +109,7 @@ pub const FILTERS: &[(&str, Filter)] = &[
     }),
 ];
 
-/// True for `yes`, `on`, `true` and `1` in any case, and for nothing else.
+/// True only for `yes`, `on`, `true` and `1`, ignoring case.
 fn to_bool(value: &Json) -> bool {
     match value {
         Json::Bool(truth) => *truth,

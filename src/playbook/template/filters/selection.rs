@@ -1,6 +1,6 @@
 //! `map`, `select`, `reject`, `selectattr` and `rejectattr`, which apply a filter, a test or an attribute to each item.
-//! Unlike those of minijinja, they accept attributes whose parents are undefined, keyword arguments, and fully
-//! qualified names such as `ansible.builtin.match`.
+//! Unlike minijinja's filters of the same names, they accept keyword arguments, fully qualified
+//! names such as `ansible.builtin.match`, and attribute paths such as `a.b` where `a` is undefined.
 
 use crate::template::environment::failed;
 use crate::template::rewrite::short_name;
@@ -91,7 +91,7 @@ fn arguments(item: Value, args: &[Value], kwargs: &Kwargs) -> Vec<Value> {
     std::iter::once(item).chain(args.iter().cloned()).chain(named).collect()
 }
 
-/// The items of a list, or the error of an undefined one.
+/// Iterates over the items of a list. Fails if the list is undefined.
 fn items(value: &Value) -> Result<impl Iterator<Item = Result<Value, Error>>, Error> {
     if value.is_undefined() {
         // Accessing an undefined value returns minijinja's error, which names the variable.
@@ -100,7 +100,7 @@ fn items(value: &Value) -> Result<impl Iterator<Item = Result<Value, Error>>, Er
     value.try_iter().map(ValueIter::checked)
 }
 
-/// The attribute `a.b.0` of an item. It is undefined if one of its parents is.
+/// The attribute of an item at a path such as `a.b.0`. Undefined if any part of the path is.
 fn attribute(item: &Value, path: &Value) -> Result<Value, Error> {
     let Some(path) = path.as_str() else { return item.get_item(path) };
     let mut found = item.clone();

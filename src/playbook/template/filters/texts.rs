@@ -56,7 +56,7 @@ pub const FILTERS: &[(&str, Filter)] = &[
         Ok(quoted.into())
     }),
     ("regex_escape", |value, call_args| {
-        // For `python`, the characters that `re.escape` escapes.
+        // The type `python` escapes the same characters as Python's `re.escape`.
         let kind = call_args.text(0, "re_type").unwrap_or_else(|| "python".to_owned());
         let special = match kind.as_str() {
             "python" => "()[]{}?*+-|^$\\.&~# \t\n\r\u{b}\u{c}",

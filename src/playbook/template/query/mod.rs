@@ -47,7 +47,7 @@ enum Expression {
 enum Items {
     OfList,
     OfMapping,
-    /// Those of a list for which a condition is true.
+    /// The items of a list for which the condition is true.
     Matching(Box<Expression>),
 }
 
@@ -219,7 +219,7 @@ mod tests {
             ("length(a)", json!(2)),
             ("sort_by(a, &n)[-1].p", json!(2)),
             ("max_by(a, &p).n", json!("y")),
-            // With equal keys, the first item.
+            // If the keys are equal, the first item wins.
             ("[max_by(a, &`0`).n, min_by(a, &`0`).n]", json!(["x", "x"])),
             ("[max(`[1, 1.0]`), min(`[2.0, 2]`)]", json!([1, 2.0])),
             ("[max(`[]`), sort_by(`[]`, &n)]", json!([null, []])),
@@ -234,7 +234,7 @@ mod tests {
         ] {
             assert_eq!(search(&value, query), Ok(expected), "{query}");
         }
-        // The parser limits the number of parts.
+        // `deep` and `long` exceed the parser's limit on the number of subexpressions.
         let (deep, long) = ("(".repeat(1000), "a".to_owned() + &"[0]".repeat(1000));
         for query in [
             "unknown(a)",

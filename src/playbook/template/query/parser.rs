@@ -85,7 +85,7 @@ fn quoted(text: &str) -> Result<(Token, &str)> {
 struct Parser {
     tokens: Vec<Token>,
     at: usize,
-    /// The number of expressions so far.
+    /// The number of subexpressions that have been parsed so far.
     parts: usize,
 }
 
