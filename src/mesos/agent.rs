@@ -16,10 +16,11 @@ pub struct AgentInfo {
     pub attributes: Vec<Attribute>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub id: Option<AgentId>,
-    /// An extension of mesoform: the address of the host's tasks. The host name if absent.
+    /// Specific to mesoform: the address at which the host's tasks can be reached. Defaults to
+    /// `hostname`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub address: Option<String>,
-    /// An extension of mesoform: the scheme of the agent's HTTP API. `http` if absent.
+    /// Specific to mesoform: the scheme of the agent's HTTP API. Defaults to `http`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scheme: Option<String>,
     #[serde(flatten)]

@@ -124,7 +124,8 @@ pub struct Volume {
 /// `Volume.Source`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct VolumeSource {
-    /// `SECRET`: a file with the secret's value; other types are in `extra`.
+    /// With `SECRET`, the volume is a file with the value of `secret`. The fields for other types
+    /// are kept in `extra`.
     #[serde(rename = "type")]
     pub kind: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]

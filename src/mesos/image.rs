@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 /// `ContainerInfo.MesosInfo`.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct MesosInfo {
-    /// Absent for a plain command.
+    /// Absent if the task runs its command without a container image.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub image: Option<Image>,
     #[serde(flatten)]

@@ -49,8 +49,8 @@ impl Decoder {
 
     /// The next complete record, if there is one.
     /// # Errors
-    /// The stream is not RecordIO, or a record is longer than [`MAX_RECORD`]. The decoder
-    /// cannot be used any more.
+    /// The stream is not RecordIO, or a record is longer than [`MAX_RECORD`]. After an error, the
+    /// decoder cannot be used any more.
     pub fn next_record(&mut self) -> Result<Option<Bytes>, RecordIoError> {
         let length = match self.length {
             Some(length) => length,

@@ -38,8 +38,8 @@ pub enum TaskState {
 }
 
 impl TaskState {
-    /// Whether the state is final. UNREACHABLE and UNKNOWN are not. LOST is, although a partitioned
-    /// task may reappear.
+    /// Whether the state is terminal. UNREACHABLE and UNKNOWN are not terminal. LOST is terminal,
+    /// although a partitioned task may reappear.
     pub fn is_terminal(self) -> bool {
         matches!(
             self,

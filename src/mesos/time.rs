@@ -20,7 +20,7 @@ impl From<Duration> for DurationInfo {
     }
 }
 
-/// `TimeInfo`: since the Unix epoch.
+/// `TimeInfo`: a point in time, in nanoseconds since the Unix epoch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct TimeInfo {
     pub nanoseconds: i64,

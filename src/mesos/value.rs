@@ -18,7 +18,8 @@ pub struct Scalar {
     pub value: f64,
 }
 
-/// `Value.Scalar` of a limit. JSON has no infinite number, so the string `Infinity` is used.
+/// `Value.Scalar` of a resource limit. JSON has no infinite number, so an unlimited resource has
+/// the string `Infinity` as its value.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
 pub struct Limit {
     pub value: LimitValue,

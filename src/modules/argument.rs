@@ -10,7 +10,7 @@ pub enum ArgumentKind {
     Map,
     /// A path, in which `~` and `$NAME` are expanded.
     Path,
-    /// Not converted, such as a file mode.
+    /// A value that is passed to the module unconverted, such as a file mode.
     Any,
 }
 

@@ -35,7 +35,8 @@ pub fn add_finished_job_fields(result: &mut Map<String, Value>, id: &str) {
     result.insert("finished".to_owned(), true.into());
 }
 
-/// Starts a process for the call. `program` is the path of the installed mesoform, which runs the call.
+/// Starts a background process that runs the module of `call`. `program` is the path of the
+/// installed mesoform binary.
 ///
 /// # Errors
 /// The process cannot be started.
@@ -53,7 +54,7 @@ pub fn start(mut call: Call, home: &str, program: Option<&Path>) -> Result<Outco
     let state = json!({ "ansible_job_id": id, "started": true, "finished": false });
     write(&file, &state)?;
 
-    // The new process runs the module itself, and must not start another one.
+    // The new process runs the module itself, and must not start another background process.
     call.is_detached = false;
     call.results_file = Some(file.clone());
     let request = serde_json::to_vec(&call).map_err(|error| ModuleError::new(error.to_string()))?;

@@ -16,7 +16,7 @@ pub struct Call {
     pub attachments: Vec<Attachment>,
     /// In check mode: the files as earlier tasks would have left them.
     pub predicted: PredictedFiles,
-    /// Time limit for all commands and requests of the module together, in seconds.
+    /// Total time limit in seconds for all commands and HTTP requests that the module runs.
     pub limit: Option<u64>,
     /// The user to run the module as. A child process starts as root and switches to this user.
     pub user: Option<String>,

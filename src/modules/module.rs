@@ -10,7 +10,8 @@ use serde_json::{Map, Value};
 /// 2. Add the struct to `ALL` in `registry.rs`.
 /// 3. Add a row to the table of `docs/playbooks.md`, which a test compares with `ALL`.
 ///
-/// Modules need no code for check mode: they change the machine through [`System`], which then only records the changes.
+/// Modules need no code for check mode: they change the machine through [`System`], which only
+/// records the changes in check mode.
 /// If the result cannot be predicted, return [`Outcome::skipped`] when `system.check` is set.
 pub trait Module: Sync {
     /// The module's name, followed by its aliases, without the collection prefix.

@@ -41,8 +41,8 @@ impl<'de> Deserialize<'de> for QuorumId {
     }
 }
 
-/// A fencing token, which identifies one term of a leading master. Revisions grow with each
-/// election, and restart in a new quorum.
+/// A fencing token, which identifies one term of a leading master. `revision` is the quorum's
+/// revision at the master's election. It grows with each election, and restarts in a new quorum.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingToken {
     pub quorum: QuorumId,
@@ -78,7 +78,7 @@ pub struct Fenced {
     /// the protocol.
     #[serde(rename = "seen")]
     pub accepted: FencingToken,
-    /// The token of this master. `leadership` is its name in the protocol.
+    /// The token of the master that sends this response. `leadership` is its name in the protocol.
     #[serde(rename = "leadership")]
     pub master: FencingToken,
 }

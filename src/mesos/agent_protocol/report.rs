@@ -5,14 +5,14 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Report {
     pub agent_id: AgentId,
-    /// The election revision of the master at which the agent is registered. `leadership` is its
-    /// name in the protocol.
+    /// The revision of the key-value store at which the agent's current master was elected.
+    /// `leadership` is its name in the protocol.
     #[serde(rename = "leadership")]
     pub revision: i64,
     pub updates: Vec<StatusUpdate>,
 }
 
-/// One update. `status.uuid` and `status.timestamp` are present.
+/// One status update. `status.uuid` and `status.timestamp` are always set.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct StatusUpdate {
     pub framework_id: FrameworkId,

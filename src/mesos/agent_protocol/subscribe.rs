@@ -40,8 +40,8 @@ pub struct TaskReport {
     /// Unacknowledged updates, oldest first. The agent resends them on its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub pending: Vec<StatusUpdate>,
-    /// The last status of each state, oldest first, for the master's `/state`. Older agents omit
-    /// this field.
+    /// The latest status for each state that the task has been in, oldest first, for the master's
+    /// `/state`. Older agents omit this field.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub statuses: Vec<TaskStatus>,
 }

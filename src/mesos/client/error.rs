@@ -37,12 +37,12 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    /// The leading master has rejected the request, so trying other masters is useless.
+    /// Whether the leading master has rejected the request, so trying other masters is useless.
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Refused { status, .. } if (400..500).contains(status))
     }
 
-    /// The master has not answered.
+    /// Whether the connection failed or the request timed out.
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Timeout { .. })
     }

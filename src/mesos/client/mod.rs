@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// The path of the scheduler API.
 pub const SCHEDULER_PATH: &str = "/api/v1/scheduler";
-/// The header that identifies the subscription of a call.
+/// The header that identifies the subscription to which a call belongs.
 pub const STREAM_ID: &str = "Mesos-Stream-Id";
 
 /// Time limit for a TCP connection. It is short because a host that is down never answers, and the
@@ -50,8 +50,8 @@ impl SchedulerClient {
     /// Subscribes the framework at the leading master. Tries the masters in sequence until the
     /// leader accepts or rejects the framework. The first event of the subscription is SUBSCRIBED.
     /// # Errors
-    /// No master could be reached, none leads, or the leader rejected the framework. With
-    /// several masters, the error is that of the last one that responded.
+    /// No master could be reached, no master is the leader, or the leader rejected the framework.
+    /// With several masters, the error comes from the last master that responded.
     pub async fn subscribe(&self, framework: FrameworkInfo) -> Result<Subscription, ClientError> {
         let call = Call::subscribe(framework);
         let mut failure = None;

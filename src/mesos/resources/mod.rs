@@ -1,5 +1,5 @@
-//! Arithmetic on resources. Amounts are stored in thousandths, as in Mesos, so that sums of
-//! fractions are exact. Ranges are sorted and merged.
+//! Arithmetic on resources. Amounts (the values of scalar resources) are stored in thousandths, as
+//! in Mesos, so that sums of fractions are exact. Ranges are sorted and merged.
 
 mod error;
 mod ranges;

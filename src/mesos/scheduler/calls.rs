@@ -32,14 +32,15 @@ pub struct Decline {
     pub filters: Option<Filters>,
 }
 
-/// `Call.Revive`: ends suppression and removes filters for these roles, or all if empty.
+/// `Call.Revive`: ends suppression and removes filters for `roles`, or for all roles if the list
+/// is empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Revive {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<String>,
 }
 
-/// `Call.Suppress`: stops offers for these roles, or all if empty.
+/// `Call.Suppress`: stops offers for `roles`, or for all roles if the list is empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Suppress {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -57,14 +58,14 @@ pub struct Kill {
     pub kill_policy: Option<KillPolicy>,
 }
 
-/// `Call.Shutdown`, of an executor.
+/// `Call.Shutdown`: shuts down an executor.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Shutdown {
     pub executor_id: ExecutorId,
     pub agent_id: AgentId,
 }
 
-/// `Call.Acknowledge`, of a status update.
+/// `Call.Acknowledge`: acknowledges a status update.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Acknowledge {
     pub agent_id: AgentId,
@@ -72,7 +73,7 @@ pub struct Acknowledge {
     pub uuid: Binary,
 }
 
-/// `Call.Reconcile`: for these tasks, or all if empty.
+/// `Call.Reconcile`: requests the latest status of `tasks`, or of all tasks if the list is empty.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct Reconcile {
     #[serde(default)]
@@ -87,7 +88,7 @@ pub struct ReconcileTask {
     pub agent_id: Option<AgentId>,
 }
 
-/// `Call.Message`, to an executor.
+/// `Call.Message`: sends data to an executor.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Message {
     pub agent_id: AgentId,

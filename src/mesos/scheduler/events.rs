@@ -38,7 +38,7 @@ pub struct MessageEvent {
     pub data: Binary,
 }
 
-/// `Event.Failure`: of an agent, or of an executor on it.
+/// `Event.Failure`: an agent was removed, or an executor has terminated.
 #[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
 pub struct Failure {
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -49,8 +49,8 @@ pub struct Failure {
     pub status: Option<i32>,
 }
 
-/// `Event.Error`: the subscription has ended, and another attempt with the same data would fail,
-/// too.
+/// `Event.Error`: the master has ended the subscription. The scheduler should not retry with the
+/// same `FrameworkInfo`: the master has rejected it, or another scheduler has taken over.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorEvent {
     pub message: String,

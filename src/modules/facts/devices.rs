@@ -20,7 +20,7 @@ pub fn facts(blocks: &Path, disks: &Path) -> Facts {
     let mut devices = Map::new();
     for name in names_in(blocks) {
         let device = device(&name, &blocks.join(&name), &links);
-        // Unused loop devices would only make the facts large.
+        // Omit devices without sectors, such as unused loop devices, to keep the facts small.
         if device["sectors"] != 0 {
             devices.insert(name, device);
         }

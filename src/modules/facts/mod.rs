@@ -59,7 +59,8 @@ pub fn package_manager(system: &System) -> &'static str {
     package_manager_of(distribution::os_family(), |program| system.which(program).is_some())
 }
 
-/// Prefers the package manager of the distribution, since others can be installed, too, such as `apt-get` on Fedora.
+/// Prefers the distribution's own package manager, since other package managers can be installed,
+/// too, such as `apt-get` on Fedora.
 fn package_manager_of(family: &str, is_installed: impl Fn(&str) -> bool) -> &'static str {
     let family_managers = PACKAGE_MANAGERS.iter().filter(|(known, _, _)| *known == family);
     let mut all = family_managers.chain(PACKAGE_MANAGERS);
@@ -97,7 +98,8 @@ fn security() -> Facts {
         }),
     };
     facts.insert("selinux".into(), selinux);
-    // Some playbooks install a Python library if this fact is false. No module needs the library.
+    // Always true: some playbooks install Python's SELinux library if this fact is false, and
+    // mesoform's modules do not need that library.
     facts.insert("selinux_python_present".into(), true.into());
     let apparmor = Path::new("/sys/kernel/security/apparmor").exists();
     let apparmor = if apparmor { "enabled" } else { "disabled" };

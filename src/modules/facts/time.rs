@@ -22,7 +22,7 @@ pub fn facts() -> Facts {
         "weekday_number": local("%w"),
         "weeknumber": local("%W"),
         "epoch": epoch.to_string(),
-        // As in Ansible, this is also a string.
+        // As in Ansible, `epoch_int` is a string despite its name.
         "epoch_int": epoch.to_string(),
         "iso8601": in_utc("%Y-%m-%dT%H:%M:%SZ"),
         "iso8601_micro": in_utc("%Y-%m-%dT%H:%M:%S.%6fZ"),

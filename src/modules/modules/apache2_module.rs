@@ -20,7 +20,7 @@ impl Module for Apache2Module {
             Argument::text("state").default("present").one_of(&["absent", "present"]),
             Argument::flag("force"),
             Argument::flag("ignore_configcheck"),
-            // Ignored: this module does not warn.
+            // Ignored: this module never warns about a missing multi-processing module (MPM).
             Argument::flag("warn_mpm_absent").default("yes"),
         ]];
         ALL
@@ -55,7 +55,7 @@ impl Module for Apache2Module {
     }
 }
 
-/// The name in the output of `apache2ctl -M`.
+/// Converts the `a2enmod` name of an Apache module to its name in the output of `apache2ctl -M`.
 fn identifier(name: &str) -> String {
     let exception = IDENTIFIERS.iter().find(|(part, _)| name.contains(part));
     match (exception, name.split_once('.')) {

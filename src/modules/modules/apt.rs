@@ -177,13 +177,14 @@ fn install(names: &[String], arguments: &Arguments, system: &System) -> Result<(
             already_installed.push(name.as_str());
             continue;
         }
-        // This condition is always true if the name has no minimum version. `apt-get` itself
-        // reports packages that it cannot install.
+        // `is_minimum_available` is always true if the name has no minimum version (`>=`).
+        // `apt-get` itself reports packages that it cannot install.
         if is_minimum_available(name, arguments, system)? {
             to_install.push(name.clone());
             continue;
         }
-        // An installed package that is new enough stays. With `only_upgrade`, missing packages are ignored.
+        // apt offers no version that is new enough. That is not an error if the installed version
+        // is new enough, or if the package is not installed and `only_upgrade` is set.
         let is_missing = installed_version(name, &installed).is_none();
         if is_installed || (arguments.flag("only_upgrade") && is_missing) {
             continue;

@@ -75,7 +75,8 @@ impl Module for AptKey {
         let Some(first) = found.first() else {
             return Err(ModuleError::new("the key cannot be read"));
         };
-        // A task without `id` could not look for the key above, so look for its fingerprint.
+        // If the task has no `id`, the search for an existing key was skipped above. Search by the
+        // fingerprint of the loaded key.
         if !find(first, system)?.is_empty() {
             return Ok(outcome);
         }

@@ -5,7 +5,8 @@ use crate::error::Result;
 use crate::{Arguments, Command, System};
 use std::collections::BTreeMap;
 
-/// The name without version and release. An architecture suffix such as `:i386` is kept.
+/// The package spec without its version (`=1.6`) and release (`/stable`). An architecture suffix
+/// such as `:i386` is kept.
 pub fn without_version(name: &str) -> &str {
     name.split(['=', '/', '>', '<']).next().unwrap_or(name).trim()
 }

@@ -298,7 +298,7 @@ mod tests {
         assert_eq!(run("absent", 0), (Some(false), false));
     }
 
-    /// In check mode, the key is not downloaded.
+    /// The test uses check mode, so that the key itself is not downloaded from the key server.
     #[test]
     fn ppa_keys_are_looked_up_on_launchpad() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();

@@ -11,7 +11,7 @@ pub const MAX_ARCHIVE: u64 = 8 * 1024 * 1024 * 1024;
 /// Maximum size of one file in an archive.
 const MAX_FILE: u64 = 1024 * 1024 * 1024;
 
-/// An archive: a file on the host, a download, or a file from the operator's machine.
+/// An archive: a file on the host, a download, or a file from the machine that runs the playbook.
 pub trait Archive: Read + Seek {}
 impl<T: Read + Seek> Archive for T {}
 

@@ -22,7 +22,7 @@ impl Module for Assemble {
                 Argument::flag("remote_src").default("yes"),
                 Argument::flag("ignore_hidden"),
                 Argument::flag("backup"),
-                // The playbook interpreter decrypts the files that it sends.
+                // Unused here: the playbook interpreter decrypts vault files before it sends them.
                 Argument::flag("decrypt").default("yes"),
                 Argument::text("validate"),
             ],
@@ -35,7 +35,8 @@ impl Module for Assemble {
         let (source, dest) = (arguments.required_path("src")?, arguments.required_path("dest")?);
         let files = match arguments.flag("remote_src") {
             true => fragments(&source, system)?,
-            // The operator's machine sends everything below the folder. As in Ansible, files in subfolders are ignored.
+            // The controller (the machine that runs the playbook) sends all files below `src` as
+            // attachments. As in Ansible, files in subfolders are ignored.
             false => std::mem::take(&mut system.attachments)
                 .into_iter()
                 .filter_map(|file| Some((file.path, file.content?)))

@@ -124,8 +124,8 @@ impl Key {
         let begins_with_type =
             |rest: &str| KEY_TYPE_PREFIXES.iter().any(|kind| rest.starts_with(kind));
         // Options can precede the type. Quoted values may contain spaces and escaped quotes. A line
-        // without options is not searched, since its comment may look like a key type:
-        // `ssh-key-2024-01-01`.
+        // that begins with the type is not searched for the end of the options, since its comment
+        // may look like a key type: `ssh-key-2024-01-01`.
         let searched = if begins_with_type(line) { "" } else { line };
         let (mut start, mut is_quoted, mut is_escaped) = (0, false, false);
         for (at, c) in searched.char_indices() {
@@ -158,8 +158,8 @@ impl Key {
     }
 }
 
-/// The file with the wanted keys added, changed or, for `state: absent`, removed. With `state: present`, `exclusive` removes
-/// everything else.
+/// Returns the text `old` with the wanted keys added or updated, or removed for `state: absent`.
+/// With `state: present`, `exclusive` removes all other lines.
 fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
     let exclusive = exclusive && state != "absent";
     let mut new = String::new();

@@ -51,7 +51,7 @@ impl Drop for Server {
     }
 }
 
-/// The join file of a host.
+/// Renders the files of all hosts, and returns the `join.json` of `host`, which contains its token.
 fn join_file(folder: &Folder, host: &str) -> serde_json::Value {
     folder.call_with_binaries("render --units -i hosts.ini -o out").expect_code(0);
     let path = folder.path().join("out").join(host).join("etc/mesoform/join.json");
@@ -89,7 +89,7 @@ async fn post(client: &reqwest::Client, url: &str, request: &JoinRequest) -> (u1
 async fn token_is_accepted_once_over_tls() {
     let folder = Folder::with_binaries(HOSTS);
     let join_file = join_file(&folder, "a1");
-    // `places` is the stored name of the server URLs.
+    // `places` is the JSON key of the server URLs.
     assert_eq!(join_file["places"][0], "https://127.0.0.1:8000");
     let server = Server::start(&folder);
     let client = client(&folder, &join_file);
@@ -203,7 +203,7 @@ async fn unlisted_hosts_send_their_names() {
     let path = folder.path().join("out/agent/etc/mesoform/join.json");
     let join_file: serde_json::Value =
         serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap();
-    // `guest` is the stored name of the flag that makes the host send its own name and address.
+    // `guest` is the JSON key of the flag that makes the host send its own name and address.
     assert_eq!(join_file["guest"], true);
     assert!(!folder.path().join("out/agent/etc/mesoform/agent.yml").exists());
     assert!(!folder.path().join("out/agent/etc/hostname").exists());
@@ -271,7 +271,7 @@ fn unlisted_masters_share_a_document() {
     assert!(document.len() < 16 * 1024, "{}", document.len());
     let two = folder.call_with_binaries(&format!("{line} 2")).expect_code(REFUSED);
     assert!(two.stderr.contains("one, three or five"), "{two:?}");
-    // Agents for a cluster without any host.
+    // A document for agents can be rendered even if the inventory has no hosts.
     let agents =
         folder.call_with_binaries("render --cloud-config --role agent --count 9 -i hosts.ini");
     assert!(agents.expect_code(0).stdout.contains("mesoform-agent.service"));

@@ -49,14 +49,14 @@ impl Folder {
         folder
     }
 
-    /// A command that finds the binaries in the folder.
+    /// Builds a `mesoform` command that looks for the binaries for hosts in this folder.
     pub fn command(&self, line: &str) -> Command {
         let mut command = command(self.path(), line);
         command.env("MESOFORM_DIST", self.path());
         command
     }
 
-    /// Same as [`Self::call`], with the binaries in the folder.
+    /// Same as [`Self::call`], but `mesoform` looks for the binaries for hosts in this folder.
     pub fn call_with_binaries(&self, line: &str) -> CommandOutput {
         CommandOutput::of(&mut self.command(line))
     }
@@ -133,7 +133,7 @@ pub fn mesoform(line: &str) -> CommandOutput {
 
 fn command(folder: &Path, line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_mesoform"));
-    // Prevents building a binary for hosts.
+    // Prevents `mesoform` from building a binary for hosts.
     command.env("MESOFORM_DIST", "/nowhere");
     command.args(line.split_whitespace()).current_dir(folder).stdin(Stdio::null());
     // Ignores a cluster that the user of this machine may have.

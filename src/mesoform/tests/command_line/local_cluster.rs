@@ -11,7 +11,8 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-/// Paths that the scheduler dispatches itself, since its router has only one handler.
+/// The scheduler's paths. They are missing from the logged routes, since its router has only one
+/// handler, which dispatches all paths.
 const SCHEDULER_PATHS: [&str; 12] = [
     "/v2/apps",
     "/v2/apps/a",
@@ -95,7 +96,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
-        // This also ends the services.
+        // The services exit when `mesoform up` is killed.
         let _ = self.child.kill();
         let _ = self.child.wait();
     }

@@ -188,7 +188,8 @@ fn lists_look_as_in_ansible() {
     assert_eq!(checked.stdout, "\nplaybook: site.yml\n".repeat(2));
 }
 
-/// A playbook for Ansible 1.9 with its roles, and the playbook that tests one of them.
+/// Lists the tasks of a third-party playbook for Ansible 1.9, and of the test playbook of one of
+/// its roles.
 #[test]
 fn public_playbooks_list_their_tasks() {
     let public = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/playbooks/mesos-2014");
@@ -238,7 +239,7 @@ fn lists_need_no_password() {
     }
 }
 
-/// Other commands print the same warnings.
+/// `play` prints the same inventory warnings as other commands.
 #[test]
 fn warnings_of_the_inventory_are_printed() {
     let folder = Folder::with_inventory("a ansible_hots=10.0.0.1\n");
@@ -317,7 +318,7 @@ fn missing_vault_password_matters_only_for_encrypted_values() {
     assert!(refused.stderr.contains("missing: No such file"), "{refused:?}");
 }
 
-/// `ssh` also uses this program when there is no terminal.
+/// Like `ssh`, mesoform can ask for passwords with the program in `SSH_ASKPASS`.
 #[test]
 fn passwords_come_from_the_program_in_ssh_askpass() {
     let folder = Folder::with_inventory("");
@@ -433,7 +434,7 @@ $ANSIBLE_VAULT;1.1;AES256
     assert_eq!(folder.read("plain"), "secret");
 }
 
-/// The user does not exist, so the task fails if it is to run as this user.
+/// `no-such-user` does not exist, so the task fails exactly if `--become-user` takes effect.
 #[test]
 fn become_user_applies_with_become() {
     let folder = Folder::with_inventory("");

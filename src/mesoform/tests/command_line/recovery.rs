@@ -7,7 +7,7 @@ const HOSTS: &str = "[masters]\na ansible_host=127.0.0.1 ansible_port=1\n";
 const HEADER: &str = "mesoform quorum backup
 {\"format\":1,\"cluster\":\"prod\",\"cluster_id\":\"abc\",\"revision\":7,\"applied\":9,\"made\":1700000000,\"version\":\"0.1.0\"}
 ";
-/// Digest of the header, padded with zeros to 512 bytes.
+/// The digest of the first 512 bytes of the backup: the header, padded with zeros.
 const DIGEST: &str = "ccee47f65aeb312d1fe88eb430262040caa0449f423c5334784e489e42f7810f";
 
 /// An empty backup of the cluster `prod`.

@@ -69,7 +69,8 @@ fn documents_of_several_hosts_have_headers() {
     }
 }
 
-/// The first call creates the CA and reports it. All calls report missing parts.
+/// Only the first `render` creates the CA and reports that. Each `render` of a boot document
+/// reports the parts that the document lacks, such as certificates.
 #[test]
 fn omitted_parts_are_printed() {
     let folder = Folder::with_binaries(HOSTS);

@@ -1,5 +1,5 @@
-//! `mesoform serve` offers the binary, which hosts with a boot document (user data) download at
-//! their first boot.
+//! `mesoform serve` serves the binary over HTTP. Hosts with a boot document (user data) download it
+//! at their first boot.
 
 use crate::kit::{Folder, REFUSED, USAGE};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};

@@ -28,7 +28,7 @@ impl VagrantFolder {
         folder
     }
 
-    /// The current folder of the user.
+    /// The working directory in which `mesoform vagrant` runs.
     fn project(&self) -> PathBuf {
         self.folder.path().join("my project")
     }
