@@ -3,8 +3,8 @@ use std::fmt;
 use std::path::PathBuf;
 use thiserror::Error;
 
-/// Maximum number of errors that are shown, split evenly among the files with errors. A file with more errors is
-/// usually not an inventory.
+/// Maximum number of errors that are shown, split evenly among the files with errors. A file that
+/// exceeds its share is usually not an inventory.
 const MAX_SHOWN_ERRORS: usize = 100;
 
 /// All errors in an inventory; never empty.

@@ -15,7 +15,8 @@ impl<'a> Group<'a> {
         &self.data.name
     }
 
-    /// First position of the name; `None` if `all` or `ungrouped` is not in the file.
+    /// Where the inventory first names the group. `None` if no file names it, which is possible for
+    /// `all`, `ungrouped`, and groups that a playbook has added.
     pub fn origin(&self) -> Option<&'a Origin> {
         self.data.origin.as_ref()
     }

@@ -11,8 +11,8 @@ pub(crate) type Groups = IndexMap<String, GroupData>;
 #[derive(Clone, Debug)]
 pub(crate) struct GroupData {
     pub name: String,
-    /// First position of the name; `None` if `all` or `ungrouped` is not in the file, or if a playbook has added the
-    /// group.
+    /// Where the inventory first names the group. `None` if no file names it, which is possible for
+    /// `all`, `ungrouped`, and groups that a playbook has added.
     pub origin: Option<Origin>,
     /// Variables that the inventory sets, without those of `group_vars`.
     pub vars: Vars,

@@ -50,7 +50,8 @@ impl GroupTree<'_> {
         id
     }
 
-    /// The entries of a section. As in Ansible, a string means a dictionary with this key.
+    /// The entries of a section. As in Ansible, a string counts as a dictionary whose only key is
+    /// that string.
     fn entries(&mut self, section: Entry) -> Vec<Entry> {
         let at = section.node.at;
         match section.node.data {

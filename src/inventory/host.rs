@@ -42,7 +42,7 @@ impl Host {
         &self.name
     }
 
-    /// First position of the name.
+    /// Where the inventory first names the host.
     pub fn origin(&self) -> &Origin {
         &self.origin
     }

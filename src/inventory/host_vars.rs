@@ -16,7 +16,8 @@ pub(crate) struct HostVars {
 }
 
 impl HostVars {
-    /// `own` has priority, so it must not contain values that `-e` overrides.
+    /// `own` has priority over `shared`, which holds the variables of `-e`. So `own` must not
+    /// contain values that `-e` overrides.
     pub fn new(own: Vars, shared: Arc<Vars>) -> Self {
         Self { own, shared, ..Self::default() }
     }

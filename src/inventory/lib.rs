@@ -6,7 +6,8 @@
 //!
 //! Tasks of playbooks change an inventory with [`Inventory::add_host`] and [`Inventory::add_to_group`].
 //!
-//! Inventories have the same meaning as in Ansible; the tests compare with `ansible-inventory`.
+//! Inventories have the same meaning as in Ansible; the tests compare the results with the output
+//! of `ansible-inventory`.
 //! Intended differences:
 //! - Mistakes are errors with position, cause and remedy, and all are reported together. Ansible
 //!   prints warnings and continues.

@@ -52,7 +52,7 @@ impl LoadOptions {
         let mut draft = Draft { hash_behaviour, ..Draft::new() };
         let sources: Vec<Source> = self.sources.iter().map(|value| Source::of(value)).collect();
         let main_source = main_source(&sources);
-        // The number of lines in the main source, if it is an INI file.
+        // The number of lines in `main_source`, if it is an INI file.
         let mut line_count = None;
         let mut reader = InventoryReader {
             draft: &mut draft,
@@ -147,7 +147,8 @@ impl LoadOptions {
     }
 }
 
-/// Returns the first file or folder, which is the base for relative paths. If there is none, joins all host lists.
+/// Returns the first file or folder, which is the base for relative paths. If all sources are host
+/// lists, joins them into one list.
 fn main_source(sources: &[Source]) -> Source {
     let lists = || {
         let lists = sources.iter().filter_map(|source| match source {

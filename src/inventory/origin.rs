@@ -11,7 +11,7 @@ pub struct Origin {
     pub column: Option<u32>,
 }
 
-/// A file or an option.
+/// A file or a command-line option.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum OriginSource {
     File(Arc<Path>),

@@ -156,7 +156,8 @@ fn report_cycle(
     let mut cycle: Vec<GroupId> = path[start..].iter().map(|(id, _)| *id).collect();
     cycle.push(cycle_start);
     let edge = |pair: &[GroupId]| draft.groups[pair[0]].children.get(&pair[1]).cloned().flatten();
-    // Reports the last line of the cycle. Implicit edges from `all` have no line.
+    // The error points to the edge of the cycle that comes last in the file. Implicit edges from
+    // `all` have no position.
     let origin = cycle.windows(2).filter_map(edge).max();
     let name = |id: &GroupId| draft.groups.get_index(*id).map(|(name, _)| name.clone());
     let error_kind = InventoryErrorKind::Cycle { path: cycle.iter().filter_map(name).collect() };

@@ -81,7 +81,7 @@ const MAX_CHUNK: usize = 64 << 10;
 fn text_of(mut file: impl Read, size: usize) -> Result<Vec<u8>, InventoryErrorKind> {
     let mut bytes = Vec::with_capacity(size);
     // Limit the buffer to the file size, since thousands of hosts may have a small file each. A
-    // pipe reports the size 0, and gets the largest buffer.
+    // pipe reports the size 0, so its buffer has `MAX_CHUNK` bytes.
     let mut chunk = vec![0; if size == 0 { MAX_CHUNK } else { size.min(MAX_CHUNK) }];
     loop {
         let read = match file.read(&mut chunk) {

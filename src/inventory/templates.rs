@@ -28,7 +28,7 @@ type Rendered = (Arc<str>, Result<Value, String>);
 
 impl Inventory {
     /// Renders the templates in connection variables and variables of mesoform, and decrypts their
-    /// values. Variables that cannot be rendered are only errors for commands that need them.
+    /// values. If a variable cannot be rendered, only the commands that need it fail.
     pub fn render_templates(&mut self, engine: &dyn TemplateEngine) {
         self.decrypt_values();
         for (id, vars) in self.rendered(engine) {

@@ -49,7 +49,7 @@ pub struct Machine {
     pub resources: Option<Resources>,
 }
 
-/// The mesoform binary to preinstall on machines, so that `up` does not have to upload it.
+/// The mesoform binary to preinstall on machines, so that `mesoform up` need not upload it.
 #[derive(Debug, Clone)]
 pub struct Binary {
     /// The binary's path on this computer.

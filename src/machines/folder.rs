@@ -78,11 +78,11 @@ impl Folder {
     /// Writes the Vagrantfile, unless the user has changed it, and saves the options.
     ///
     /// # Errors
-    /// A file cannot be written, or machines exist that do not allow the change.
+    /// A file cannot be written, or `new` changes an option that is fixed while machines exist.
     pub fn prepare(&self, new: SavedOptions) -> Result<(), MachineError> {
         let saved = self.options()?;
-        // Without `--provider`, Vagrant has chosen the provider of the existing machines. That
-        // provider is only compared with the new options, and is not saved.
+        // If the existing machines were created without `--provider`, Vagrant has chosen their
+        // provider. That provider is only compared with the new options, and is not saved.
         let provider = saved.provider.clone().or_else(|| vagrant::provider(&self.path));
         let current_options = SavedOptions { provider, ..saved.clone() };
         let provider = new.provider.clone().or(saved.provider);

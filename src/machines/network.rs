@@ -1,5 +1,5 @@
-//! The network of containers that are used as machines: a bridge in a network namespace, which a veth pair
-//! connects to the host.
+//! The network for machines that are systemd-nspawn containers: a bridge in a network namespace.
+//! A veth pair connects the bridge to the host.
 
 use crate::MachineError;
 use crate::program::{Program, run};

@@ -86,7 +86,7 @@ impl SavedOptions {
     /// Overrides these options with the ones that are set in `new`.
     ///
     /// # Errors
-    /// Machines exist that do not allow the change.
+    /// Machines exist, and `new` changes an option that is fixed once they are created.
     pub(crate) fn updated(self, new: Self, has_machines: bool) -> Result<Self, MachineError> {
         if has_machines {
             self.check_fixed(&new)?;

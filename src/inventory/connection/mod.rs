@@ -84,8 +84,8 @@ const NAMES: &[&str] = &[
 ];
 
 impl Inventory {
-    /// Returns the connection settings of a host. Variables that it does not set have the values of
-    /// Ansible's configuration.
+    /// Returns the connection settings of a host. If the host does not set a variable, the value
+    /// comes from Ansible's configuration.
     ///
     /// # Errors
     /// The host does not exist, variables have wrong types, or their templates were not rendered.

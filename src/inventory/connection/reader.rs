@@ -45,7 +45,7 @@ impl<'a> Reader<'a> {
         self.text(names).map(Secret::new)
     }
 
-    /// Also returns the name and position of the variable.
+    /// Returns the password, and the name and position of the variable that sets it.
     pub fn password_with_source(&mut self, names: &[&'static str]) -> Option<(Secret, String)> {
         let password = self.password(names)?;
         let Found { name, var } = self.find(names)?;

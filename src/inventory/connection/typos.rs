@@ -49,7 +49,8 @@ const OTHER_VARIABLES: &[&str] = &[
     "ansible_version",
 ];
 
-/// Returns a notice for each misspelt variable, but only one if a group variable applies to many hosts.
+/// Returns a notice for each misspelt variable. A group variable gets only one notice, even if it
+/// applies to many hosts.
 pub(crate) fn notices<'h>(hosts: impl Iterator<Item = &'h Host>) -> Vec<Notice> {
     let mut suggestions: HashMap<&str, Option<String>> = HashMap::new();
     let (mut visited_shared_vars, mut reported) = (HashSet::new(), HashSet::new());

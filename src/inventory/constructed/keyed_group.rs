@@ -9,7 +9,7 @@ pub(super) struct KeyedGroup {
     pub parent: Option<String>,
     /// Replaces empty values.
     pub default_value: Option<String>,
-    /// Whether a separator follows the key of a dictionary whose value is empty.
+    /// For a dictionary entry with an empty value: whether the group name ends with the separator.
     pub has_trailing_separator: bool,
     pub priority: Option<i64>,
     pub origin: Origin,

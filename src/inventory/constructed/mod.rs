@@ -146,7 +146,7 @@ impl Constructed<'_> {
     }
 }
 
-/// The first failure of each expression, by its position.
+/// The first failure of each expression, keyed by the expression's position in the file.
 type Failures = IndexMap<Origin, Failure>;
 
 struct Failure {

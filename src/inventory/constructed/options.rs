@@ -175,7 +175,7 @@ impl Reader<'_> {
         }
         if group.key.is_empty() {
             let has_key = entries.iter().any(|entry| entry.key == "key");
-            // `code` has already reported an empty `key`.
+            // If `key` is present but empty, `Self::code` has already reported the error.
             if !has_key {
                 self.diagnostics.error(group.origin, InventoryErrorKind::NoKey);
             }

@@ -17,7 +17,8 @@ pub(super) enum Kind {
 pub(super) fn parse(line: &str) -> Option<Result<Header<'_>, InventoryErrorKind>> {
     let inner_and_rest = line.strip_prefix('[')?.split_once(']');
     let Some((inner, rest)) = inner_and_rest else { return Some(Err(invalid_section(line))) };
-    // The line starts with an address in brackets, or with a range. Like Ansible, refuses it if it also ends with `]`.
+    // If text directly follows the `]`, the line is a host line that starts with an address in
+    // brackets, or with a range. As in Ansible, such a line is an error if it also ends with `]`.
     if rest.starts_with(|c: char| c != '#' && c != ';' && !c.is_whitespace()) {
         return line.ends_with(']').then(|| Err(invalid_section(line)));
     }

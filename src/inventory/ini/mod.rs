@@ -18,8 +18,8 @@ use crate::{InventoryErrorKind, Origin, Var, literal};
 use header::{Header, Kind};
 use undeclared_groups::UndeclaredGroups;
 
-/// Decodes UTF-8. Comment lines that are not UTF-8 become empty. The error is the number of the first other line that is
-/// not UTF-8.
+/// Decodes UTF-8. Comment lines that are not UTF-8 become empty. If any other line is not UTF-8,
+/// the error is the number of the first such line.
 pub(crate) fn decode(bytes: Vec<u8>) -> Result<String, usize> {
     let bytes = match String::from_utf8(bytes) {
         Ok(text) => return Ok(text),
@@ -152,7 +152,8 @@ fn parse_variable<'a>(
     }
     let origin = origin.at(origin.line.unwrap_or(0) as usize, Some(line.offset + 1));
     let value = value.trim();
-    // The value as written, without a trailing comment. It is used only if it is a literal.
+    // The value as written, without a trailing comment. `Var::unquoted` keeps this text only if the
+    // value is a number, a boolean, or a tuple without parentheses.
     let source_text = value.split('#').next().unwrap_or(value).trim_end();
     Ok((name, Var::unquoted(literal::value(value), source_text, origin)))
 }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 pub(super) struct Word<'a> {
     pub text: Cow<'a, str>,
     pub column: usize,
-    /// The word ends at a `#` without whitespace before it, which starts a comment.
+    /// Whether a `#` directly follows the word, without whitespace. That `#` starts a comment.
     pub is_cut_by_comment: bool,
 }
 

@@ -92,7 +92,7 @@ fn suspicious_lines_cause_notices() {
 }
 
 #[test]
-fn group_with_only_the_host_of_its_name_causes_no_notice() {
+fn host_named_like_its_group_causes_no_notice_if_it_is_the_only_member() {
     let notices = |text: &str| load(text).unwrap().notices().len();
     assert_eq!(notices("[db]\ndb ansible_host=10.0.0.1\n[web]\nweb\nw2\n"), 0);
     assert_eq!(notices("[db]\ndb ansible_host=10.0.0.1\nd2\n"), 1);

@@ -18,8 +18,9 @@ pub fn value(text: &str) -> Value {
     parsed.unwrap_or_else(|| Value::String(text.to_owned()))
 }
 
-/// Whether the text begins with a word and cannot be a literal, like most inventory values. The only literals
-/// that begin with a lowercase letter are `set()` and prefixed strings (`r'…'`).
+/// Whether the text begins with a lowercase letter and cannot be a literal. This is true for most
+/// inventory values. The only literals that begin with a lowercase letter are `set()` and prefixed
+/// strings (`r'…'`).
 fn is_word(text: &str) -> bool {
     let starts_lowercase = text.as_bytes().first().is_some_and(u8::is_ascii_lowercase);
     starts_lowercase && !text.starts_with("set") && !text.contains(['\'', '"'])

@@ -6,7 +6,7 @@ use serde_json::Value;
 pub(super) fn parse(rest: &mut &str) -> Option<Value> {
     let before = *rest;
     let mut text = String::new();
-    // Whether the strings are bytes. Python refuses a mixture.
+    // Whether the strings are bytes literals. Python refuses to concatenate bytes and text.
     let mut all_are_bytes = None;
     while let Some((piece, is_bytes, after)) = parse_one_string(rest) {
         if *all_are_bytes.get_or_insert(is_bytes) != is_bytes {

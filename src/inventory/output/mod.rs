@@ -147,8 +147,8 @@ struct Entry<'a> {
     text: String,
 }
 
-/// The variables that a host shares with others, sorted. `depth` is the number of open dictionaries, including that of
-/// the host.
+/// The variables that a host shares with others, sorted. `depth` is their nesting level in the JSON
+/// output, counting the host's own dictionary.
 fn shared_entries(host: &Host, depth: usize) -> Vec<Entry<'_>> {
     let vars = shown_vars(host.shared_vars()).into_iter();
     vars.map(|(name, var)| Entry { name, text: JsonWriter::entry_text(name, &var.value, depth) })

@@ -3,8 +3,8 @@ use super::subscript;
 use crate::Inventory;
 use crate::draft::HostId;
 
-/// The hosts of one part, without its `!` or `&`. As in Ansible, a host in several matching groups appears
-/// several times, which affects subscripts.
+/// The hosts that one part of a host pattern matches, ignoring a leading `!` or `&`. As in Ansible,
+/// a host in several matching groups appears several times, which affects subscripts such as `[0]`.
 pub(super) fn hosts(inventory: &Inventory, part: &str) -> Result<Vec<HostId>, String> {
     if let Some(id) = inventory.hosts.get_index_of(part) {
         return Ok(vec![id]);
@@ -21,8 +21,8 @@ pub(super) fn hosts(inventory: &Inventory, part: &str) -> Result<Vec<HostId>, St
     }
 }
 
-/// Matches groups first. Matches hosts only if there is no such group, or, as in Ansible, if the expression can match
-/// several names or contains a dot.
+/// Matches group names first. Also matches host names if no group matches, or, as in Ansible, if
+/// the expression can match several names or contains a dot.
 fn matching(inventory: &Inventory, expression: &str) -> Result<Vec<HostId>, String> {
     let matcher = NameMatcher::new(expression)?;
     let exact = |name: &str| inventory.groups.get_index_of(name);

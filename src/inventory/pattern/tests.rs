@@ -31,7 +31,7 @@ fn patterns_as_ansible_evaluates_them() {
 }
 
 #[test]
-fn added_groups_and_hosts_are_in_all_parts_of_a_pattern() {
+fn all_kinds_of_pattern_match_added_groups_and_hosts() {
     let mut inventory = inventory();
     for (name, group) in [("new1", "web"), ("new2", "debian")] {
         inventory.add_host(name, &Map::new(), &[group.to_owned()]).unwrap();

@@ -93,8 +93,8 @@ impl Reader<'_> {
             hosts => Map::from_iter([("hosts".to_owned(), hosts)]),
         };
         if !["hosts", "vars", "children"].iter().any(|key| sections.contains_key(*key)) {
-            // As in Ansible, the entries are then the variables of a group that contains one host
-            // with the same name.
+            // As in Ansible, the entries of a group without any of these keys are its variables,
+            // and the group contains one host with the group's name.
             let vars = Value::Object(std::mem::take(&mut sections));
             sections.insert("hosts".to_owned(), vec![name].into());
             sections.insert("vars".to_owned(), vars);

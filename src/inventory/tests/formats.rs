@@ -1,4 +1,5 @@
-//! Inventories in other formats than INI, several at once, and their errors.
+//! Tests of inventories in formats other than INI, of loading several inventories together, and of
+//! the error messages.
 
 #![allow(clippy::unwrap_used, reason = "a test, with helpers outside of test functions")]
 

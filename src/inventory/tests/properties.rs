@@ -170,8 +170,8 @@ proptest! {
     }
 }
 
-/// 10,000 hosts, and 100,000 with `MESOFORM_LONG=1`: a quadratic step would take hours. The time limit is
-/// for debug builds on a busy machine.
+/// Reads 10,000 hosts, or 100,000 with `MESOFORM_LONG=1`, so that an algorithm with quadratic time
+/// would take hours. The time limit allows for debug builds on a busy machine.
 #[test]
 fn large_inventories_are_read() {
     let racks =

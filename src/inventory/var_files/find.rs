@@ -9,7 +9,7 @@ const MAX_DEPTH: usize = 32;
 
 const EXTENSIONS: [&str; 3] = ["yml", "yaml", "json"];
 
-/// The content of a variable folder, read once for all names.
+/// The file names in `group_vars` or `host_vars`. They are read once for all groups or hosts.
 pub(super) struct Listing {
     folder: PathBuf,
     names: HashSet<String>,
@@ -52,7 +52,7 @@ impl Listing {
 }
 
 /// Collects all files in a folder and its subfolders, sorted, without hidden files and backups. As in Ansible, also
-/// skips subfolders with an extension, and files with one that is not in [`EXTENSIONS`].
+/// skips subfolders with an extension, and files whose extension is not in [`EXTENSIONS`].
 fn collect(folder: &Path, files: &mut Vec<PathBuf>, depth: usize) -> Result<(), InventoryErrors> {
     let failed = |error_kind| -> InventoryErrors {
         InventoryError { origin: Origin::file(&folder.into()), kind: error_kind }.into()

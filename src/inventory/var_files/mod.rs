@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 const GROUP_VARS: &str = "group_vars";
 const HOST_VARS: &str = "host_vars";
 
-/// Variables by the name of their group or host.
+/// The variables from one folder's `group_vars` and `host_vars`, keyed by group or host name.
 #[derive(Clone, Debug)]
 pub(crate) struct VarFiles {
     /// The folder that contains `group_vars` and `host_vars`.

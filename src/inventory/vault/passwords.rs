@@ -28,7 +28,7 @@ struct Password {
 enum Source {
     /// A file with a password, or a program that prints one, as `PATH` or `LABEL@PATH`.
     File(PathBuf),
-    /// `prompt` or `LABEL@prompt`, with the question.
+    /// `prompt` or `LABEL@prompt`. `question` is the text of the prompt.
     Prompt { id: String, question: String },
     /// A password that the operator entered before the inventory was read.
     Typed,
@@ -226,7 +226,7 @@ fn output(program: &Path, label: Option<&str>) -> Result<String, String> {
     if let Some(label) = label.filter(|_| is_client) {
         command.args(["--vault-id", label]);
     }
-    // The program may ask the operator.
+    // The program may prompt the user on the terminal.
     command.stdin(Stdio::inherit()).stderr(Stdio::inherit());
     let output = command.output().map_err(|error| error.to_string())?;
     match output.status.success() {

@@ -55,7 +55,7 @@ fn is_changed(source_text: &str, value: &Value, is_text: bool) -> bool {
     match value {
         Value::Number(number) if is_text => number.to_string() != source_text,
         Value::Bool(truth) => is_text && truth.to_string() != source_text,
-        // Octal and sexagesimal numbers. Other notations have the value that users expect.
+        // Reports only octal and base-60 numbers. Other notations have the value that users expect.
         Value::Number(number) => {
             let digits = source_text.trim_start_matches(['+', '-']).replace('_', "");
             let is_prefixed = digits.starts_with("0x") || digits.starts_with("0b");

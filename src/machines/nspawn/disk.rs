@@ -67,7 +67,7 @@ pub(super) fn unmount(dir: &Path) -> Result<(), Errno> {
     }
 }
 
-/// Copies the binary, with the mode that `up` expects.
+/// Copies the binary, with the mode that `mesoform up` expects.
 pub(super) async fn install_binary(root: &Path, binary: &Binary) -> Result<(), MachineError> {
     let path = root.join(binary.installed.strip_prefix("/").unwrap_or(&binary.installed));
     let (file, to) = (binary.file.clone(), path.clone());

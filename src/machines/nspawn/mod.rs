@@ -232,7 +232,8 @@ async fn timed<T>(machine: &str, step: &str, work: impl Future<Output = T>) -> T
 mod tests {
     use super::*;
 
-    /// If such a machine were skipped, `destroy` would delete its files and leave it running.
+    /// If `all_containers` omitted a machine whose number is above `count`, `destroy` would delete
+    /// its files and leave it running.
     #[test]
     fn machines_beyond_the_count_are_removed() {
         let folder = tempfile::tempdir().unwrap();

@@ -45,8 +45,8 @@ fn vagrant_accepts_the_vagrantfile() {
     }
     let validate = |provider: &str, cpu: &str| {
         let folder = folder(&format!(r#"{{"provider": "{provider}", "emulate": true}}"#));
-        // `documents` contains a boot document (user data), but not the binary. This is the state
-        // after the binary was deleted.
+        // The folder `documents` contains cloud-init user data, but not the mesoform binary. This
+        // is the state after the binary was deleted.
         std::fs::create_dir(folder.path().join("documents")).unwrap();
         std::fs::write(folder.path().join("documents/node1.yaml"), "#cloud-config\n").unwrap();
         // Vagrant runs `VBoxManage` to get its version before it validates the file.

@@ -75,7 +75,8 @@ fn describe(inventory: &Inventory, changed: &[bool]) -> Value {
     })
 }
 
-/// Compares after each result, so that the first difference shows its cause.
+/// Compares the inventory with Ansible's after each task result, so that a failure shows which
+/// result caused the difference.
 #[test]
 fn added_hosts_and_groups_are_identical() {
     let Some(ansible) = Ansible::find() else { return };

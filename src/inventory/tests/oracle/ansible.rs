@@ -27,8 +27,8 @@ impl Ansible {
         Some(Self { programs: programs.trim().into(), settings: Vec::new() })
     }
 
-    /// Runs the `command` of `oracle.py` once for each list of arguments in `inputs`, all in one
-    /// process, and returns the results. The header of `oracle.py` describes the commands.
+    /// Gets Ansible's results from the script `oracle.py`: runs its `command` once for each list of
+    /// arguments in `inputs`, all in one process. The script's header describes the commands.
     pub fn run_oracle(&self, command: &str, inputs: &[Vec<&str>]) -> Vec<Value> {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/oracle/oracle.py");
         let mut python = Command::new(self.programs.join("python"));

@@ -1,4 +1,4 @@
-//! The output of `ansible-inventory` for all kinds of inventories.
+//! Compares this crate's output with that of `ansible-inventory`, for all kinds of inventories.
 
 use crate::ansible::Ansible;
 use crate::{assert_same_lines, load};

@@ -1,4 +1,4 @@
-//! Random values and groups.
+//! Compares this crate with Ansible on random variable values and random group hierarchies.
 
 use crate::ansible::Ansible;
 use crate::{assert_same_lines, load};
