@@ -101,7 +101,7 @@ pub enum ApplyError {
         id: String,
         waited_ms: u64,
     },
-    /// The session has not taken the lock of the host.
+    /// The session (a connection from the operator's machine) has not taken the lock of the host.
     NoLock,
     /// The session's lock expired. `by`: the new lock, if another session has locked the host.
     LockLost {
@@ -112,7 +112,7 @@ pub enum ApplyError {
         lock: Lock,
         now_ms: i64,
     },
-    /// The operator's side has sent an unexpected message.
+    /// mesoform on the operator's machine has sent an unexpected message.
     Protocol {
         cause: String,
     },
@@ -120,7 +120,7 @@ pub enum ApplyError {
     Step {
         failure: Failure,
     },
-    /// The connection to the operator was closed.
+    /// The connection to the operator's machine was closed.
     Closed,
 }
 

@@ -15,7 +15,7 @@ pub struct Host {
     pub(crate) package_lock_timeout: Duration,
 }
 
-/// The same limit as `DPkg::Lock::Timeout` in the arguments for apt.
+/// The same limit that mesoform passes to apt as `DPkg::Lock::Timeout`.
 const PACKAGE_LOCK_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl Host {

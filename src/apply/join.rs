@@ -20,7 +20,7 @@ use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
-/// Owner of the host's lock while it joins.
+/// The owner name in the host's lock while the host joins.
 const OWNER: &str = "the first boot";
 /// Size limit in bytes. The join file is a few KiB.
 const MAX_FILE: u64 = 1 << 20;
@@ -41,7 +41,7 @@ pub struct JoiningHost {
 impl JoiningHost {
     /// Reads the join file of this machine. Returns `None` if there is none, for example because the
     /// host has joined already. `identify` returns the host's name and the address from which it
-    /// reaches the given servers; it is called if the user data has placeholders.
+    /// reaches the given servers. `identify` is only called if the user data has placeholders.
     ///
     /// # Errors
     /// The join file is malformed, or does not match the CA certificate on the host.
@@ -67,7 +67,7 @@ impl JoiningHost {
         Ok(Some(Self { host, state, config, name_and_address, plan, ca_pem }))
     }
 
-    /// The servers to ask, in this order.
+    /// The servers to which the host sends its join request, in this order.
     pub fn endpoints(&self) -> &[String] {
         &self.config.endpoints
     }
@@ -147,8 +147,8 @@ impl JoiningHost {
         Ok(self.config.missing_settings.iter().all(|path| observed.paths.contains_key(path)))
     }
 
-    /// Adopts the settings in `plan`. The sender has proved with a certificate that it is the
-    /// operator. Steps that a joining host must not receive are dropped.
+    /// Uses the settings in `plan`, which the server has sent. That server has proved with a
+    /// certificate that it is the operator. Steps that a joining host must not receive are dropped.
     fn use_plan(&mut self, plan: &str) -> Result<()> {
         let plan = Plan::parse_join_part(plan)?;
         if plan.cluster != self.plan.cluster {
@@ -330,8 +330,8 @@ fn complete_plan(host: &Host, join_plan: &Plan) -> Result<(Plan, String)> {
         let cause = format!("{} is not the CA that the join file has pinned", path.display());
         return Err(ApplyError::InvalidChain { step: mismatch.step, cause });
     }
-    // Keep the owner and mode of the file. The step is only there because certificate steps refer
-    // to it.
+    // Keep the owner and mode of the file. The plan needs this step only because its certificate
+    // steps refer to the CA certificate.
     let ownership = observed.paths.get(&path).map_or(Ownership::root(0o644), |state| {
         Ownership::new(state.user.clone(), state.group.clone(), state.mode)
     });

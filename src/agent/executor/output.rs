@@ -23,7 +23,7 @@ pub struct Output {
 }
 
 impl Output {
-    /// Creates the stream. Returns it with the task's end of the pipe.
+    /// Creates the stream. Returns it with the write end of the pipe, for the task.
     pub fn new(path: PathBuf, owner: Option<&Account>, limit: u64) -> io::Result<(Self, OwnedFd)> {
         let (pipe, task_end) = nix::unistd::pipe2(OFlag::O_CLOEXEC)?;
         // Make only the read end non-blocking: programs do not expect a non-blocking stdout.

@@ -24,7 +24,7 @@ pub fn short_path(socket: &Path) -> io::Result<ShortSocketPath> {
     Ok(ShortSocketPath { path, _folder: folder })
 }
 
-/// Listens at `socket` (mode 0600), and replaces an existing one.
+/// Listens at `socket` (mode 0600), and replaces an existing socket file.
 pub fn listen(socket: &Path) -> Result<UnixListener, ExecutorError> {
     let bind = || -> io::Result<UnixListener> {
         let _ = std::fs::remove_file(socket);

@@ -30,7 +30,7 @@ pub struct TaskFile {
     pub sandbox: PathBuf,
     /// The path of the executor's socket.
     pub socket: PathBuf,
-    /// The user of the task; `None`: the executor's.
+    /// The user of the task; `None`: the task runs as the executor's user.
     pub user: Option<String>,
     /// Time between SIGTERM and SIGKILL when the host stops the executor, or the health checks have failed.
     pub grace_ms: u64,

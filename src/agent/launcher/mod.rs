@@ -1,12 +1,14 @@
 //! Starts executors so that they outlive the agent.
 //! To add a launcher, implement [`Launcher`] in a new module here, give it a name in
 //! `mesoform_settings::Launcher`, and select it in [`of`]. A launcher must start `program executor
-//! --dir DIR` so that it is not stopped with the agent, its unit or its session. It must return
-//! soon: the agent then connects to the executor's Unix socket to find out whether it runs.
+//! --dir DIR` so that the executor is not stopped with the agent, the agent's unit or its session.
+//! The launcher must return soon: the agent then connects to the executor's Unix socket to find out
+//! whether the executor runs.
 //!
 //! In clusters without systemd, mesoform's own supervisor (the crate `supervise`) starts the agent.
-//! `MESOFORM_LIFELINE_FD` is then the number of a file descriptor that executors must inherit. EOF on
-//! it tells them that the supervisor is gone, and they then end their tasks.
+//! `MESOFORM_LIFELINE_FD` is then the number of a file descriptor that executors must inherit. When
+//! an executor reads EOF from this descriptor, the supervisor is gone, and the executor ends its
+//! task.
 
 mod process;
 mod systemd;
@@ -41,8 +43,8 @@ pub struct LaunchSettings {
     pub binds: Vec<Bind>,
     /// Whether the task runs in a container, so that the executor needs the engine until the end.
     pub needs_engine: bool,
-    /// Whether the unit must hide the agent's files. This is needed if the task's commands run in
-    /// the unit, or if the executor fetches files for the task.
+    /// Whether the executor's systemd unit must hide the agent's files. This is needed if the
+    /// task's commands run in the unit, or if the executor fetches files for the task.
     pub hides_agent_files: bool,
 }
 

@@ -143,8 +143,9 @@ fn quote(path: &Path) -> String {
 
 /// The properties that mount an empty tmpfs over each hidden folder, and bind the task's own folder. That way, files
 /// that are added later are hidden, too.
-/// This protects the files from tasks of other users and from mistakes, but not from tasks that run as root: they could
-/// enter other namespaces. /tmp is the host's, as in Mesos without a container image.
+/// This protects the files from unprivileged tasks and from mistakes, but not from tasks that run
+/// as root, which could enter other namespaces. Tasks share the host's /tmp, as in Mesos without a
+/// container image.
 /// systemd needs about 15 ms for these mounts, so only units that must hide files get them.
 fn confinement(settings: &LaunchSettings, hidden: &[PathBuf]) -> Vec<String> {
     if !settings.hides_agent_files {

@@ -67,7 +67,7 @@ pub struct MasterConnection {
     events: mpsc::Sender<Event>,
     outgoing: mpsc::Receiver<Outgoing>,
     state: watch::Sender<ConnectionState>,
-    /// The agent registers again when the container engine appears or disappears.
+    /// The host's container engine. The agent registers again when it appears or disappears.
     engine: watch::Receiver<Option<EngineInfo>>,
     /// Attempts to register that failed since the last registration.
     failures: u32,

@@ -19,7 +19,7 @@ pub struct Session<'a> {
     events: &'a mpsc::Sender<Event>,
     state: &'a watch::Sender<ConnectionState>,
     registered: bool,
-    /// Failed attempts before this one.
+    /// The number of failed attempts to register before this session.
     failures: u32,
 }
 

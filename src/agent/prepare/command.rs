@@ -101,8 +101,9 @@ fn environment(
     environment
 }
 
-/// The user of the task: its own, the framework's, or the agent's default. The task's own user must
-/// exist. The fallbacks only apply if the agent runs as root.
+/// The user of the task: the one in the task's command, or else the framework's user, or else the
+/// agent's default user. The user in the command must exist. The two fallbacks only apply if the
+/// agent runs as root.
 fn user(command: &CommandInfo, launch: &Launch, defaults: &TaskDefaults) -> Option<String> {
     let task_user = command.user.clone().filter(|user| !user.is_empty());
     if task_user.is_some() || !defaults.is_root {

@@ -42,7 +42,8 @@ pub struct ContainerDefaults {
 impl TaskDefaults {
     /// The defaults from the agent's settings and environment.
     /// # Errors
-    /// The default user for tasks does not exist. This check reports it at startup, before the first task fails.
+    /// The default user for tasks does not exist. The agent reports this error at startup, before
+    /// any task fails because of the missing user.
     pub fn of(settings: &AgentSettings) -> Result<Self, AgentError> {
         let is_root = nix::unistd::geteuid().is_root();
         let task_user = settings.task_user.clone().filter(|_| is_root);

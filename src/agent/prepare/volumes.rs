@@ -5,9 +5,9 @@ use crate::launcher::{Bind, LaunchSettings};
 use mesoform_mesos::ContainerInfo;
 use std::path::Path;
 
-/// Returns the volumes that the executor mounts, and the files with secrets in them. Adds host
-/// paths that the unit may hide from the executor to `launch`, so that systemd mounts them in the
-/// task's folder.
+/// Returns the volumes that the executor mounts, and the secret files that these volumes need. The
+/// executor's systemd unit may hide some host paths from the executor. Adds bind mounts for such
+/// paths to `launch`, so that systemd mounts them in the task's folder.
 ///
 /// # Errors
 /// A volume is invalid or forbidden. The error is a message for users.

@@ -16,7 +16,7 @@ pub struct AgentState {
     #[serde(rename = "seen_leadership")]
     pub seen_revision: i64,
     /// The id of the quorum (the key-value store) that elected this master. Format 1 does not have
-    /// this field, so its revisions cannot be compared.
+    /// this field, so a revision that was stored in format 1 is ignored.
     #[serde(default)]
     pub seen_quorum: Option<QuorumId>,
 }

@@ -191,9 +191,10 @@ mod tests {
         Some(read)
     }
 
-    /// The fixture is a `work_dir` that commit c2e32be wrote. It must never be changed.
+    /// The fixture is a `work_dir` that the released version (commit c2e32be) wrote. The fixture
+    /// must never be changed.
     #[test]
-    fn state_of_the_release_is_read_whole() {
+    fn state_written_by_the_released_version_is_read_without_loss() {
         let (_dir, store, ..) = test_store();
         let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/c2e32be");
         copy_folder(&fixture, &store.paths.work_dir);
@@ -206,7 +207,7 @@ mod tests {
         for (launch, progress) in tasks {
             let dir = store.paths.task(&launch.key());
             let task: TaskFile = read_whole(&TaskFile::path(&dir)).unwrap();
-            // Executors of the release keep running, and listen on these sockets.
+            // Executors of that version keep running after an upgrade, and listen on these sockets.
             assert_eq!(task.socket.file_name(), store.paths.socket(&launch.key()).file_name());
             let outcome = read_whole::<Exit>(&Exit::path(&dir)).map(|exit| exit.outcome);
             found.push((progress.state, progress.pending.len(), outcome));

@@ -1,5 +1,5 @@
-//! The agent's connection to an executor: starts it, receives its events, and determines how it has
-//! ended.
+//! The agent's side of an executor: starts the executor, receives its events, and determines how
+//! its task has ended.
 
 mod connection;
 mod end;
@@ -44,9 +44,9 @@ struct AssumedExit {
 pub enum ConnectMode {
     /// Start the executor first.
     Launch(Prepare),
-    /// An earlier agent process has started the executor. `may_be_starting`: it may not listen yet.
-    /// `checked` is dropped when the executor has answered, or after the first attempt to connect.
-    /// The agent waits for that before it registers with a master.
+    /// An earlier agent process has started the executor. `may_be_starting`: the executor may not
+    /// listen on its socket yet. `checked` is dropped when the executor has answered, or after the
+    /// first attempt to connect. The agent registers with a master only after `checked` is dropped.
     Reconnect { may_be_starting: bool, checked: oneshot::Sender<()> },
 }
 
@@ -257,7 +257,7 @@ impl ExecutorWatch {
 
     async fn send(&self, executor_event: ExecutorEvent) {
         let event = Event::Executor { key: self.key.clone(), executor_event };
-        // Fails only if the agent is stopping.
+        // Sending fails only if the agent is stopping.
         let _ = self.context.events.send(event).await;
     }
 }

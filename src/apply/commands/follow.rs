@@ -67,7 +67,7 @@ pub fn follow(call: &CommandLine, on_output: &mut dyn FnMut(&str)) -> Result<Com
     }
 }
 
-/// The last lines of a command, and the time when one was last reported.
+/// The last lines of a command's output, and the time when a line was last reported.
 struct Output {
     last_lines: VecDeque<String>,
     last_report: Instant,

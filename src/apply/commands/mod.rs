@@ -28,7 +28,7 @@ pub struct CommandLine {
 pub struct CommandResult {
     /// `None` if a signal killed the process.
     pub code: Option<i32>,
-    /// At most 1 MiB, like `stderr`.
+    /// `stdout` and `stderr` hold at most 1 MiB each.
     pub stdout: String,
     pub stderr: String,
 }

@@ -53,7 +53,8 @@ pub trait Runtime {
     /// Runs an additional command in the task's environment, like `docker exec`.
     fn execute(&mut self, execute: Execute);
 
-    /// Kills the commands whose reply channel is closed. Runtimes that detect this by themselves keep the default.
+    /// Kills the commands whose reply channel is closed. A runtime that detects closed channels by
+    /// itself does not need to implement this method.
     fn kill_timed_out_commands(&mut self) {}
 }
 

@@ -132,7 +132,7 @@ fn spawn_for_task(task: &TaskFile, execute: &Execute) -> Result<Pid, String> {
     i32::try_from(child.id()).map(Pid::from_raw).map_err(|e| e.to_string())
 }
 
-/// The account of the task's user; `None`: the executor's.
+/// The account of the task's user; `None`: the task runs as the executor's user.
 fn account(task: &TaskFile) -> Result<Option<Account>, String> {
     task.user.as_deref().map_or(Ok(None), Account::find)
 }

@@ -1,8 +1,9 @@
 //! Mounts the volumes of a task without a container image.
 //!
-//! systemd could mount them with the unit, but follows symbolic links after the agent has checked the paths. In
-//! between, a task could replace a writable folder with a symlink, for example to the cluster's keys. So the
-//! executor opens each path, checks the open handle, and mounts that handle.
+//! systemd could mount the volumes when it starts the executor's unit, but systemd follows symbolic
+//! links. Between the agent's check of the paths and the mount, a task could replace a writable
+//! folder with a symlink, for example to the cluster's keys. So the executor opens each path,
+//! checks the open handle, and mounts that handle.
 
 use crate::container::{
     CommandVolumes, HostPathPolicy, Mount, Source, create_folder_in, open_in_sandbox, open_source,
@@ -127,7 +128,7 @@ fn mounts_below(path: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(points.filter(|point| point.starts_with(path)).collect())
 }
 
-/// The present options of the mount at `path`, which a remount without them would reset.
+/// The present options of the mount at `path`. A remount clears the options that it does not pass.
 fn options(path: &Path) -> io::Result<MsFlags> {
     let current = statvfs(path)?.flags();
     let options = [

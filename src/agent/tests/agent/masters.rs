@@ -1,4 +1,5 @@
-//! The agent finds the leading master, accepts messages only from that one, and reports to new leaders.
+//! The agent finds the leading master, accepts messages only from that master, and reports to new
+//! leaders.
 
 use super::{start_agent, wait_for_pid};
 use crate::support::cluster::{AgentMessage, Cluster, QUORUM, REVISION, framework};

@@ -67,7 +67,7 @@ async fn after_a_reboot_tasks_are_lost_and_the_agent_keeps_its_id() {
     let launch = agent.sandboxes().remove(0).parent().unwrap().join("launch.json");
     agent.kill();
     kill_executor_of(task);
-    // The task was launched in another boot.
+    // Simulate a reboot: change the boot id that was stored at the task's launch.
     let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap();
     let text = std::fs::read_to_string(&launch).unwrap();
     std::fs::write(&launch, text.replace(boot.trim(), "an earlier boot")).unwrap();

@@ -65,7 +65,8 @@ impl Cluster {
         self.master_as(host, Role::Master, None).await
     }
 
-    /// Starts a service with this role that acts as a master. `redirect`: the URL to which it redirects agents.
+    /// Starts a simulated master whose certificate has this role. `redirect`: the URL to which the
+    /// master redirects agents.
     pub async fn master_as(&self, host: &str, role: Role, redirect: Option<String>) -> Master {
         let identity = Identity::load(&self.pki(role, host)).unwrap();
         Master::start(&identity, redirect).await

@@ -17,8 +17,9 @@ const INIT_PROGRAMS: [&str; 7] =
 /// Network modes that are not the name of a network.
 const NETWORK_MODES: [&str; 5] = ["host", "bridge", "none", "default", "private"];
 
-/// The request to create the container. `checked_mounts` replace its host paths and folders in the sandbox, which a
-/// task could otherwise swap between check and mount (TOCTOU). With `None`, the engine mounts the original paths.
+/// The request to create the container. The engine mounts `checked_mounts` in place of the volumes'
+/// host paths and sandbox folders, which a task could otherwise replace with symlinks between the
+/// check and the mount (TOCTOU). With `None`, the engine mounts the original paths.
 ///
 /// # Errors
 /// A path must not be mounted, or cannot be created.

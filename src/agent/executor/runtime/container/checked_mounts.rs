@@ -79,8 +79,9 @@ fn mount_error(error: io::Error) -> String {
     )
 }
 
-/// Runs `work` in the host's mount namespace, where the engine runs: systemd gives each executor its own namespace.
-/// If root may not open the host's namespace, as in a container, the engine is assumed to share the executor's.
+/// Runs `work` in the host's mount namespace, where the engine runs. This is needed since systemd
+/// may give the executor its own namespace. If root may not open the host's namespace, as in a
+/// container, the engine is assumed to run in the executor's namespace.
 fn in_host_namespace<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
@@ -186,7 +187,8 @@ fn make_private(target: &Path) -> io::Result<()> {
     Ok(mount(None::<&str>, target, None::<&str>, flags, None::<&str>)?)
 }
 
-/// Unmounts everything at `folder`, and removes it if it is empty: mounted files are never deleted.
+/// Unmounts everything at `folder`, and removes the folder only if it is empty, so that mounted
+/// files are never deleted.
 fn unmount(folder: &Path) {
     // An executor that was killed may have left a mount that is not private yet, see `bind`.
     while make_private(folder).is_ok() && umount2(folder, MntFlags::MNT_DETACH).is_ok() {}

@@ -1,9 +1,10 @@
 //! Creates the container of a task.
 //!
 //! Creating a container takes about as long as the start of an executor, so the agent creates the
-//! container in parallel. The two processes share only the container's name: the executor takes the
-//! container over, waits until the engine has created it, or creates it itself. So either process
-//! can exit at any time, and a leftover container is found by its name or its labels.
+//! container in parallel. Agent and executor coordinate only through the container's name: the
+//! executor takes over an existing container, waits for a creation in progress, or creates the
+//! container itself. So either process can exit at any time, and a leftover container is found by
+//! its name or its labels.
 
 use super::{body, checked_mounts, image};
 use crate::container::Container;

@@ -62,7 +62,7 @@ async fn wait_for_status(
     started: StartExecResults,
 ) -> Result<i32, EngineError> {
     if let StartExecResults::Attached { mut output, .. } = started {
-        // The output ends with the command.
+        // The output stream ends when the command exits.
         while output.next().await.is_some_and(|chunk| chunk.is_ok()) {}
     }
     let exit_code = inspect(engine, id).await?.exit_code;
@@ -85,7 +85,7 @@ async fn kill_command(engine: &Engine, id: &str) {
             (Some(pid), Some(container)) if is_running && !container.is_empty() => {
                 return kill_processes(pid, &container);
             }
-            // Engines answer the request to start a command before it has a pid.
+            // Engines answer the start request before the command has a pid.
             _ if (is_running || command.exit_code.is_none()) && Instant::now() < deadline => {
                 sleep(PID_POLL_INTERVAL).await;
             }

@@ -96,7 +96,7 @@ async fn wait(engine: &Engine, name: &str, output: &JoinHandle<Sinks>) -> Option
             let error = ended.error.and_then(|error| error.message).unwrap_or_default();
             error.is_empty().then(|| to_exit_code(ended.status_code))
         }
-        // The client returns all exit statuses above 0 as this error.
+        // bollard returns all exit statuses above 0 as this error.
         Err(Error::DockerContainerWaitError { code: status, error }) if error.is_empty() => {
             Some(to_exit_code(status))
         }

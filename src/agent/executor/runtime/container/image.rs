@@ -127,8 +127,8 @@ async fn download(
     }
 }
 
-/// Whether this step is a failure for which the client returns no error: Podman 3.1 to 4.1 sends the cause in a field
-/// that the client does not read.
+/// Whether this step of a pull is a failure for which bollard returns no error: Podman 3.1 to 4.1
+/// sends the cause in a field that bollard does not read.
 fn has_failed(step: &CreateImageInfo) -> bool {
     step.status.is_none() && step.id.is_none()
 }

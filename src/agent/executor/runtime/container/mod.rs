@@ -3,8 +3,8 @@
 //! The engine runs the container's processes; the executor starts, watches and removes the
 //! container. The agent may have created the container in advance, see the module `create`. If the
 //! executor dies, the agent finds the container by its labels and removes it.
-//! While the engine restarts, the executor retries until it responds: a task only ends when the engine reports that
-//! its container has ended or is gone.
+//! While the engine restarts, the executor retries until the engine responds: a task only ends when
+//! the engine reports that the task's container has ended or is gone.
 //!
 //! The executor reads the output over a connection to the container. The engine also keeps a log of limited size, from
 //! which the executor reads what the task wrote while the engine did not respond.

@@ -37,7 +37,7 @@ pub async fn change_owner(
         false => None,
     };
     let dir = dir.to_owned();
-    // Unpacked archives can have many files.
+    // Use a blocking thread, since unpacked archives can have many files.
     let work = tokio::task::spawn_blocking(move || grant_access(&dir, owner));
     if let Err(error) = work.await {
         tracing::warn!(%error, "the container's user may have no access to its sandbox");

@@ -1,7 +1,8 @@
 //! Passes the container's output to the executor's main loop, which writes it into the sandbox.
 //!
-//! The output comes over a connection to the container. If the task writes faster than the executor reads, its writes
-//! block. What the task wrote between two connections is read from the engine's log.
+//! The output comes over a connection to the container. If the task writes faster than the executor
+//! reads, the task's writes block. Output that the task wrote while the executor was disconnected
+//! is read from the engine's log.
 
 use super::unread_log::{BufferedLog, LogSearch, OutputTail};
 use crate::engine::{Engine, EngineError, REQUEST_TIMEOUT};
@@ -18,7 +19,8 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::unix::pipe::Sender;
 use tokio::time::{Instant, timeout_at};
 
-/// The log is read from this many seconds before the last output, which may have arrived late on a busy host.
+/// The executor reads the engine's log starting this many seconds before it received the last
+/// output, since on a busy host that output may have arrived late.
 const OVERLAP_SECONDS: i64 = 10;
 /// How long a new connection may take to deliver output that the log already has.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);

@@ -38,7 +38,7 @@ pub struct LogSearch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct EntryId {
     time: Timestamp,
-    /// Its 1-based position among the entries with the same timestamp.
+    /// The entry's 1-based position among the entries with the same timestamp.
     number: usize,
 }
 
@@ -145,7 +145,8 @@ impl LogSearch {
         if text.is_empty() || self.log.is_empty() || (is_whole_output && self.log.len() > length) {
             return false;
         }
-        // The log begins at the start of a line, so the byte of the output before it must be a newline.
+        // The log begins at the start of a line, so the output must have a newline right before the
+        // position at which the log begins.
         let byte_before = length.checked_sub(self.log.len() + 1).and_then(|index| text.get(index));
         let output = text.iter().chain(suffix).rev();
         byte_before.is_none_or(|byte| *byte == b'\n')
