@@ -14,7 +14,7 @@ pub struct Command;
 pub struct Shell;
 /// Runs a command line in a shell. Unlike `shell`, ignores arguments such as `chdir` and `creates`.
 pub struct Raw;
-/// Runs a script from the operator's machine.
+/// Runs a script that the controller (the machine that runs the playbook) sends to the host.
 pub struct Script;
 
 /// The arguments of `command` and `shell`.
@@ -289,8 +289,8 @@ fn delta(duration: jiff::SignedDuration) -> String {
     format!("{hours}:{minutes:02}:{seconds:02}.{:06}", duration.subsec_micros().max(0))
 }
 
-/// The path of `creates` or `removes`, and why it skips the command. `None` if the command must run. Relative paths
-/// are resolved against `folder`.
+/// If `creates` or `removes` skips the command, returns that argument's path and the reason.
+/// Returns `None` if the command must run. Relative paths are resolved against `folder`.
 fn skip_reason(
     arguments: &Arguments,
     folder: Option<&Path>,

@@ -8,7 +8,8 @@ use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, md5_hex, sh
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-/// Copies files from the operator's machine or on the host, or writes inline content. Also implements `template`.
+/// Copies files to the host, or writes inline content. The source is on the machine that runs the
+/// playbook or, with `remote_src`, on the host itself. Also implements `template`.
 pub struct Copy;
 
 impl Module for Copy {
@@ -54,7 +55,7 @@ impl Module for Copy {
     }
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
-        // Unlike the path `dest`, this string keeps a trailing `/`, which denotes a folder.
+        // Unlike the path `dest` below, `dest_text` keeps a trailing `/`, which denotes a folder.
         let dest_text = arguments.display_path("dest");
         let is_folder_wanted = dest_text.ends_with('/');
         let dest = arguments.required_path("dest")?;
@@ -183,7 +184,7 @@ fn paths_below(folder: &Path, follows_links: bool, system: &System) -> Result<Ve
     Ok(found)
 }
 
-/// Copies a file, folder or symlink from the host to `path`.
+/// For `remote_src`: copies the file, folder or symlink `source` to `path`, both on the host.
 fn copy_remote_entry(
     path: &Path,
     source: &Path,
@@ -278,7 +279,8 @@ fn copy_file(
     let mut outcome =
         Outcome::new(write_result.changed).with_diff(write_result.diff).with("dest", dest.clone());
     if old.as_deref() == Some(content) {
-        // For an unchanged file, Ansible returns the result of its module `file`, which has this field.
+        // For an unchanged file, Ansible returns the result of its `file` module, which includes
+        // the field `path`.
         outcome = outcome.with("path", dest);
     }
     if let Some(backup) = write_result.backup {

@@ -200,8 +200,8 @@ fn set_job(lines: &mut Vec<String>, name: &str, job: Option<String>) {
     }
 }
 
-/// Sets or removes an environment variable. A new variable is added next to the one in
-/// `insertbefore` or `insertafter`, or else at the top.
+/// Sets or removes an environment variable. A new variable is added next to the variable that
+/// `insertbefore` or `insertafter` names, or else at the top.
 fn set_variable(
     lines: &mut Vec<String>,
     name: &str,

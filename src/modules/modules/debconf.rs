@@ -61,7 +61,7 @@ impl Module for Debconf {
             Some(Value::Bool(truth)) => truth.to_string(),
             other => other.map(text_of).unwrap_or_default(),
         };
-        // Maintainer scripts compare the answer with `true`.
+        // Booleans must be lower case, since maintainer scripts compare the answer with `true`.
         let value = if kind == "boolean" { value.to_lowercase() } else { value };
         let mut existing = current.get(&question).map(text_of);
         if kind == "password" {

@@ -96,7 +96,7 @@ impl Module for Dnf {
             // Only dnf knows which groups are installed, so groups are always passed to dnf.
             let is_group = name.starts_with('@');
             let must_change = !is_all && (is_group || is_present == is_removal);
-            // `dnf install` would replace a newer version by the one in the task.
+            // Skip the package if a newer version is installed: `dnf install` would downgrade it.
             if must_change
                 && !is_removal
                 && !arguments.flag("allow_downgrade")
@@ -210,7 +210,7 @@ fn options(arguments: &Arguments) -> Vec<String> {
         let value = arguments.text(name).filter(|value| name != "installroot" || value != "/");
         options.extend(value.map(|value| format!("--{option}={value}")));
     }
-    // As in Ansible, the dependencies of removed packages stay.
+    // As in Ansible, the dependencies of removed packages stay installed.
     if !arguments.flag("autoremove") {
         options.push("--setopt=clean_requirements_on_remove=False".to_owned());
     }

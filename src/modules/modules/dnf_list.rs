@@ -29,8 +29,9 @@ pub fn list(
     Ok(if words == ["repolist"] { repositories(&text) } else { packages(&text) })
 }
 
-/// Whether a call with `--assumeno` would change packages. dnf also prompts when it would only mark a group as
-/// installed. The summary has lines such as `Install  3 Packages` or ` Installing:  3 packages`.
+/// Whether the output of a dry run (`--assumeno`) shows package changes. Parses the summary, with
+/// lines such as `Install  3 Packages` or ` Installing:  3 packages`. A confirmation prompt alone
+/// proves no change, since dnf also prompts when it would only mark a group as installed.
 pub fn has_changes(output: &Output) -> bool {
     let text = output.text() + &output.error_text();
     let is_change = |line: &str| {
@@ -38,7 +39,7 @@ pub fn has_changes(output: &Output) -> bool {
         matches!(&words[..], [verb, count, "Package" | "Packages" | "package" | "packages", ..]
             if !verb.starts_with("Skip") && count.parse::<u32>().is_ok())
     };
-    // Other errors count as a change, since only a real run can tell.
+    // Errors other than the declined prompt count as a change, since the result is then unknown.
     let is_complete = output.is_success() || text.contains("Operation aborted");
     !is_complete || text.lines().any(is_change)
 }

@@ -37,7 +37,7 @@ const OWN_ARGUMENTS: &[Argument] = &[
         "stopped",
     ]),
     Argument::text("pull").one_of(&["always", "missing"]),
-    // Ansible's module could start several identical containers; this one cannot.
+    // Ansible's module could start several identical containers; this module starts only one.
     Argument::text("count").one_of(&["1"]),
     Argument::flag("detach"),
     Argument::list("cap_add"),

@@ -50,7 +50,8 @@ const PROJECT_ARGUMENTS: &[Argument] = &[
     Argument::flag("nocache"),
 ];
 
-/// Statuses that `docker compose` prints for a changed container, network or volume (`Recreate`, not `Recreating`).
+/// Statuses that `docker compose` prints when it changes a container, network or volume. It really
+/// prints `Recreate`, not `Recreating`.
 const CHANGES: &[&str] =
     &["Creating", "Killing", "Recreate", "Removing", "Restarting", "Starting", "Stopping"];
 
@@ -73,8 +74,8 @@ impl Module for DockerCompose {
 
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let mut docker = docker_command(arguments);
-        // `docker.args` has only TLS options so far. With TLS options, `docker` connects to a TCP
-        // port by default, not to the socket.
+        // At this point, `docker.args` contains only TLS options. If there are any, `DOCKER_HOST`
+        // must be set: `docker` would otherwise connect to a TCP port instead of the socket.
         if arguments.has("docker_host") || !docker.args.is_empty() {
             docker = docker.env("DOCKER_HOST", &engine_address(arguments, system));
         }

@@ -23,7 +23,7 @@ struct Setting {
     is_exact: bool,
 }
 
-/// The settings of a task.
+/// The container settings that a task specifies.
 #[derive(Debug)]
 pub struct Config(Vec<Setting>);
 
@@ -252,9 +252,9 @@ impl Config {
         Ok(())
     }
 
-    /// Adds the IPC, network and PID namespace modes. The engine stores container references as
-    /// ids, so names are resolved here. It stores the network mode `default` as `bridge`, so that
-    /// mode is not compared.
+    /// Adds the IPC, network and PID namespace modes. The engine stores `container:NAME` with the
+    /// container's id, so names are resolved here. The network mode `default` is not compared,
+    /// since the engine stores it as `bridge`.
     fn add_namespaces(&mut self, arguments: &Arguments, engine: &Engine) -> Result<()> {
         for (name, field) in
             [("ipc_mode", "IpcMode"), ("network_mode", "NetworkMode"), ("pid_mode", "PidMode")]
@@ -272,7 +272,8 @@ impl Config {
         Ok(())
     }
 
-    /// Sets the main network of the container. For tasks without `network_mode`, this is the first one in `networks`.
+    /// Sets the container's network mode to the network `name`. Tasks without `network_mode` use
+    /// the first network in `networks`.
     pub fn set_network(&mut self, name: &str) {
         self.add("network_mode", Section::HostConfig, "NetworkMode", name.into(), Compare::Same);
     }

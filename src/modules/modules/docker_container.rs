@@ -36,7 +36,7 @@ const CONTAINER_ARGUMENTS: &[Argument] = &[
     Argument::flag("ignore_image"),
     // Ignored: settings are compared with the image that the container has.
     Argument::text("image_comparison").one_of(&["desired-image", "current-image"]),
-    // Ignored: labels of the image are always ignored.
+    // Ignored: labels that the container inherits from its image never count as a difference.
     Argument::text("image_label_mismatch").one_of(&["ignore", "fail"]),
     Argument::text("image_name_mismatch").default("recreate").one_of(&["ignore", "recreate"]),
     // Ignored: check mode predicts a pull only if the image is missing.
@@ -137,7 +137,8 @@ impl Task<'_> {
         self.engine.container(name)
     }
 
-    /// The wanted image, pulled if necessary. `None` if the task has none, or in check mode if it is missing.
+    /// Returns the wanted image, and pulls it if necessary. Returns `None` if the task names no
+    /// image, or in check mode if the image is missing.
     fn ensure_image(&mut self) -> Result<Option<Value>> {
         let Some(name) = self.arguments.text("image") else { return Ok(None) };
         let existing = self.engine.image(&name)?;
@@ -386,7 +387,8 @@ impl Task<'_> {
     }
 }
 
-/// Whether the container's process runs. `Ghost` means that an old engine has lost the process during a restart.
+/// Whether the container's process runs. Old versions of Docker set the field `Ghost` if they lost
+/// track of the process during a daemon restart.
 fn is_running(container: &Value) -> bool {
     let state = &container["State"];
     state["Running"] == true && state["Ghost"] != true

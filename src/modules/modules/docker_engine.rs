@@ -63,7 +63,7 @@ fn tls_options(arguments: &Arguments) -> Vec<String> {
     options
 }
 
-/// Minimum timeout for mutating requests. It is sized for image pulls and pushes, which take longest.
+/// Minimum timeout for requests other than `GET`. Long enough for image pulls and pushes.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// The characters to percent-encode: all except those in image names, which are valid in URLs.
@@ -128,7 +128,8 @@ impl Engine {
         request.method = method.to_owned();
         request.url = format!("{}{path}", self.url);
         if method != "GET" {
-            // The response to `/wait` arrives when the container exits, so it uses the command timeout (one week).
+            // The response to `/wait` arrives only when the container exits, so that request gets
+            // the same timeout as commands (one week).
             let minimum = if path.ends_with("/wait") { CHANGE_TIMEOUT } else { TRANSFER_TIMEOUT };
             request.timeout = request.timeout.max(minimum);
         }
@@ -263,7 +264,7 @@ impl Engine {
             let login = json!({ "username": user, "password": password, "serveraddress": address });
             Some(URL_SAFE.encode(login.to_string()))
         };
-        // Newer engines refuse an empty header.
+        // Without stored credentials, send `{}`, since newer engines refuse an empty header.
         login().unwrap_or_else(|| URL_SAFE.encode("{}"))
     }
 }

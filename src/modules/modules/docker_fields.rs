@@ -11,7 +11,8 @@ pub enum Section {
     HostConfig,
 }
 
-/// Arguments that are copied to a field: the argument, the section of the field, the field, and how it is compared.
+/// Arguments that map directly to a field of the Docker API. Each entry has the argument, the
+/// field's section, the field, and how to compare the value with that of an existing container.
 pub const FIELDS: &[(&str, Section, &str, Compare)] = &[
     ("auto_remove", HostConfig, "AutoRemove", Compare::Same),
     ("blkio_weight", HostConfig, "BlkioWeight", Compare::Same),

@@ -83,7 +83,7 @@ impl Module for DockerImage {
             }
             image = engine.image(&name)?;
             let is_same = existing.is_some() && id(&existing) == id(&image);
-            // Check mode pulls nothing, so the image is always the same.
+            // Check mode fetches no image, so `is_same` is meaningless there: assume a change.
             outcome.changed = !actions.is_empty() && (system.check || !is_same);
         }
         let mut pushed = name.clone();

@@ -48,7 +48,8 @@ impl Module for DockerNetwork {
         let mut outcome = Outcome::new(false);
         let is_kept =
             is_wanted && !arguments.flag("force") && existing.as_ref().is_none_or(is_same);
-        // Without `connected`, a recreated network keeps the containers of the old network.
+        // If the task does not set `connected`, a recreated network keeps the old network's
+        // containers.
         let members = if arguments.has("connected") {
             arguments.list("connected")
         } else {

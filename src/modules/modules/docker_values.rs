@@ -15,7 +15,8 @@ pub enum Compare {
     Ignored,
 }
 
-/// Whether an object of the engine has the wanted value. An empty value matches a missing field.
+/// Whether `existing`, a value that the Docker Engine has reported, matches `wanted`. An empty
+/// value matches a missing field.
 pub fn matches_wanted(wanted: &Value, existing: &Value, compare: Compare) -> bool {
     match (wanted, existing) {
         _ if compare == Compare::Ignored => true,

@@ -92,8 +92,8 @@ impl Prompt {
     }
 }
 
-/// Answers a program's prompts until it exits. Returns its output, and whether it exited before the timeout, which
-/// restarts after each answer.
+/// Answers a program's prompts until the program exits. Returns the output, and whether the program
+/// exited before the timeout. The timeout restarts after each answer.
 fn answer(
     process: &mut TerminalProcess,
     prompts: &mut [Prompt],
@@ -135,7 +135,7 @@ fn answer(
     }
 }
 
-/// The first prompt in a string, and its end offset.
+/// Returns the prompt whose pattern matches earliest in `text`, and the end offset of the match.
 fn find_prompt<'a>(prompts: &'a mut [Prompt], text: &str) -> Option<(&'a mut Prompt, usize)> {
     let begin = text.len().saturating_sub(SEARCHED_BYTES);
     let begin = (begin..text.len()).find(|at| text.is_char_boundary(*at))?;

@@ -115,7 +115,8 @@ impl Module for Filesystem {
         let (uuid_args, change) = match (&uuid, uuid_option) {
             (Some(uuid), Some(option)) => {
                 let mut words = vec![*option, uuid.as_str()];
-                // Otherwise, `pvcreate` needs a file with the volume group that had this UUID.
+                // Without `--norestorefile`, `pvcreate -u` requires a metadata backup of the volume
+                // group that contained this UUID.
                 words.extend((name == "lvm").then_some("--norestorefile"));
                 (words, None)
             }
@@ -174,7 +175,7 @@ fn grow(name: &str, path: &Path, system: &System) -> Result<Outcome> {
         "lvm" => {
             let query = ["--noheadings", "--nosuffix", "--units", "b", "-o", "pv_size", &device];
             let report = system.query(&Command::new("pvs").args(query))?.text();
-            // Allows for LVM's metadata and a partial extent.
+            // Tolerate 8 MiB of unused space, for LVM's metadata and a partial extent.
             (Command::new("pvresize").args([&device]), report.trim().parse().ok(), 8 << 20)
         }
         other => {

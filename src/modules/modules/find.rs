@@ -36,7 +36,7 @@ impl Module for Find {
                 .aliases(&["checksum", "checksum_algo"]),
             Argument::flag("use_regex"),
             Argument::flag("read_whole_file"),
-            // Ignored: the text is always UTF-8.
+            // Ignored: for `contains`, files are always read as UTF-8.
             Argument::text("encoding"),
             Argument::any("mode"),
             Argument::flag("exact_mode").default("yes"),

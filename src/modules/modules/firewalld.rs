@@ -5,7 +5,7 @@ use serde_json::Value;
 /// Manages a setting of a firewalld zone, or creates or deletes a zone.
 pub struct Firewalld;
 
-/// Settings with a value: the argument, and the option of `firewall-cmd`.
+/// Settings that take a value. Each entry has the task's argument and the `firewall-cmd` option.
 const SETTINGS: &[(&str, &str)] = &[
     ("service", "service"),
     ("protocol", "protocol"),

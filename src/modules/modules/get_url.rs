@@ -149,7 +149,7 @@ fn download(mut target: Target, arguments: &Arguments, system: &mut System) -> R
     Ok(outcome.with("checksum_src", new).with("checksum_dest", old))
 }
 
-/// For check mode: asks the server whether its file differs.
+/// For check mode: sends a `HEAD` request to predict whether the download would change the file.
 fn predict(
     target: &Target,
     request: Request,
@@ -164,7 +164,8 @@ fn predict(
             let changed = system.set_attributes(&target.path, &attributes)?;
             return Ok(Outcome { changed, ..outcome }.with("status_code", 304));
         }
-        // In check mode, earlier tasks have not started the server or created its file.
+        // Ignore errors: an earlier task that check mode could not simulate might have started the
+        // server or created the remote file.
         _ if system.predicted.is_partial => {}
         Ok(response) if response.status == 404 => return Err(status_error(&response)),
         Ok(_) => {}

@@ -178,7 +178,8 @@ impl Checkout {
         let branch = self.branch(wanted, system)?;
         let remote = &self.remote;
         let spec = match (&branch, &wanted.reference) {
-            // With `HEAD`, the checkout stays at its branch, which the remote repository may have renamed or deleted.
+            // With `version: HEAD`, the checkout stays on its current branch. If the remote has
+            // renamed or deleted that branch, it cannot be fetched.
             (Some(name), _) if !wanted.branches.contains(name) => None,
             (Some(name), _) => Some(format!("+refs/heads/{name}:refs/remotes/{remote}/{name}")),
             (None, Some(tag)) => Some(format!("+{tag}:{tag}")),
@@ -216,8 +217,8 @@ impl Checkout {
         Ok(default.split_once('/').map(|(_, branch)| branch.to_owned()))
     }
 
-    /// Fetches a refspec such as `+refs/tags/v1:refs/tags/v1` in addition to the configured ones, which cover only one
-    /// branch after a clone with `depth` or `single_branch`.
+    /// Fetches the configured refspecs and `spec`, such as `+refs/tags/v1:refs/tags/v1`. After a
+    /// clone with `depth` or `single_branch`, the configured refspecs cover only one branch.
     fn fetch(&self, spec: Option<String>, system: &System) -> Result<()> {
         let remote = &self.remote;
         let spec = if self.is_bare { Some("+refs/heads/*:refs/heads/*".to_owned()) } else { spec };

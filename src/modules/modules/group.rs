@@ -51,7 +51,7 @@ impl Module for Group {
             _ => None,
         };
         if let Some(command) = &command {
-            // BusyBox has no `groupmod`.
+            // If the program is missing, suggest the package `shadow`: BusyBox has no `groupmod`.
             system.run_change(command).map_err(|error| error.with_package("shadow"))?;
         }
         let mut outcome = Outcome::new(command.is_some()).with("name", name.clone());

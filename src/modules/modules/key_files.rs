@@ -130,7 +130,8 @@ pub fn remove_file(path: &Path, system: &mut System) -> Result<bool> {
     }
 }
 
-/// The value of `{name}_content`, or the content of the file `{name}_path`. `None` if the task sets neither.
+/// The value of the argument `{name}_content`, or the content of the file that the argument
+/// `{name}_path` names. `None` if the task sets neither.
 /// `description` names the content in error messages.
 pub fn input(
     name: &str,

@@ -33,7 +33,7 @@ impl Module for KnownHosts {
         if is_present && key.is_none() {
             return Err(ModuleError::new("No key specified when adding a host"));
         }
-        // The key can be the whole output of `ssh-keyscan`, which has comments.
+        // The argument `key` can be the whole output of `ssh-keyscan`, including comment lines.
         let text = key.clone().unwrap_or_default();
         let mut wanted = Vec::new();
         for line in text.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#')) {

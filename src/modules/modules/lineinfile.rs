@@ -230,7 +230,8 @@ fn remove_lines(
     Ok(outcome(write_result, &message).with("found", found))
 }
 
-/// Builds the result. Unlike similar modules, this one always returns `backup` instead of `backup_file`.
+/// Builds the result. Unlike similar modules, `lineinfile` names the backup's field `backup`
+/// instead of `backup_file`, and returns it even if there is no backup.
 fn outcome(write_result: WriteResult, message: &str) -> Outcome {
     let mut outcome = text_file::outcome(write_result, message);
     let backup = outcome.fields.remove("backup_file").unwrap_or_else(|| "".into());

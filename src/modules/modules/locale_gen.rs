@@ -98,10 +98,10 @@ mod tests {
     #[test]
     fn locale_lines_are_uncommented_commented_out_or_added() {
         let text = "# This file lists locales\n# de_DE.UTF-8 UTF-8\nen_US.UTF-8 UTF-8\n";
-        let (active, comment) = (true, false);
+        let (active, commented_out) = (true, false);
         let german = edited(text, "", "de_DE.utf8", active);
         assert_eq!(german, text.replace("# de", "de"));
-        assert_eq!(edited(&german, "", "de_DE.UTF-8", comment), text);
+        assert_eq!(edited(&german, "", "de_DE.UTF-8", commented_out), text);
         let more = edited(text, "fr_FR ISO-8859-1\n", "fr_FR", active);
         assert_eq!(more, format!("{text}fr_FR ISO-8859-1\n"));
         assert_eq!(find_locale(text, "xx_XX"), None);

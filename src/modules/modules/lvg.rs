@@ -96,7 +96,7 @@ fn set_devices(
     let mut existing = BTreeSet::new();
     for volume in &volumes {
         let [device, group] = &volume[..] else { continue };
-        // LVM prefers names such as `/dev/mapper/data`, which are links.
+        // Resolve symlinks, since LVM prints names such as `/dev/mapper/data`.
         let resolved_path = std::fs::canonicalize(device);
         let device =
             resolved_path.map_or_else(|_| device.clone(), |path| path.display().to_string());

@@ -1,4 +1,4 @@
-//! The Ansible modules, one file each. Closely related ones share a file.
+//! The Ansible modules, one file each. Closely related modules share a file.
 
 pub mod acl;
 pub mod alternatives;
@@ -87,7 +87,7 @@ pub mod x509_certificate;
 pub mod x509_certificate_info;
 pub mod yum_repository;
 
-// Code that several modules share, and parts of large ones.
+// Code that several modules share, and parts of large modules.
 mod apt_get;
 mod apt_packages;
 mod archive_file;

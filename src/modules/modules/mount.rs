@@ -81,7 +81,7 @@ fn without_secret(mut fields: Map<String, Value>, secret: &str) -> Map<String, V
 impl Mount {
     fn apply(arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let mount_point = arguments.value("path");
-        // The mount point of swap space is `none`.
+        // Expand only values that look like paths: the mount point of swap space is `none`.
         let mount_point = if mount_point.contains(['/', '~', '$']) {
             expanded_path(arguments)?
         } else {
@@ -197,7 +197,7 @@ fn escaped(text: &str) -> String {
 }
 
 fn unescaped(text: &str) -> String {
-    // The code of the backslash is replaced last, since all codes begin with a backslash.
+    // Unescape the backslash (`\134`) last, since it could otherwise form a new escape sequence.
     let codes = ESCAPES.iter().rev();
     codes.fold(text.to_owned(), |text, (plain, code)| text.replace(code, &plain.to_string()))
 }

@@ -23,7 +23,7 @@ pub const LOGIN_ARGUMENTS: &[Argument] = &[
 /// meaning of string literals.
 const SQL_MODE: &str = "SET SESSION sql_mode = 'STRICT_ALL_TABLES';\n";
 
-/// Asks for the version of the server, and whether it has the plugin `mysql_native_password`.
+/// Queries the version of the server, and whether it has the plugin `mysql_native_password`.
 const SERVER_QUERY: &str = "SELECT VERSION(), (SELECT COUNT(*) FROM information_schema.PLUGINS WHERE \
      PLUGIN_NAME = 'mysql_native_password' AND PLUGIN_STATUS = 'ACTIVE')";
 
@@ -157,8 +157,8 @@ impl Client {
     }
 }
 
-/// The text of the option file for the client programs. It includes the file in the argument `config_file`; the other
-/// arguments have priority.
+/// The text of the option file for the client programs. It includes the file that the argument
+/// `config_file` names. The task's other arguments override the options in that file.
 fn option_file(arguments: &Arguments, user: Option<&str>, password: Option<&str>) -> String {
     let file = arguments.path("config_file").filter(|path| path.exists());
     let mut lines: Vec<String> =

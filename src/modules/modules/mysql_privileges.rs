@@ -6,8 +6,8 @@ use crate::{ModuleError, text_of};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The privileges for each object, which is named as in statements: `*.*` or `` `shop`.* ``. `GRANT` stands for
-/// `GRANT OPTION`. `USAGE` means no privilege, and is omitted.
+/// Maps each object, written as in SQL (`*.*` or `` `shop`.* ``), to its privileges. `GRANT` stands
+/// for `GRANT OPTION`. `USAGE` means no privilege, and is omitted.
 pub type Privileges = BTreeMap<String, BTreeSet<String>>;
 
 /// How a task changes the privileges of an account.
@@ -205,7 +205,8 @@ pub fn privilege_changes(
                 if is_root && !wanted.contains_key(object) {
                     revoke.clear();
                 }
-                // `REVOKE SELECT` also revokes `SELECT (a)`, which is therefore granted again.
+                // `REVOKE SELECT` also revokes column privileges such as `SELECT (a)`, so grant the
+                // wanted column privileges again.
                 let is_on_revoked = |name: &&str| {
                     name.split_once(" (").is_some_and(|(name, _)| revoke.contains(name))
                 };

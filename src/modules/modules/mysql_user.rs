@@ -172,11 +172,11 @@ struct WantedAccount {
     is_locked: Option<bool>,
 }
 
-/// A property of accounts, in SQL.
+/// An account property, such as its TLS requirements, as SQL fragments that set and test it.
 struct Property {
-    /// The clause of `ALTER USER` that sets it.
+    /// The clause of `ALTER USER` that sets the property.
     clause: String,
-    /// The condition that is true for accounts in `mysql.user` with the property.
+    /// An SQL condition that is true for a row of `mysql.user` if the account has the property.
     condition: String,
 }
 
@@ -341,7 +341,8 @@ impl Account<'_> {
         let statements =
             privilege_changes(&current, privileges, wanted.mode, &self.name(), self.is_root());
         self.client.run_change(&statements, system)?;
-        // The account may already have had the same privileges by other names.
+        // Read the privileges again: the statements change nothing if the account already had the
+        // same privileges under synonyms.
         let has_changed = !statements.is_empty()
             && (system.check || self.privileges(privileges, system)? != current);
         Ok(has_changed.then_some("Privileges updated"))
