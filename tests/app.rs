@@ -52,7 +52,8 @@ impl Cluster<'_> {
         self.create_app(id, &App::web(id, instances))
     }
 
-    /// Like [`Self::create_web`], in containers. Needs hosts with Docker and the rig's registry.
+    /// Like [`Self::create_web`], in containers. Needs hosts with Docker, and the image registry of
+    /// the rig (the hosts and the network of the test).
     #[track_caller]
     pub fn create_web_in_containers(&self, id: &str, instances: usize) -> App<'_> {
         self.create_app(id, &App::web_in_container(id, instances))
@@ -239,7 +240,8 @@ impl<'a> App<'a> {
         result
     }
 
-    /// Returns the number of responses. Stops with `Err` and the number so far if no instance responds.
+    /// Returns the number of responses. If no instance responds, stops early and returns the number
+    /// of responses so far as `Err`.
     fn send_requests_until(&self, stopped: &AtomicBool) -> Result<usize, usize> {
         let (mut answers, mut failures, mut known) = (0, 0, self.tasks());
         while !stopped.load(Ordering::Relaxed) {

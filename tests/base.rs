@@ -1,4 +1,4 @@
-//! Base images of the hosts, and the folder of the rig's files.
+//! Base images of the hosts, and the folder for rigs (a rig is the hosts and network of a test).
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

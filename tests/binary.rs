@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use crate::run::run;
 
-/// The tested binary, which the operator runs.
+/// The tested binary, which tests run on the operator's machine.
 #[track_caller]
 pub(crate) fn tested() -> PathBuf {
     let named = std::env::var_os("MESOFORM_BIN");

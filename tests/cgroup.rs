@@ -77,7 +77,7 @@ fn collect_pids(group: &Path, pids: &mut Vec<i32>) {
 }
 
 /// Kills all processes of the groups at the same time, like a power failure: freezes them first, so
-/// that none sees another one exit. Waits until all are gone, for about a minute at most.
+/// that no process sees another one exit. Waits up to about a minute until all have exited.
 pub(crate) fn kill(name: &str) {
     for _ in 0..6000 {
         let pids = processes(name);

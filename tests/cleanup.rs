@@ -14,7 +14,7 @@ use crate::cgroup;
 use crate::network::Network;
 use crate::process::Process;
 
-/// Removes rigs whose process is gone.
+/// Removes rigs whose test process has ended.
 pub(crate) fn remove_abandoned_rigs() {
     for entry in fs::read_dir(store().join("run")).into_iter().flatten().flatten() {
         let dir = entry.path();
@@ -31,7 +31,7 @@ pub(crate) fn remove_rig(dir: &Path) {
         return;
     };
     if dir.join("vagrant/machines.json").exists() {
-        // Machines that a story started with `mesoform vagrant`.
+        // Machines that a test started with `mesoform vagrant`.
         let mut destroy = Command::new(binary::tested());
         let _ = destroy.args(["vagrant", "destroy", "--yes"]).current_dir(dir).output();
     }
@@ -55,7 +55,7 @@ fn remove_host(dir: &Path, machine: &str) {
 }
 
 /// Waits until `done` returns true, for a minute at most. Ignores a timeout, since a failed cleanup
-/// must not fail a story.
+/// must not fail a test.
 fn wait_for(mut done: impl FnMut() -> bool) {
     for _ in 0..2400 {
         if done() {

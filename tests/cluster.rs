@@ -19,7 +19,7 @@ const SCHEDULER_PORT: u16 = 8080;
 /// Time limit for the cluster to recover. Emulated hosts are many times slower.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A cluster and its commands: `cluster.up().expect_success()`.
+/// A test cluster, with methods that run `mesoform` commands: `cluster.up().expect_success()`.
 pub struct Cluster<'a> {
     rig: &'a Rig,
     inventory: PathBuf,
@@ -160,8 +160,9 @@ impl<'a> Cluster<'a> {
         self.run(&["status"])
     }
 
-    /// Waits until `status` reports a healthy cluster, and returns that result. On a busy machine, it may briefly
-    /// report an election or a slow response as a problem, even after a successful `up`.
+    /// Waits until `status` reports a healthy cluster, and returns that result. On a busy machine,
+    /// `status` may briefly report an election or a slow response as a problem, even after a
+    /// successful `up`.
     #[track_caller]
     pub fn expect_healthy(&self) -> Run {
         let (start, mut last) = (Instant::now(), String::new());
@@ -191,7 +192,7 @@ impl<'a> Cluster<'a> {
         self.run(&["down", "--yes"])
     }
 
-    /// Runs any command with this cluster's inventory.
+    /// Runs any `mesoform` command with this cluster's inventory.
     #[track_caller]
     pub fn run(&self, args: &[&str]) -> Run {
         let inventory = self.inventory.display().to_string();

@@ -18,7 +18,7 @@ const ALL_CONNECTED_TIMEOUT: Duration = Duration::from_secs(240);
 /// speed.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Clients on the operator's address that open connections to a port continuously, send the same
+/// Clients on the operator's machine that open connections to a port continuously, send the same
 /// text, and keep the connections open.
 pub struct ConnectionFlood {
     stop: Arc<AtomicBool>,

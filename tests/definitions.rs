@@ -1,4 +1,4 @@
-//! Marathon definitions from other sources, which must work unchanged: `../shared/apps`.
+//! Reads the third-party Marathon app definitions in `../shared/apps`, which must work unchanged.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! A disk for a story: a loop device backed by a file.
+//! A disk for a test: a loop device backed by a file.
 
 use std::fs::File;
 use std::path::Path;
@@ -9,8 +9,8 @@ use crate::run::run;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// An empty disk. The kernel removes it with its partitions when it is dropped, or when the story's
-/// process ends.
+/// An empty disk. The kernel removes the device and its partitions when this value is dropped, or
+/// when the test process ends.
 pub struct Disk {
     device: String,
     _open: File,

@@ -34,7 +34,7 @@ impl Fault {
     pub fn random(masters: &[Host], agents: &[Host], rng: &mut StdRng) -> Self {
         let hosts: Vec<Host> = agents.sample(rng, 2).cloned().collect();
         let (host, other) = (hosts[0].clone(), hosts[1].clone());
-        // From a short interruption to longer than every lease.
+        // The duration ranges from a short interruption to longer than the TTL of any lease.
         let time = Duration::from_millis(rng.random_range(100..12_000));
         match rng.random_range(0..10) {
             kind @ 0..6 => {
@@ -59,7 +59,8 @@ impl Fault {
     /// Injects the fault, and returns when it is over. The cluster may not have recovered yet.
     pub fn inject(&self, rig: &Rig) {
         match self {
-            // Fails if systemd has not started the service again since the last fault.
+            // Ignore the result: the command fails if systemd has not restarted the service since
+            // the last fault.
             Self::Kill { host, service } => drop(host.service(service).systemctl("kill -s KILL")),
             Self::Hang { host, service, time } => {
                 host.service(service).systemctl("kill -s STOP");

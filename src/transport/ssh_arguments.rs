@@ -6,7 +6,7 @@ const WITH_ARGUMENT: &str = "BbcDEeFIiJLlmOopPQRSWw";
 pub(crate) struct SshArguments {
     /// Letter and argument of each option.
     pub options: Vec<(char, String)>,
-    /// The host, and a command.
+    /// The positional arguments: the host, followed by the remote command, if any.
     pub words: Vec<String>,
 }
 

@@ -3,8 +3,8 @@
 //! The password is sent over standard input, never on a command line. If sudo does not need it
 //! (NOPASSWD, a cached ticket), the root shell receives it as input. So, once the shell reports
 //! that it has started, mesoform sends a marker line, and the shell skips all input up to this
-//! line. If sudo asks for the password a second time, its input is closed, since more attempts
-//! could lock the account.
+//! line. If sudo asks for the password a second time, mesoform closes sudo's input, since more
+//! attempts could lock the account.
 
 use crate::TransportError;
 use crate::exit::Exit;
@@ -19,7 +19,7 @@ pub enum BecomeMethod {
     /// sudo or sudo-rs.
     #[default]
     Sudo,
-    /// Asks for the password of root. `SudoOptions::exe` may call it with sudo (`sudo su -`).
+    /// Asks for the password of root. `SudoOptions::exe` may call su through sudo (`sudo su -`).
     Su,
     /// Works only without a password, since doas reads passwords from terminals only.
     Doas,
@@ -43,7 +43,7 @@ pub struct SudoOptions {
     pub password: Option<Secret>,
     /// Command to call instead of the method's program (`ansible_become_exe`).
     pub exe: Option<String>,
-    /// Further options of this command (`ansible_become_flags`).
+    /// Further options for sudo, su or doas (`ansible_become_flags`).
     pub flags: Option<String>,
     /// Name of the password variable and where it is defined, for messages.
     pub password_from: Option<String>,
@@ -146,8 +146,8 @@ pub(crate) fn without_prompt(stderr: &str) -> String {
     kept + rest
 }
 
-/// Whether sudo has refused the password and asks again. PAM may use a prompt of its own, so sudo's
-/// error message counts, too.
+/// Whether sudo has refused the password and asks again. PAM may use a prompt of its own, so this
+/// function also looks for sudo's error message.
 pub(crate) fn asks_again(stderr: &str, prompt: &str) -> bool {
     let again = ["Sorry, try again.", "Authentication failed, try again."];
     stderr.matches(prompt).count() > 1 || again.iter().any(|words| stderr.contains(words))
@@ -234,7 +234,7 @@ fn is_refusal(line: &str) -> bool {
     .any(|words| line.contains(words))
 }
 
-/// The error if sudo, su or doas does not start the root shell, with its messages.
+/// The error if sudo, su or doas does not start the root shell. `message` is that program's output.
 pub(crate) fn refusal(host: &str, sudo_user: &SudoUser, message: &str) -> TransportError {
     let (program, user) = (sudo_user.method.name(), sudo_user.user.clone());
     let remedy: Box<str> = match (AuthRestriction::find(message), sudo_user.method) {

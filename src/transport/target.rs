@@ -28,13 +28,14 @@ pub struct Target {
     pub keys: Vec<PathBuf>,
     /// Private keys of the OpenSSH configuration, or in default locations, used if they exist.
     pub default_keys: Vec<PathBuf>,
-    /// Certificates for keys that files or the agent have (`CertificateFile`).
+    /// Certificates whose private keys are in files or in the agent (`CertificateFile`).
     pub certificates: Vec<PathBuf>,
     /// Use only `keys` and `default_keys`, and no other keys of an agent.
     pub identities_only: bool,
     /// Socket of the agent instead of `SSH_AUTH_SOCK`; `none` disables the agent (`IdentityAgent`).
     pub identity_agent: Option<String>,
-    /// A library for the keys of a smart card. They are used only if the agent has them (`PKCS11Provider`).
+    /// A library for the keys of a smart card (`PKCS11Provider`). mesoform uses these keys only if
+    /// the agent has them.
     pub pkcs11_provider: Option<String>,
     pub host_key_checking: HostKeyChecking,
     /// New host keys are appended to the first file (`UserKnownHostsFile`).
@@ -49,7 +50,7 @@ pub struct Target {
     pub known_hosts_command: Vec<String>,
     /// A file with host keys that must not be accepted (`RevokedHostKeys`).
     pub revoked_host_keys: Option<PathBuf>,
-    /// Name in known_hosts instead of the address.
+    /// The name to look up in known_hosts instead of the address (`HostKeyAlias`).
     pub host_key_alias: Option<String>,
     /// Hash the names of new entries (`HashKnownHosts`).
     pub hash_known_hosts: bool,
@@ -91,8 +92,8 @@ pub enum HostKeyChecking {
     Strict,
     /// Record unknown keys, and refuse changed ones.
     AcceptNew,
-    /// Accept any host key, but send no password if known_hosts has another one. Only the inventory
-    /// or Ansible's configuration can select this.
+    /// Accept any host key, but send no password if known_hosts has a different key for the host.
+    /// Only the inventory or Ansible's configuration can select this mode.
     Off,
 }
 

@@ -18,7 +18,7 @@ pub(crate) struct Tokens {
     pub port: u16,
     /// `%r`
     pub user: String,
-    /// `%k`, if it is not `%n`.
+    /// `%k`. If this is `None`, `%k` has the value of `%n`.
     pub host_key_alias: Option<String>,
     /// `%j`
     pub jump: String,
@@ -110,7 +110,7 @@ fn variables(text: &str) -> String {
 fn home() -> String {
     static HOME: LazyLock<String> = LazyLock::new(|| {
         let own_uid = uid().to_string();
-        // Users of a directory such as LDAP are not in this file.
+        // Users of a directory service such as LDAP are not in /etc/passwd.
         home_of(|_, uid| uid == own_uid)
             .unwrap_or_else(|| std::env::home_dir().unwrap_or_default().display().to_string())
     });
@@ -122,8 +122,8 @@ fn home_of(is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
     find_user(is_wanted).map(|[_, home]| home)
 }
 
-/// The name and the home folder of the first user in /etc/passwd for whom `is_wanted` returns true. It gets the name
-/// and the uid of each user.
+/// The name and the home folder of the first user in /etc/passwd for whom `is_wanted` returns true.
+/// `is_wanted` receives the name and the uid of each user.
 fn find_user(is_wanted: impl Fn(&str, &str) -> bool) -> Option<[String; 2]> {
     let users = std::fs::read_to_string("/etc/passwd").ok()?;
     users.lines().find_map(|line| {

@@ -7,8 +7,8 @@ use crate::channel::Channel;
 ///
 /// To add an implementation, add a file beside `ssh/` and `local.rs`, a variant of
 /// [`crate::ConnectionKind`], a value for `ansible_connection`, and a line in
-/// [`crate::Connection::open`]. It must limit its buffers, read the output while the input is
-/// blocked, and report a lost connection as an error, never as EOF.
+/// [`crate::Connection::open`]. The implementation must limit its buffers, read the output while
+/// the input is blocked, and report a lost connection as an error, never as EOF.
 pub trait Transport: Send + Sync {
     /// Starts a command with the login shell of the user.
     fn start<'a>(&'a self, command: &'a str) -> BoxFuture<'a, Result<Channel>>;

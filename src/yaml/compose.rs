@@ -14,8 +14,8 @@ use std::collections::{HashMap, HashSet};
 /// aliases can make a document grow exponentially.
 const MAX_COPIED_NODES: usize = 2_000_000;
 const MAX_COPIED_BYTES: usize = 64 << 20;
-/// Limit for nested values, including those of aliases, since the code that processes values is
-/// recursive. `serde_json` reads up to 127 levels.
+/// Maximum nesting depth, including the levels that aliases add. The depth is limited because the
+/// code that processes values is recursive. `serde_json` reads up to 127 levels.
 const MAX_DEPTH: usize = 100;
 const TOO_DEEP: &str = "the values are nested too deeply";
 
@@ -156,7 +156,7 @@ impl<'a> Composer<'a> {
     }
 
     /// If the document ends with a block scalar such as `|` and has no final line break, the parser
-    /// adds one. This function removes it, since PyYAML adds none.
+    /// adds a line break to the value. This function removes it, since PyYAML adds none.
     fn without_added_break<'t>(&self, text: &'t str, style: ScalarStyle, span: &Span) -> &'t str {
         let is_block = matches!(style, ScalarStyle::Literal | ScalarStyle::Folded);
         match is_block

@@ -7,8 +7,8 @@ use serde_saphyr::granit_parser::{ErrorKind, Marker, Options, Parser, ScanError,
 /// the text twice.
 const MAX_PARSED_BYTES: usize = 256 << 20;
 
-/// Creates a parser that emits no comment events. Otherwise it would refuse more than 96 comment
-/// lines in a row.
+/// Creates a parser that emits no comment events. With comment events, the parser would refuse more
+/// than 96 comment lines in a row.
 pub(crate) fn parser(text: &str) -> Parser<'_, StrInput<'_>> {
     let mut options = Options::default();
     options.set_emit_comments(false);

@@ -61,8 +61,8 @@ fn sexagesimal(text: &str) -> Option<i128> {
     Some(total)
 }
 
-/// Parses a float. It needs a dot, and its exponent needs a sign. `.5` is a float, but `-.5` a string. Infinities
-/// remain strings, since JSON has none.
+/// Parses a float. A float must contain a dot, and its exponent must have a sign. `.5` is a float,
+/// but `-.5` is a string. Infinities remain strings, since JSON cannot represent them.
 fn float(text: &str) -> Option<Value> {
     let (negative, body) = split_sign(text);
     let (mantissa, exponent) = match body.find(['e', 'E']) {

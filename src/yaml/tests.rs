@@ -124,8 +124,8 @@ fn texts_that_pyyaml_accepts_are_read() {
     assert!(read("a:\n\tb: 1\n").is_err(), "a tab in the indentation of a block");
 }
 
-/// If a file ends without a line break, a block scalar at its end gets none either. This matters
-/// for passwords.
+/// If a file ends without a line break, a block scalar at its end gets no final line break either.
+/// This matters if the scalar is a password.
 #[test]
 fn block_scalar_gets_no_line_break_that_the_file_lacks() {
     for (text, expected) in [

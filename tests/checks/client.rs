@@ -76,7 +76,7 @@ impl Client {
         self.get_with(RangeRequest { key: b(key), ..Default::default() }).await
     }
 
-    /// A serializable read: the member returns its own state, which may be older than that of the others.
+    /// A serializable read: the member returns its own state, which may be stale.
     pub async fn get_stale(&mut self, key: &str) -> Result<Option<String>, Status> {
         let request = RangeRequest { key: b(key), serializable: true, ..Default::default() };
         self.get_with(request).await
@@ -204,7 +204,7 @@ impl Client {
             .expect("the member does not report that there is no leader");
     }
 
-    /// Repeats a put until it succeeds. It may be executed twice.
+    /// Repeats a put until it succeeds. The put may be applied more than once.
     pub async fn retry_put(&mut self, key: &str, value: &str) {
         let done = async {
             while self.put(key, value).await.is_err() {

@@ -108,7 +108,7 @@ pub fn ctl(
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    // Commands without input may end before they read it.
+    // Ignore write errors: a command that needs no input may exit without reading it.
     let _ = process.stdin.take().unwrap().write_all(input);
     let done = process.wait_with_output().unwrap();
     match done.status.success() {

@@ -22,7 +22,8 @@ pub struct Call {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClientRequest {
-    /// `serializable`: from one member's state, which may be stale. `revision`: 0 for the latest.
+    /// If `serializable` is set, the member answers from its own state, which may be stale.
+    /// `revision` is 0 for the latest revision.
     Read { keys: Keys, serializable: bool, revision: i64 },
     /// A transaction with all changes. `guard` is its comparison: a key and the `mod_revision` that
     /// this key must have (0: the key does not exist).

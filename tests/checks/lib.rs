@@ -6,7 +6,7 @@
 //!
 //! | checker | what it verifies |
 //! |---|---|
-//! | [`check_keys`] | each key is linearizable, by the clients' requests and responses alone |
+//! | [`check_keys`] | each key is linearizable, judged only by requests and responses |
 //! | [`check_revisions`] | revisions are unique, increase with time, and contain exactly what was requested |
 //! | [`check_watch`] | events are ordered, unique, atomic and complete; a watch can be resumed |
 //! | [`check_lease`] | no lease expires early, and all expire |

@@ -13,7 +13,7 @@ impl SeededRng {
         let named = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
         named.unwrap_or_else(|| {
             let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-            // Short enough to be typed.
+            // Keep the seed short, so that it is easy to type into `MESOFORM_SEED`.
             Self(now.as_nanos() as u64 ^ u64::from(std::process::id())).number() % 1_000_000_000
         })
     }

@@ -34,7 +34,7 @@ struct State {
     id: u64,
     /// The next action fails after the API has accepted it.
     fail_next: bool,
-    /// The API does not list new servers yet.
+    /// If set, the API accepts new servers, but does not list them (see `Server::held`).
     holds_servers: bool,
     /// Number of requests for the list of running actions.
     action_lists: usize,
@@ -47,7 +47,7 @@ struct Server {
     address: Ipv4Addr,
     /// The body of the request that created it.
     order: Value,
-    /// The number of responses that contained this server. It is `initializing` in the first two.
+    /// The number of responses that contained this server. The first two report `initializing`.
     responses: u32,
     /// Overrides the status that follows from `responses`.
     status: Option<&'static str>,
@@ -72,7 +72,7 @@ impl Hetzner {
     /// Smaller than the page size in requests, so that clients have to read several pages.
     const PER_PAGE: usize = 2;
 
-    /// Listens on loopback. Its servers exist only in its responses.
+    /// Listens on loopback. The API's servers exist only in its responses.
     pub fn on_loopback() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let hetzner =
@@ -82,8 +82,8 @@ impl Hetzner {
         hetzner
     }
 
-    /// Listens at the operator's address in a rig. Its servers are these hosts, which must have cloud-init and be switched
-    /// off.
+    /// Listens on the operator's machine in a rig (the hosts and the network of a test). The API's
+    /// servers are `hosts`, which must have cloud-init and be switched off.
     pub fn of_rig(rig: &Rig, port: u16, hosts: &[Host]) -> Self {
         let address = SocketAddr::from((OPERATOR, port));
         let hetzner = Self::new(address, Machines::Hosts(hosts.to_vec()));
@@ -129,7 +129,8 @@ impl Hetzner {
         state.servers.iter_mut().for_each(|server| server.held = false);
     }
 
-    /// How often a client has asked for running actions, which include held orders.
+    /// How often a client has listed the running actions. The creation of a server keeps running
+    /// while [`Self::hold_orders`] is in effect.
     pub fn queue_requests(&self) -> usize {
         self.inner.state().action_lists
     }
@@ -152,7 +153,7 @@ impl Hetzner {
         self.inner.state().servers.iter().find(|one| one.name() == name).unwrap().order.clone()
     }
 
-    /// Adds a public key that the project has already.
+    /// Adds a public key to the project, as if it had been uploaded before the test.
     pub fn add_key(&self, name: &str, public_key: &str) {
         let mut state = self.inner.state();
         let id = state.next_id();

@@ -8,7 +8,7 @@ pub(super) enum Machines {
     /// Machines that exist only in responses. Their addresses are reserved for documentation
     /// (RFC 5737), so no host has them. The counter is the last octet that was assigned.
     Simulated(AtomicU8),
-    /// Hosts of the rig with cloud-init. They are switched off until they are ordered.
+    /// Test hosts with cloud-init. Each is switched off until a client orders its machine.
     Hosts(Vec<Host>),
 }
 

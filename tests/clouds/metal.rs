@@ -26,7 +26,7 @@ struct Inner {
     machines: Machines,
     devices: Mutex<Vec<Device>>,
     batches: Mutex<Vec<Batch>>,
-    /// New batches remain in the queue.
+    /// If set, new batches (orders for several machines) stay queued.
     holds_batches: AtomicBool,
     /// Number of requests for the list of batches.
     batch_lists: AtomicUsize,
@@ -34,7 +34,7 @@ struct Inner {
     batch_reads: AtomicUsize,
     /// The maximum number of machines.
     quota: AtomicUsize,
-    /// Replaces the host key in the next report of a machine.
+    /// Replaces the host key in the next report that a machine sends to the metadata service.
     wrong_host_key: Mutex<Option<String>>,
     /// The next batch for this host fails, because no hardware is available.
     sold_out: Mutex<Option<String>>,
@@ -57,7 +57,7 @@ impl Metal {
     /// Smaller than the page size in requests, so that clients have to read several pages.
     const PER_PAGE: usize = 2;
 
-    /// Listens on loopback. Its machines exist only in its responses.
+    /// Listens on loopback. The API's machines exist only in its responses.
     pub fn on_loopback() -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let metal =
@@ -67,8 +67,8 @@ impl Metal {
         metal
     }
 
-    /// Listens at the operator's address in a rig. Its machines are these hosts, which must have cloud-init and be switched
-    /// off.
+    /// Listens on the operator's machine in a rig (the hosts and the network of a test). The API's
+    /// machines are `hosts`, which must have cloud-init and be switched off.
     pub fn of_rig(rig: &Rig, port: u16, hosts: &[Host]) -> Self {
         let address = SocketAddr::from((OPERATOR, port));
         let metal = Self::new(address, Machines::Hosts(hosts.to_vec()));
@@ -172,7 +172,7 @@ impl Metal {
         *self.inner.wrong_host_key.lock().unwrap() = Some(key.to_owned());
     }
 
-    /// Number of machines that were ordered together, and do not exist yet.
+    /// Number of machines in queued batches. These machines do not exist yet.
     pub fn held_machines(&self) -> usize {
         let batches = self.inner.batches();
         batches.iter().filter(|batch| batch.is_queued()).map(|batch| batch.hostnames().len()).sum()
@@ -194,7 +194,7 @@ impl Metal {
         *self.inner.delete_after_next_page.lock().unwrap() = Some(hostname.to_owned());
     }
 
-    /// Lets each new machine report this host key, as after its first boot.
+    /// Lets each new machine report this host key, as a real machine does after its first boot.
     pub fn report_host_keys(&self, key: &str) {
         *self.inner.host_key.lock().unwrap() = Some(key.to_owned());
     }

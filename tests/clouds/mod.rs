@@ -1,6 +1,8 @@
-//! Fakes of cloud providers' APIs, with state. They listen on loopback or in a rig's network.
+//! Fakes of cloud providers' APIs, with state. They listen on loopback or in a rig (the hosts and
+//! the network of a test).
 //!
-//! A machine of a fake is a host of the rig ([`Metal::of_rig`]), or exists only in the responses.
+//! A machine that a fake API creates is either a host of the rig ([`Metal::of_rig`]), or exists
+//! only in the API's responses.
 
 mod fault;
 mod hetzner;

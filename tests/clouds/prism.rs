@@ -10,8 +10,8 @@ use crate::run::Running;
 use crate::wait::eventually;
 
 /// A Prism proxy in front of a fake cloud API. It refuses requests and responses that violate a
-/// published OpenAPI document. Without the environment variable `MESOFORM_PRISM`, which names the
-/// program, requests go directly to the fake.
+/// published OpenAPI document. The environment variable `MESOFORM_PRISM` names the Prism
+/// executable. If the variable is not set, requests go directly to the fake API.
 pub struct Prism {
     url: String,
     process: Option<Running>,
@@ -31,7 +31,7 @@ impl Prism {
         prism
     }
 
-    /// Listens at the operator's address in a rig.
+    /// Listens on the operator's machine in a rig (the hosts and the network of a test).
     pub fn of_rig(rig: &Rig, port: u16, fake: &str, document: &str) -> Self {
         let Some(program) = program() else { return Self::direct(fake) };
         let address = SocketAddr::from((OPERATOR, port));

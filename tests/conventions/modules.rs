@@ -55,7 +55,7 @@ fn imports(folder: &Path) -> Imports {
     let words: Vec<String> = root.iter().map(TokenTree::to_string).collect();
     let declared = words.windows(3).filter(|words| words[0] == "mod" && words[2] == ";");
     let modules: BTreeSet<String> = declared.map(|words| words[1].clone()).collect();
-    // What `lib.rs` exports can be imported without the module's name.
+    // Items that `lib.rs` re-exports can be imported without their module's name.
     let mut exports = BTreeMap::new();
     for (at, _) in words.iter().enumerate().filter(|(_, word)| *word == "use") {
         let names = root[at + 2..].iter().take_while(|token| token.to_string() != ";");
@@ -119,7 +119,7 @@ fn without_tests(code: TokenStream) -> Vec<TokenTree> {
     kept
 }
 
-/// The first names of all paths that begin with `crate::`.
+/// For each path that begins with `crate::`, the segment after that prefix.
 fn names_after_crate(code: &[TokenTree]) -> Vec<String> {
     let mut names = Vec::new();
     for (at, token) in code.iter().enumerate() {

@@ -10,7 +10,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(240);
 /// How long the disk of a voter (a server of the key-value store) stays full.
 const DISK_FULL_DURATION: Duration = Duration::from_secs(15);
 const SMALL_DISK_MIB: u32 = 200;
-/// How long the host of a leader has no power: longer than its lease and than `AGENT_TIMEOUT`.
+/// How long a leader's host has no power: longer than the leader's lease and than `AGENT_TIMEOUT`.
 const POWER_CUT_DURATION: Duration = Duration::from_secs(20);
 /// Kills one instance of the app, if the host has any.
 const KILL_TASK: &str = "kill -KILL $(pgrep -ox busybox) || true";
@@ -22,7 +22,8 @@ const AGENT_TIMEOUT: Duration = Duration::from_secs(6);
 /// A fault, or a maintenance operation.
 pub enum Event {
     Fault(Fault),
-    /// A power cut of the host that `status --output json` names in this field, such as `leading_master`.
+    /// A power cut of a leader's host. The string is the field of `status --output json` that names
+    /// the host, such as `leading_master`.
     LeaderPowerCut(&'static str),
     TaskKilled(Host),
     /// The disk of a voter fills up. Meanwhile, a task is killed, so that the cluster has to write

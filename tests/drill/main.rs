@@ -33,7 +33,8 @@ const MAX_API_GAP: Duration = Duration::from_secs(2);
 const MAX_SHORTAGE: Duration = Duration::from_secs(2);
 /// The longest time until the instances of a failed host are replaced.
 const MAX_REPLACEMENT: Duration = Duration::from_secs(15);
-/// Added to `MAX_REPLACEMENT` in proportion to the time in which the machine's processes wait for a CPU or a disk.
+/// Extra time for a busy test machine. It is multiplied by the fraction of time in which processes
+/// wait for a CPU or a disk, and added to `MAX_REPLACEMENT`.
 const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
 /// Time limit for the cluster to recover after a fault.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(240);
@@ -127,7 +128,7 @@ impl Drill<'_> {
         }
     }
 
-    /// Waits until each instance that the API lists runs once, and no other task.
+    /// Waits until each instance that the API lists runs exactly once, and no other task runs.
     fn wait_for_expected_tasks(&self) -> Result<(), String> {
         let start = Instant::now();
         loop {

@@ -58,8 +58,8 @@ async fn log_in(target: &Target, auth: &Auth) -> Result<Ssh> {
 }
 
 /// Connects to the last jump host, if there is one, and returns that connection and the target to
-/// use. If the jump host refuses the login, and the installed `ssh` holds a connection to it open,
-/// the returned target has a ProxyCommand that uses the connection of `ssh`.
+/// use. If the jump host refuses the login, but the installed `ssh` has an open `ControlMaster`
+/// connection to the jump host, the returned target has a ProxyCommand that uses that connection.
 async fn open_jump_host<'a>(
     target: &'a Target,
     auth: &Auth,

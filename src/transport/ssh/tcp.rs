@@ -13,7 +13,7 @@ use crate::target::{AddressFamily, Target};
 /// After this time without a connection, the next address is tried as well (RFC 8305).
 const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(250);
 
-/// Connects to the address of the target that answers first.
+/// Connects to whichever of the target's addresses answers first.
 pub(super) async fn connect(target: &Target) -> io::Result<TcpStream> {
     let sources = bind_addresses(target).await?;
     let source_for = |address: &SocketAddr| {

@@ -1,4 +1,4 @@
-//! Evaluates ssh_config files like OpenSSH (readconf.c), for machines on which it is not installed.
+//! Evaluates ssh_config files like OpenSSH (readconf.c), for machines without OpenSSH.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -176,7 +176,7 @@ impl Reader {
                 }
                 criterion => {
                     let Some(value) = words.next() else { return false };
-                    // A command runs only if the criteria before it are met.
+                    // The command of an `exec` criterion runs only if all earlier criteria are met.
                     if all_met { self.is_met(criterion, value) } else { None }
                 }
             };

@@ -31,10 +31,10 @@ pub(crate) struct SshConfig {
     pub no_password: bool,
     /// `KbdInteractiveAuthentication no`
     pub no_prompts: bool,
-    /// `PreferredAuthentications`; empty for all.
+    /// `PreferredAuthentications`. Empty if all methods are allowed.
     pub methods: Vec<String>,
     pub batch_mode: bool,
-    /// Empty for `none`, as is `global_known_hosts`.
+    /// Empty if the setting is `none`. The same applies to `global_known_hosts`.
     pub user_known_hosts: Vec<String>,
     pub global_known_hosts: Vec<String>,
     pub host_key_alias: Option<String>,

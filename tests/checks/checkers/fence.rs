@@ -1,5 +1,6 @@
-//! Elections as etcd defines them: among the keys with a prefix, the one with the lowest create revision is the
-//! leader's. This revision is the fencing token for the leader's writes.
+//! Checks elections as etcd defines them: among the keys with a prefix, the key with the lowest
+//! create revision belongs to the leader. That revision is the fencing token for the leader's
+//! writes.
 
 use super::timeline::{KeyEvent, Timeline};
 use super::violation::{Rule, Violation};

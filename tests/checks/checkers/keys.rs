@@ -164,7 +164,7 @@ struct Key;
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct State {
-    /// All later writes have higher revisions.
+    /// The highest revision so far. All later writes have higher revisions.
     revision: i64,
     current: Option<Current>,
 }
@@ -228,7 +228,7 @@ impl State {
         match revision {
             _ if !guard_holds => None,
             Some(revision) => (revision > self.revision).then(|| self.at(revision)),
-            // The actual revision is unknown, but higher.
+            // The revision of the write is unknown, but it is higher than `self.revision`.
             None => Some(self.at(self.revision + 1)),
         }
     }

@@ -11,7 +11,7 @@ pub struct LeaseHistory {
     pub renewals: Vec<Renewal>,
     /// When a client asked to revoke the lease.
     pub revoked: Option<Duration>,
-    /// When a watcher received the deletion of its key.
+    /// When a watcher received the deletion of the lease's key.
     pub ended_at: Option<Duration>,
 }
 
@@ -22,12 +22,12 @@ pub struct Renewal {
     pub sent_at: Duration,
     /// When the response was received, or the request timed out.
     pub completed_at: Duration,
-    /// Whether the service confirmed it.
+    /// Whether the service confirmed the grant or renewal.
     pub renewed: bool,
 }
 
-/// Checks that a lease lasted for its time to live after the last confirmed renewal, and expired at
-/// most `grace` later than its time to live after the last attempted renewal.
+/// Checks that a lease lasted at least its TTL after the last confirmed renewal, and at most its
+/// TTL plus `grace` after the last attempted renewal.
 ///
 /// # Errors
 /// The lease expired early, late or never.

@@ -30,7 +30,8 @@ pub struct Operation<A> {
 pub enum Verdict {
     /// An order that explains all results, as indices of the operations.
     Linearizable(Vec<usize>),
-    /// No order explains all results. `best` is the longest possible one, and `stuck` the operation that cannot follow.
+    /// No order explains all results. `best` is the longest valid order of some of the operations,
+    /// and `stuck` is the operation that cannot follow `best`.
     Impossible { best: Vec<usize>, stuck: usize },
     /// The search reached its limit.
     Undecided,
@@ -44,6 +45,7 @@ pub fn linearize<M: Model>(model: &M, operations: &[Operation<M::Action>], budge
 /// The end of the linked list of boundaries.
 const END: usize = usize::MAX;
 
+/// The call or the return of the operation with this index.
 #[derive(Debug, Clone, Copy)]
 enum Boundary {
     Call(usize),

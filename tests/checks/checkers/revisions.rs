@@ -214,7 +214,7 @@ impl<'c> Requests<'c> {
         let earliest =
             self.unconfirmed.get(key).and_then(|all| all.iter().map(|c| c.sent_at).min());
         let before = timeline.at(key, key_event.revision - 1);
-        // If its lease expired, there was no request.
+        // A key whose lease expires is deleted without a request.
         let leased = before.is_some_and(|before| before.lease != 0);
         earliest.or(leased.then_some(0))
     }
@@ -264,8 +264,8 @@ fn check_no_future_revisions(
     Ok(())
 }
 
-/// Checks that each response has at least the revision of all responses that were received before the request, and
-/// that writes have a higher one.
+/// Checks that the revision of each response is at least that of every response that was received
+/// before the request was sent. The revision of a write that changed a key must be higher.
 fn check_no_stale_revisions(calls: &[Call]) -> Result<(), Violation> {
     let mut answered: Vec<(u64, i64)> = calls
         .iter()
@@ -295,7 +295,7 @@ fn must_be_current(call: &Call) -> bool {
     !matches!(call.request, ClientRequest::Read { serializable: true, .. })
 }
 
-/// Whether the call is a confirmed write that changed a key. Only these have a revision of their own.
+/// Whether the call is a confirmed write that changed a key. Only such writes create a revision.
 fn is_effective(call: &Call) -> bool {
     match (&call.request, &call.outcome) {
         (

@@ -16,7 +16,7 @@ pub struct Watch {
 /// The responses that a watcher received over one connection.
 #[derive(Debug, Clone)]
 pub struct Session {
-    /// The requested first revision. 0 for only new events.
+    /// The requested first revision. 0 requests only new events.
     pub from: i64,
     /// The revision at which the service has created the watch, if it did.
     pub created: Option<i64>,

@@ -20,7 +20,8 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-/// The longest time by which a lease may expire too late: each new leader restarts the TTLs of all leases.
+/// Maximum delay of a lease's expiry. Leases may expire late, since each new leader restarts the
+/// TTLs of all leases.
 const MAX_LATE_EXPIRY: Duration = Duration::from_secs(45);
 /// Timeout for all leases to expire after the cluster was repaired. Their time to live is a few seconds.
 const LEASE_EXPIRY_TIMEOUT: Duration = Duration::from_secs(45);
@@ -37,7 +38,7 @@ pub enum Failure {
     NoResponse(String),
 }
 
-/// What was checked.
+/// Counts of the calls, events and leases that the checkers examined.
 #[derive(Debug, Default)]
 pub struct RunSummary {
     /// Calls with a response.
@@ -92,7 +93,7 @@ pub async fn check(
         lease_histories.into_iter().map(|lease| with_end_time(test_run, lease)).collect();
     check_keys(&calls)?;
     let timeline = Timeline::new(all)?;
-    // Only requests for these keys were recorded.
+    // `calls` contains only the requests for keys with `CLIENT_KEY_PREFIX`.
     check_revisions(&calls, &filter_by_prefix(&timeline, CLIENT_KEY_PREFIX)?)?;
     for watch in &watches {
         check_watch(watch, &timeline, last)?;

@@ -88,7 +88,7 @@ async fn keep_lease(
         lease.revoked = Some(test_run.elapsed());
         let mut client = LeaseClient::new(grpc_channels[member].clone());
         let revoked = client.lease_revoke(LeaseRevokeRequest { id: lease.id });
-        // If this fails, the lease expires.
+        // If the revocation fails, the lease expires instead.
         let _ = timeout(REQUEST_TIMEOUT, revoked).await;
     }
     true

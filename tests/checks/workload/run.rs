@@ -52,7 +52,7 @@ impl Workload {
             ));
         }
         for index in 0..config.watchers {
-            // Watchers take turns in watching all keys, the clients' keys, and a single key.
+            // Each watcher watches all keys, the clients' keys, or a single key, round-robin.
             let prefix = ["", CLIENT_KEY_PREFIX, LAST_KEY][index % 3].to_owned();
             let watch = Watch { keys: Keys::Prefix(prefix), previous: true, sessions: Vec::new() };
             let work = watcher(

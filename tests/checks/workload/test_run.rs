@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 pub const CLIENT_KEY_PREFIX: &str = "k/";
 /// Prefix for the keys of lease clients.
 pub const LEASED_KEY_PREFIX: &str = "l/";
-/// The last written key. A watcher that has received it has received everything.
+/// The key that the test writes last. A watcher that has received its event needs no more events.
 pub const LAST_KEY: &str = "k/last";
 /// The name of the election.
 pub const ELECTION: &str = "trial";

@@ -45,7 +45,8 @@ pub async fn watcher(
 /// The first revision that was not completely received.
 fn next_revision(session: &Session) -> i64 {
     let complete = session.received.iter().rev().find(|received| !received.fragment);
-    // The header can have a newer revision than the events, and the events in between follow later.
+    // Prefer the revision of the last event. The header can have a newer revision, although the
+    // events up to that revision have not been sent yet.
     let received = complete
         .map(|received| received.events.last().map_or(received.revision, |(e, _)| e.revision));
     received.map_or(session.from, |received| session.from.max(received + 1))

@@ -1,4 +1,4 @@
-//! Many hosts behind one jump host, whose sshd refuses connections (`MaxStartups 10:30:60`).
+//! Many hosts behind one jump host, whose sshd limits concurrent logins (`MaxStartups 10:30:60`).
 
 use std::net::TcpStream;
 use std::process::{Child, Command, Stdio};

@@ -1,5 +1,5 @@
-//! Connections that `ssh` holds open. Mesoform uses them where a host refuses further logins, for example because it
-//! wants a second factor.
+//! Connections that `ssh` holds open (`ControlMaster`). Mesoform uses them if a host refuses a new
+//! login, for example because the host requires a second factor.
 
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -40,7 +40,7 @@ async fn open(config: &Path, host: &str) -> Result<Connection, TransportError> {
 }
 
 #[tokio::test]
-async fn open_connections_of_ssh_replace_refused_logins() {
+async fn control_master_connection_is_used_if_the_login_is_refused() {
     let (sshd, second) = (sshd_or_return!(), sshd_or_return!());
     let (config, socket) = (sshd.path("ssh_config"), sshd.path("socket"));
     std::fs::write(sshd.path("both_known"), sshd.known_hosts() + &second.known_hosts()).unwrap();

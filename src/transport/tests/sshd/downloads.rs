@@ -69,7 +69,8 @@ async fn waiting_host<'a>(
     }
 }
 
-/// Checks that the session gets all its input, and nothing of the binary or the instructions before it.
+/// Checks that the session receives all its own input, and no bytes of the upload or of the
+/// instructions for `bootstrap.sh`, which were sent earlier on the same channel.
 async fn expect_session(mut channel: Channel) {
     channel.write_all(b"input").await.unwrap();
     channel.shutdown().await.unwrap();
@@ -78,7 +79,7 @@ async fn expect_session(mut channel: Channel) {
     assert_eq!(text, "called apply --session\ninput");
 }
 
-/// The cause of a failed download, and the host, which waits for other instructions.
+/// The cause of a failed download, and the host, which still waits for the binary.
 fn failed_download(result: FetchResult<'_>) -> (String, WaitingHost<'_>) {
     match result {
         FetchResult::Failed { why, host } => (why, host),

@@ -16,7 +16,7 @@ fn openssh_accepts(sshd: &Sshd, options: &[&str]) -> bool {
     ssh.args(["127.0.0.1", "true"]).output().unwrap().status.success()
 }
 
-/// Adds the certificate of the host key to the configuration, which each connection reads again.
+/// Adds the certificate of the host key to sshd_config, which sshd reads again for each connection.
 fn use_host_certificate(sshd: &Sshd) {
     let path = sshd.path("sshd_config");
     let config = std::fs::read_to_string(&path).unwrap();
@@ -197,7 +197,7 @@ async fn revoked_host_certificates_are_refused_like_openssh() {
 
     let file = sshd.path("revoked");
     let option = format!("RevokedHostKeys={}", file.display());
-    // Each file, and a part of the message if the host is refused.
+    // The content of each revocation file, and a part of the expected error if the host is refused.
     let table: [(Vec<u8>, Option<&str>); 8] = [
         (format!("# other hosts\n\n{other}").into(), None),
         (other.replace(' ', "\t").replace('\n', "\r\n").into(), None),

@@ -29,8 +29,8 @@ async fn unknown_jump_host_is_refused() {
     for _ in 0..2 {
         let error = second.open(&target).await.unwrap_err();
         assert!(matches!(error, TransportError::HostKeyUnknown { .. }), "{error}");
-        // Even after the key is known again, the next host gets the cached error without another
-        // login.
+        // Even after the key is known again, the next connection gets the cached error, without
+        // another login to the jump host.
         first.write_known_hosts(&known);
     }
 }

@@ -82,7 +82,8 @@ async fn same_configurations_allow_the_login() {
     }
 }
 
-/// Creates the files for the cases. The host accepts an encrypted key, with a decrypted copy for the agent, and a key
+/// Creates the files for the cases. The host accepts the encrypted key `locked`, of which
+/// `locked_open` is a decrypted copy for the agent. The host also accepts the key `certified`,
 /// whose certificate has a file name that OpenSSH does not find by itself.
 fn prepare(sshd: &Sshd) {
     let dir = sshd.dir.path();
@@ -121,10 +122,11 @@ fn cases(sshd: &Sshd, bastion: &Sshd) -> Vec<Case> {
         bastion.port
     );
     let key = format!(" IdentityFile {dir}/user\n");
-    // `/..` for each folder in the path of the home folder, so that `${HOME}` with this text is the root folder.
+    // One `/..` for each component of the home folder's path, so that `${HOME}` followed by this
+    // text is the root folder.
     let home_to_root =
         std::env::home_dir().unwrap().components().skip(1).map(|_| "/..").collect::<String>();
-    // The test with braces works only if bash is the shell of the user.
+    // The case whose ProxyCommand uses brace expansion succeeds only if the user's shell is bash.
     let expands_braces = std::env::var("SHELL").is_ok_and(|shell| shell.ends_with("/bash"));
     // `lines` are added to the configuration of the host.
     let with = |name, lines: &str, agent, succeeds| {

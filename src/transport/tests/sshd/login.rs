@@ -95,7 +95,8 @@ async fn key_without_its_private_half_needs_the_agent() {
     assert!(result.is_ok(), "{result:?}");
 }
 
-/// The formats of OpenSSL, with and without a passphrase and a file with the public key.
+/// Tests each key format of OpenSSL with and without a passphrase, and with and without a `.pub`
+/// file.
 #[tokio::test]
 async fn key_formats_of_openssl_are_read() {
     let sshd = sshd_or_return!();

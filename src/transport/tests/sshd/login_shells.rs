@@ -12,7 +12,7 @@ use crate::uploads::fake_binary;
 /// The forced command is the one that cloud-init adds to the authorized keys of root
 /// (`disable_root_opts`).
 #[tokio::test]
-async fn images_of_cloud_providers_name_the_user() {
+async fn refused_root_login_error_suggests_the_cloud_image_user() {
     let sshd = sshd_or_return!();
     let key = std::fs::read_to_string(sshd.path("user.pub")).unwrap();
     let forced_command = r#"command="echo 'Please login as the user \"debian\" rather than the user \"root\".';echo;sleep 10;exit 142""#;

@@ -1,5 +1,5 @@
 //! Tests with a real sshd on 127.0.0.1, compared with OpenSSH's tools. If sshd is not installed,
-//! the tests print this and pass; with CI=true they fail.
+//! the tests print a notice and pass; with CI=true they fail.
 
 #![allow(
     clippy::unwrap_used,

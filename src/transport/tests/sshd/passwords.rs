@@ -12,7 +12,7 @@ use russh::{MethodKind, MethodSet, server};
 /// Accepts the password `right`.
 #[derive(Clone)]
 struct Server {
-    /// The hidden prompt of keyboard-interactive.
+    /// The prompt of keyboard-interactive, which is sent with echo off.
     prompt: &'static str,
     methods: MethodSet,
     /// `METHOD: PASSWORD` for each attempt.
@@ -71,7 +71,8 @@ impl server::Handler for Server {
     }
 }
 
-/// Starts a server with these methods. Returns a target with the password, and what the server receives.
+/// Starts a server with these methods. Returns a target with the password, and the server's log of
+/// login attempts (`Server::received`).
 async fn serve(
     methods: &[MethodKind],
     prompt: &'static str,
@@ -196,7 +197,7 @@ async fn kerberos_is_not_supported() {
     assert!(error.contains("Kerberos, which mesoform does not support"), "{error}");
 }
 
-/// Only `ssh` and its agent can use the library (`PKCS11Provider`).
+/// Only `ssh` and ssh-agent can use the library of a smart card (`PKCS11Provider`).
 #[tokio::test]
 async fn smart_cards_need_an_agent() {
     let (mut target, _) = serve(&[MethodKind::PublicKey], "", "right").await;
@@ -205,9 +206,9 @@ async fn smart_cards_need_an_agent() {
     assert!(error.contains("`ssh-add -s /usr/lib/opensc-pkcs11.so`"), "{error}");
 }
 
-/// As in OpenSSH, this also applies if host key checking is off.
+/// As in OpenSSH, the client sends no password even though host key checking is off.
 #[tokio::test]
-async fn host_with_another_key_gets_no_password() {
+async fn host_with_a_changed_key_gets_no_password() {
     let (mut target, received) = serve(&[MethodKind::Password], "", "right").await;
     target.host_keys = vec![key().public_key().to_openssh().unwrap()];
     let error = Connection::open(&target, &Auth::default()).await.unwrap_err().to_string();

@@ -69,8 +69,8 @@ async fn missing_or_damaged_binary_is_uploaded() {
                 (EXPECTED_OUTPUT.to_owned(), 0)
             );
         }
-        // The host has the binary and gets it again. It must skip these bytes, which are followed by
-        // the session's input.
+        // The binary is uploaded although the host has it. The host must skip the uploaded bytes,
+        // since the session's input follows them.
         assert_eq!(
             run_session(&connection, &versions, &artifact, UploadMode::Now).await.unwrap(),
             (EXPECTED_OUTPUT.to_owned(), sent)
@@ -106,7 +106,7 @@ async fn compressed_binary_is_cached() {
         .await
         .unwrap();
     assert_eq!(names(), [format!("fake.{}.gz", artifact.version())]);
-    // A run was killed while it wrote the file.
+    // Simulate the temporary file of a run that was killed while it wrote the cache.
     std::fs::write(dir.path().join(format!("fake.{}.gz.4242", artifact.version())), "x").unwrap();
     std::fs::write(dir.path().join("fake"), "#!/bin/sh\necho \"called $*\"\nexec cat\n").unwrap();
     let newer = Artifact::load(&dir.path().join("fake")).await.unwrap();
