@@ -79,7 +79,8 @@ fn a_second_run_changes_nothing() {
     assert_eq!(text, format!("one\nthree\n{block}TWo\n"));
 }
 
-/// If sudo has cached the credentials, it leaves the password in standard input, and mesoform receives it.
+/// If sudo has cached the credentials, it does not read the password from standard input, so
+/// mesoform receives the password before the module call.
 #[test]
 fn a_password_that_sudo_has_not_read_is_ignored() {
     let call = Call { module: "ping".to_owned(), ..Call::default() };

@@ -9,8 +9,8 @@ use std::sync::{Mutex, PoisonError};
 #[derive(Debug, Default)]
 pub struct UnflushedFiles {
     paths: Mutex<BTreeSet<PathBuf>>,
-    /// The error of an earlier flush. It is kept, since the kernel reports it only once. This mutex
-    /// is held during a flush.
+    /// The error of an earlier flush. It is stored, since the kernel reports an `fsync` error only
+    /// once. This mutex is held during a flush.
     error: Mutex<Option<String>>,
 }
 

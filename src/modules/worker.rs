@@ -37,8 +37,9 @@ impl Become {
     }
 }
 
-/// Modules with changes that check mode cannot predict, such as files of packages. If a later module fails to find
-/// something, check mode assumes that one of these or a custom module would have created it.
+/// Modules whose changes check mode cannot predict, such as the files that a package installs. If
+/// such a module or a custom module would have changed the host, and a later module misses a file,
+/// user or program, check mode assumes that the earlier module would have created it.
 const UNPREDICTABLE_MODULES: &[&str] = &[
     "apk",
     "apt",
@@ -228,7 +229,8 @@ fn add_lines(result: &mut Map<String, Value>) {
     }
 }
 
-/// Whether a module failed because something is missing that an earlier task may create.
+/// Whether a module failed because of a missing file, user, program or similar resource, which an
+/// earlier task may create.
 fn is_missing(error: &ModuleError) -> bool {
     let message = error.to_string();
     [

@@ -13,8 +13,8 @@ pub enum ChangeKind {
     Renew,
     Enable,
     Disable,
-    /// Start a unit. The operator's side requests this with [`crate::Request::Start`]; the job that
-    /// applies a plan starts only the container engine.
+    /// Start a unit. The operator's machine requests this with [`crate::Request::Start`]. The job
+    /// that applies the plan on the host starts no unit except the container engine.
     Start,
     /// Restart a unit. Requested in the same way as `Start`.
     Restart,
@@ -23,8 +23,7 @@ pub enum ChangeKind {
 }
 
 impl ChangeKind {
-    /// Whether this change belongs to the start phase ([`crate::Request::Start`]) instead of the
-    /// plan's job.
+    /// Whether [`crate::Request::Start`] makes this change, and not the job that applies the plan.
     pub fn is_start(self) -> bool {
         matches!(self, Self::Start | Self::Restart)
     }
@@ -116,7 +115,7 @@ pub struct Change {
     pub diff: Option<Diff>,
 }
 
-/// The reason that stands for changed file content.
+/// The entry in [`Change::reasons`] that means that a file's content changes.
 pub(crate) const CONTENT: &str = "content";
 
 /// Same as [`Change::changes_content`], for a change with this kind and these reasons.

@@ -201,9 +201,10 @@ fn merge_settings(
         }
     }
     if is_new_engine && current.is_none() {
-        // `live-restore` keeps containers running while the daemon restarts. It is not added to an
-        // existing Docker, since swarm mode does not support it. Nor is it added to an existing
-        // file: the operator may manage that file, and the next run would remove the setting again.
+        // `live-restore` keeps containers running while the daemon restarts. An existing Docker
+        // does not get it, since Docker may run in swarm mode, which does not support it. An
+        // existing file does not get it either: if the operator manages that file, the next run
+        // would overwrite the file and remove the setting again.
         settings.insert("live-restore".to_owned(), Value::Bool(true));
     }
     if settings == before && current.is_some() {

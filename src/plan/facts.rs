@@ -77,7 +77,8 @@ pub struct ClusterIdentity {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LastRun {
     pub id: String,
-    /// `None` if the run is still active or was interrupted; a session on the host can tell which.
+    /// `None` if the run is still active or was interrupted. The probe script cannot distinguish
+    /// these cases, but a `mesoform apply --session` on the host can.
     pub outcome: Option<Outcome>,
 }
 
@@ -86,16 +87,16 @@ pub struct LastRun {
 pub struct Lock {
     pub owner: String,
     pub run_id: String,
-    /// Unique for each session. After a lost connection, the operator reconnects with a new session
-    /// for the same run. The old session must not release the lock of the new one.
+    /// The id of the session that holds the lock. After a lost connection, the operator's machine
+    /// opens a new session for the same run. The old session must not release the new one's lock.
     #[serde(default)]
     pub session: String,
     /// When the lock was taken: a Unix timestamp in milliseconds, by the host's clock.
     pub since_ms: i64,
     /// When the lock expires, by the host's clock.
     pub expires_ms: i64,
-    /// When the session last received a message from its operator, by the host's clock. Updated at
-    /// each renewal. Stored as `heard_ms`.
+    /// When the session last received a message from the operator's machine, by the host's clock.
+    /// Updated at each renewal of the lock. Stored as `heard_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "heard_ms")]
     pub last_message_ms: Option<i64>,
@@ -104,10 +105,10 @@ pub struct Lock {
 impl Lock {
     /// Lifetime of a lock after its last renewal, in milliseconds.
     pub const TTL_MS: i64 = 30_000;
-    /// Interval of the operator's heartbeats, in milliseconds.
+    /// Interval at which the operator's machine sends heartbeats, in milliseconds.
     pub const HEARTBEAT_MS: i64 = 10_000;
-    /// A session that receives nothing from its operator for this many milliseconds ends and
-    /// releases its lock.
+    /// A session that receives nothing from the operator's machine for this many milliseconds ends
+    /// and releases its lock.
     pub const OPERATOR_TIMEOUT_MS: i64 = 30_000;
     /// Interval at which a session renews its lock, in milliseconds.
     pub const RENEWAL_MS: i64 = 5_000;
@@ -118,8 +119,8 @@ impl Lock {
         now_ms < self.expires_ms && self.expires_ms <= now_ms + 2 * Self::TTL_MS
     }
 
-    /// The longest time in milliseconds until the lock is free, assuming that the operator has
-    /// disconnected or the session has died, and that no job runs.
+    /// The longest time in milliseconds until the lock is free, assuming that the operator's
+    /// machine has disconnected or the session has died, and that no job is applying a plan.
     pub fn free_within_ms(&self, now_ms: i64) -> i64 {
         let session_end = self.last_message_ms.map(|received| {
             // Heartbeats after the last renewal are not recorded.

@@ -39,9 +39,9 @@ pub struct JoinConfig {
 }
 
 impl JoinConfig {
-    /// Selects the steps of `plan` that a host completes by joining. With `servers_send_settings`, or
-    /// for a host with placeholders, the document has no settings, and the server sends them. The
-    /// host has the CA certificate already.
+    /// Selects the steps of `plan` that a host completes by joining. With `servers_send_settings`,
+    /// or if the host's name is a placeholder, the boot document has no settings files, and the
+    /// server sends them. The CA certificate is left out, since the host has it already.
     pub fn new(
         plan: &Plan,
         servers_send_settings: bool,
@@ -108,7 +108,8 @@ impl Plan {
     }
 }
 
-/// Settings are the only files that may depend on the other hosts of the cluster.
+/// Whether the path is a settings file: any file directly in `/etc/mesoform` except `cluster`.
+/// Settings are the only files whose content may depend on the other hosts of the cluster.
 fn is_setting(path: &Path) -> bool {
     let cluster_file = Path::new(paths::CLUSTER_FILE);
     path.parent() == cluster_file.parent() && path != cluster_file
@@ -151,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn join_config_contains_only_missing_parts() {
+    fn join_config_contains_only_the_steps_that_the_boot_document_lacks() {
         let config = join_config("h", DOCUMENT_HAS_SETTINGS);
         let [_, credential, settings, unit, _] = steps();
         assert_eq!(config.plan.steps, [credential.clone(), unit.clone()]);

@@ -2,9 +2,10 @@
 //! share.
 //!
 //! A [`Plan`] is a list of [`Step`]s. [`state_query`] lists what a comparison has to know about the
-//! host, and [`changes`] compares. Operators (`--check`) and hosts (before they change anything)
-//! call the same function, so a dry run is exact. A shell script collects the state of hosts
-//! without mesoform ([`probe_script`], [`parse_probe`]).
+//! host, and [`changes`] compares the plan with that state. The operator's machine (for `--check`)
+//! and the host (before it changes anything) call the same function, so a dry run is exact. A shell
+//! script collects the state, so the host need not have mesoform installed ([`probe_script`],
+//! [`parse_probe`]).
 //!
 //! This crate does no IO.
 

@@ -24,7 +24,7 @@ pub const JOIN_UNIT: &str = "mesoform-join.service";
 pub const PACKAGES_UNIT: &str = "mesoform-packages.service";
 /// Input of the join unit, with the token (mode 0600).
 pub const JOIN_FILE: &str = "/etc/mesoform/join.json";
-/// Keys that have no certificates yet (mode 0600).
+/// The private keys of a joining host, until it has received their certificates (mode 0600).
 pub const JOIN_KEYS_FILE: &str = "/var/lib/mesoform/join-keys.json";
 /// Symlink to the installed binary.
 pub const BINARY_LINK: &str = "/opt/mesoform/bin/mesoform";

@@ -17,7 +17,7 @@ pub const HEARTBEATS_SINCE: u32 = 2;
 /// The first protocol with [`Request::Report`].
 pub const REPORTS_SINCE: u32 = 2;
 
-/// A unit to start, and the files that make a running unit restart when they changed.
+/// A unit to start, with its input files. A running unit is restarted if these files have changed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartUnit {
     pub name: String,
@@ -50,9 +50,9 @@ pub enum Language {
     Play,
 }
 
-/// A request of the operator in a session with `mesoform apply --session`: one JSON object per
-/// line, one request at a time. The host answers each request with any number of [`Reply::Event`]s
-/// and one final reply.
+/// A request from the operator's machine to `mesoform apply --session` on a host: one JSON object
+/// per line, one request at a time. The host answers each request with any number of
+/// [`Reply::Event`]s and one final reply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "request", rename_all = "kebab-case")]
 pub enum Request {
@@ -89,16 +89,16 @@ pub enum Request {
     RenewLock,
     /// Reply: `Released`.
     ReleaseLock,
-    /// Tells the host that the operator is connected. Sent at any time, also during other requests.
-    /// Has no reply. Serialized as `beat`.
+    /// Tells the host that the operator's machine is connected. Sent at any time, also during other
+    /// requests. Has no reply. Serialized as `beat`.
     #[serde(rename = "beat")]
     Heartbeat,
     /// Returns the output of `mesoform report`. Reply: `Reported`.
     Report,
 }
 
-/// A certificate signing request of the host. The operator takes the names for the certificate from
-/// the plan's step, and only the public key from the CSR.
+/// A certificate signing request of the host. The operator's machine takes the names for the
+/// certificate from the plan's step, and only the public key from the CSR.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SigningRequest {
     pub step: usize,

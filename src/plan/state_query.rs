@@ -43,7 +43,8 @@ pub struct StateQuery {
     pub binaries: BTreeMap<PathBuf, String>,
 }
 
-/// A shortcut for hashing: a file with this CRC and size is assumed to have this SHA-256. Does not detect forgery.
+/// Lets the probe script skip `sha256sum`: a file with this CRC and size is assumed to have this
+/// SHA-256. A CRC does not detect deliberate tampering.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Checksum {
     pub sha256: String,

@@ -48,7 +48,7 @@ pub enum Step {
     /// hash.
     Binary { path: PathBuf, sha256: String, size: u64 },
     /// `<dir>/<role>.key` (mode 0600, generated on the host) and `<dir>/<role>.crt` (mode 0644,
-    /// signed by the operator). The plan must contain a `File` step for `<dir>/ca.crt`.
+    /// signed on the operator's machine). The plan must contain a `File` step for `<dir>/ca.crt`.
     Certificate {
         dir: PathBuf,
         role: String,
@@ -83,8 +83,8 @@ pub enum Step {
         #[serde(rename = "spare")]
         unused_to_keep: usize,
     },
-    /// Packages of the distribution. If one of the files in `unless` exists, the host has an
-    /// alternative, and no package is installed. Packages may start services during their
+    /// Packages of the distribution. If one of the files in `unless` exists, the host already has
+    /// equivalent software, and no package is installed. Packages may start services during their
     /// installation, so the settings of those services come in earlier steps.
     Packages { names: PackageNames, unless: Vec<PathBuf> },
     /// Settings of the container engine that the host has or that a later step installs. Other

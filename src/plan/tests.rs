@@ -60,7 +60,7 @@ fn lock_reports_the_longest_time_until_it_is_free() {
         expires_ms,
         last_message_ms,
     };
-    // The operator has just sent a heartbeat.
+    // The operator's machine has just sent a heartbeat.
     assert_eq!(lock(Some(100_000), 130_000).free_within_ms(100_000), 35_000);
     // The last heartbeat was 20 s ago.
     assert_eq!(lock(Some(80_000), 115_000).free_within_ms(100_000), 15_000);

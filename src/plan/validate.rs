@@ -69,7 +69,8 @@ impl StepValidator<'_> {
         Ok(())
     }
 
-    /// These names are written in quotes into the settings of engines.
+    /// Restricts the characters, since registry names are written between quotes, without escaping,
+    /// into Podman's settings file.
     fn check_registries(&self, registries: &Registries) -> Result<(), PlanError> {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-._:/[]".contains(c);
         let mut all = registries.insecure.iter().chain(&registries.mirrors);

@@ -14,7 +14,8 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-/// Stack size in bytes. Rendering a variable also renders the variables that it refers to.
+/// Stack size of the rendering thread in bytes. It is large, since rendering a variable recurses
+/// into the variables that it refers to.
 const STACK_SIZE: usize = 256 << 20;
 
 /// Renders the templates in the variables that mesoform reads, with the filters and lookups of

@@ -44,8 +44,8 @@ impl Context {
 }
 
 impl System {
-    /// Sets parts of a file's SELinux context. Returns whether it has changed. As in Ansible, this has no effect on
-    /// hosts without SELinux.
+    /// Sets parts of a file's SELinux context. Returns whether the context has changed. As in
+    /// Ansible, does nothing on hosts without SELinux.
     pub(super) fn set_context(
         &self,
         path: &Path,

@@ -100,7 +100,8 @@ impl System {
             return Ok(mode != default_mode);
         }
         let context = if existing.is_some() { self.context(path)? } else { None };
-        // The new file keeps the owner of the old one. If another user owns it, this requires root.
+        // The new file gets the owner of the old file. That requires root if the owner is another
+        // user.
         let owner = match existing {
             Some(file) if (file.uid, file.gid) != (own_uid(), own_gid()) => {
                 OwnerIds { uid: Some(file.uid), gid: Some(file.gid) }
@@ -255,7 +256,8 @@ impl System {
         Ok(self.tree.remove_recursively(path)?)
     }
 
-    /// Replaces a file by a temporary one in the same folder, such as a download. Must not be called in check mode.
+    /// Renames `temp_file`, such as a finished download in the same folder, to `path`. Must not be
+    /// called in check mode.
     ///
     /// # Errors
     /// The temporary file cannot be renamed.
@@ -308,7 +310,8 @@ fn own_gid() -> u32 {
     nix::unistd::getegid().as_raw()
 }
 
-/// The umask of this process. It is read from a file, since the system call `umask` would change it for all threads.
+/// The umask of this process. Reads it from `/proc`, since the system call `umask` can only read
+/// the umask by changing it, for all threads.
 pub fn umask() -> u32 {
     let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("Umask:"));

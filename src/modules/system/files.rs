@@ -35,8 +35,8 @@ pub struct FileState {
     pub uid: u32,
     pub gid: u32,
     pub size: u64,
-    /// Whether the file exists in this state only in the prediction of check mode: an earlier task
-    /// would have created or rewritten it.
+    /// Whether this state is only a prediction of check mode: an earlier task would have created or
+    /// rewritten the file.
     pub is_predicted: bool,
 }
 

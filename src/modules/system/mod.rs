@@ -33,7 +33,7 @@ use std::time::{Duration, Instant};
 /// A file from the operator's machine that a task needs, such as the source of `copy`, `script` or `unarchive`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Attachment {
-    /// The path below the source. Empty if the source is this file.
+    /// The path relative to the task's source folder. Empty if the source is a single file.
     pub path: String,
     /// `None` for a folder or symlink.
     #[serde(with = "content")]
@@ -57,7 +57,8 @@ pub struct System {
     pub environment: Vec<(String, String)>,
     /// The home folder, which replaces `~` in paths.
     pub home: String,
-    /// Time limit for all commands and requests of the module together. Each can also have a timeout of its own.
+    /// Total time limit for all commands and HTTP requests of the module. Each command or request
+    /// can also have its own timeout.
     pub time_limit: Option<Duration>,
     created_at: Instant,
     pub attachments: Vec<Attachment>,

@@ -9,7 +9,8 @@ pub struct PredictedFiles {
     /// `None` marks a path that a task would have removed.
     #[serde(serialize_with = "serialize_files")]
     files: BTreeMap<PathBuf, Option<Entry>>,
-    /// Whether an earlier task would make unknown changes, such as the installation of a package.
+    /// Whether the prediction is incomplete: an earlier task, such as the installation of a
+    /// package, would have changed files that check mode does not know.
     #[serde(default)]
     pub is_partial: bool,
 }
@@ -46,7 +47,8 @@ impl PredictedFiles {
         if let Some(entry) = self.files.get(path) {
             return Some(entry.as_ref().map(|entry| &entry.state));
         }
-        // If a task would remove or create a folder above the path, the files on the disk do not count.
+        // If a task would have removed or newly created a parent folder, the path would not exist,
+        // whatever is on the disk.
         let predicted_folder =
             path.ancestors().skip(1).find_map(|folder| self.files.get(folder))?;
         match predicted_folder {

@@ -49,8 +49,8 @@ fn copy_to_new(from: &Path, to: &Path) -> io::Result<()> {
     copy.set_permissions(found.permissions())
 }
 
-/// Runs the program of the argument `validate`, which checks the new content of `path` before it replaces the old one. As
-/// in Ansible, it does not run in check mode.
+/// Runs the command in the task's argument `validate`, which checks the new content of `path`
+/// before the file is replaced. As in Ansible, the command does not run in check mode.
 ///
 /// # Errors
 /// The program rejects the content. The result has its exit code and outputs.

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 /// Background processes may keep the terminal open, so the program's exit is polled at this interval.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A program in a pseudo-terminal of its own. When this is dropped, the program is killed.
+/// A program in its own pseudo-terminal. Dropping the `TerminalProcess` kills the program.
 pub struct TerminalProcess {
     child: ChildProcess,
     terminal: PtyMaster,
@@ -36,7 +36,7 @@ pub enum TerminalEvent {
 }
 
 impl System {
-    /// Starts a program in a new pseudo-terminal. With `echo`, its output includes its input.
+    /// Starts a program in a new pseudo-terminal. With `echo`, the terminal echoes input as output.
     ///
     /// # Errors
     /// The program is not installed, or there is no free terminal.

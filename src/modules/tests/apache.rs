@@ -24,7 +24,7 @@ fn enabling_and_disabling_modules_is_idempotent() {
         assert_eq!(call(&arguments)["changed"], true, "{arguments}");
         assert_eq!(call(&arguments)["changed"], false, "for the second time: {arguments}");
     }
-    // The fake loads `php7.4_module`.
+    // The fake `a2enmod` loads `php7.4_module`, but the Ansible module expects `php7_module`.
     let message = call(&json!({ "name": "php7.4" }))["msg"].to_string();
     assert!(message.contains("has not changed php7_module"), "{message}");
 }

@@ -138,7 +138,8 @@ fn a_ca_rejects_a_request_with_an_invalid_signature() {
     assert!(!folder.path().join("web.crt").exists());
 }
 
-/// The expected result is from Ansible's module, without the digests that only Python has.
+/// The expected result is from Ansible's module, without the fingerprints whose hash algorithms
+/// mesoform does not support.
 #[test]
 fn certificates_are_shown_as_ansible_shows_them() {
     let arguments = json!({

@@ -63,7 +63,7 @@ fn a_copied_folder_replaces_files_only_with_force() {
 }
 
 #[test]
-fn the_result_of_a_copied_folder_names_the_destination() {
+fn copying_a_folder_returns_dest_with_a_trailing_slash() {
     let folder = tempfile::tempdir().unwrap();
     let dest = folder.path().join("www").display().to_string();
     let content = Some(b"a".to_vec());
@@ -122,7 +122,7 @@ fn a_folder_that_is_copied_on_the_host_keeps_its_links() {
         assert_eq!(result.get("failed"), None, "{result:?}");
         result["changed"] == true
     };
-    // The second copy is below the source.
+    // The destination `app/backup` is inside the source folder.
     for name in ["new", "app/backup"] {
         assert!(copy(name, json!({})));
         assert_eq!(fs::read_dir(path(name).join("releases/1")).unwrap().count(), 1);

@@ -173,7 +173,7 @@ fn postgresql_modules_are_idempotent() {
 }
 
 #[test]
-fn failures_without_a_message_name_the_program() {
+fn silent_failure_of_a_client_is_reported_with_its_name_and_exit_status() {
     let home = tempfile::tempdir().unwrap();
     let programs = [("mariadb", "#!/bin/sh\nexit 3\n"), ("psql", "#!/bin/sh\nkill -9 $$\n")];
     fakes::write(&programs, home.path());

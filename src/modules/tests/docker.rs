@@ -230,7 +230,7 @@ fn compose_uses_the_engine_and_certificates_of_the_task() {
 }
 
 #[test]
-fn compose_reports_only_changes() {
+fn compose_is_idempotent() {
     let home = tempfile::tempdir().unwrap();
     fakes::write(DOCKER, home.path());
     std::fs::write(home.path().join("containers"), "").unwrap();

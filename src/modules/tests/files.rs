@@ -120,7 +120,8 @@ fn wait_for_finds_a_line_at_the_end_of_a_large_file() {
     assert_eq!(wait(r"^ready 1")["failed"], true);
 }
 
-/// The module cannot open such files to set their times: opening a pipe would wait for its writer.
+/// The module must set the times without opening the file: opening a pipe blocks until it has a
+/// writer.
 #[test]
 fn the_times_of_pipes_and_unreadable_files_can_be_set() {
     let folder = tempfile::tempdir().unwrap();
@@ -178,9 +179,10 @@ fn each_change_creates_a_backup() {
     assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 3);
 }
 
-/// Even with `force`, a symlink replaces only an empty folder. A file with a non-UTF-8 name makes it non-empty.
+/// Also checks that a file with a non-UTF-8 name makes its folder non-empty, so that a symlink does
+/// not replace the folder, even with `force`.
 #[test]
-fn files_with_non_utf8_names_count_in_recursive_changes() {
+fn recursive_changes_include_files_with_non_utf8_names() {
     let folder = tempfile::tempdir().unwrap();
     let path = |name: &[u8]| folder.path().join(OsStr::from_bytes(name));
     fs::create_dir(path(b"docs")).unwrap();
@@ -214,7 +216,7 @@ fn files_with_blanks_and_quotes_in_their_names_are_validated() {
     assert_eq!((copy("test ! -s %s"), copy("test -s '%s'")), (json!(false), json!(true)));
 }
 
-/// A module that edits such a file as text would damage all bytes that are not valid UTF-8.
+/// If a module edited a non-UTF-8 file as text, it would corrupt the invalid bytes.
 #[test]
 fn files_that_are_not_utf8_stay_as_they_are() {
     let folder = tempfile::tempdir().unwrap();
@@ -255,7 +257,8 @@ fn files_that_are_not_utf8_stay_as_they_are() {
     }
 }
 
-/// As in Ansible, a section with only `before` ends at the last match. With `after`, it ends at the next match.
+/// As in Ansible, if a task sets only `before`, the section ends at the last match of `before`. If
+/// the task also sets `after`, the section ends at the first match of `before` behind `after`.
 #[test]
 fn replace_changes_the_section_that_ansible_changes() {
     let folder = tempfile::tempdir().unwrap();

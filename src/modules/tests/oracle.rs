@@ -38,7 +38,7 @@ static NONDETERMINISTIC: LazyLock<[(Pattern, &str); 3]> = LazyLock::new(|| {
     .map(|(pattern, placeholder)| (Pattern::new(pattern).unwrap(), placeholder))
 });
 
-/// The folder with the cases and the recorded answers.
+/// The folder with the cases and Ansible's recorded results, which this file calls answers.
 fn data_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests")
 }
@@ -189,8 +189,9 @@ fn results_match_the_recorded_results_of_ansible() {
     assert!(differences.is_empty(), "{}\n{count} differences", differences.join("\n"));
 }
 
-/// Runs Ansible only if one of two variables is set: `MESOFORM_LONG` compares its answers with the recorded ones, and
-/// `MESOFORM_RECORD_ANSWERS` records them.
+/// Runs Ansible only if one of two environment variables is set. With `MESOFORM_LONG`, the test
+/// compares Ansible's results with `answers.json`. With `MESOFORM_RECORD_ANSWERS`, it writes them
+/// to that file.
 #[test]
 fn ansible_gives_these_answers() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();

@@ -109,7 +109,7 @@ fn files_are_downloaded_only_if_they_differ() {
 }
 
 #[test]
-fn the_server_can_name_a_file_that_is_downloaded_to_a_folder() {
+fn download_to_a_folder_takes_the_file_name_from_the_response() {
     let address = serve(|request| match request.split(' ').nth(1) {
         Some("/latest") => response("302 Found", "Location: /app-1.2.tgz\r\n", ""),
         Some("/attached") => {
@@ -136,7 +136,7 @@ fn the_server_can_name_a_file_that_is_downloaded_to_a_folder() {
 }
 
 #[test]
-fn a_task_can_use_a_proxy_or_none() {
+fn use_proxy_selects_between_the_proxy_and_a_direct_connection() {
     let server = serve(|_| response("200 OK", "", "server"));
     let proxy = serve(|request| response("200 OK", "", &format!("proxy for {request}")));
     let content = |use_proxy: bool| {

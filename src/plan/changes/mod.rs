@@ -26,8 +26,8 @@ pub fn changes(plan: &Plan, observed: &HostState, now: Timestamp) -> Vec<Change>
     all
 }
 
-/// The state of the host after the steps so far. Each `apply_…` method updates it as its step would change the host,
-/// and returns the differences to the state before.
+/// The state that the host would have after the steps compared so far. Each `apply_…` method
+/// simulates one step on this state, and returns the differences from the previous state.
 struct ExpectedState<'a> {
     host: HostState,
     plan: &'a Plan,

@@ -6,7 +6,7 @@ use mesoform_identity::{Authority, CertificateSpec, KeyRequest, Role};
 use proptest::prelude::*;
 use std::path::{Path, PathBuf};
 
-/// A host in memory that applies only the requested changes.
+/// A simulated host. It applies only the changes that `changes` returns, not every step of a plan.
 #[derive(Default)]
 struct Host {
     state: HostState,
@@ -244,7 +244,7 @@ fn host_with_certificate(ca: &Authority, plan: &Plan) -> Host {
 }
 
 #[test]
-fn certificate_renewal_has_reasons() {
+fn certificate_renewal_reports_its_reason() {
     let ca = Authority::create("prod").unwrap();
     let wanted = certificate_plan(&ca, "node1");
     let host = host_with_certificate(&ca, &wanted);
@@ -309,7 +309,7 @@ fn versions_plan(current: &str) -> Plan {
 }
 
 #[test]
-fn unused_versions_beyond_two_are_removed() {
+fn unused_versions_are_removed_except_the_two_newest() {
     let all = [("a", 1), ("b", 2), ("c", 3), ("d", 4), ("e", 5), ("f", 6), ("g", 6)];
     // The plan links to g, a service links to b, and c has a running process. Of the other
     // versions, f and e are the two newest.

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 impl ExpectedState<'_> {
-    /// Removes old versions. Keeps the symlinked versions, the `unused_to_keep` newest of the rest, and any
-    /// version that is running. A running version still counts towards `unused_to_keep`, so that the exit of
-    /// its process causes no change in the next run.
+    /// Removes old versions. Keeps the symlinked versions, the `unused_to_keep` newest of the rest,
+    /// and any version that is running. A running version still counts towards `unused_to_keep`, so
+    /// that the choice of the newest versions does not depend on which processes run.
     pub(super) fn apply_versions(&mut self, dir: &Path, unused_to_keep: usize) -> Vec<Difference> {
         let linked = self.linked_versions(dir);
         let versions = &self.host.versions;

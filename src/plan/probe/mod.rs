@@ -1,4 +1,5 @@
-//! Examines a host without mesoform: one shell script, and a parser for its output.
+//! Collects the state of a host that need not have mesoform installed: one shell script, and a
+//! parser for its output.
 
 mod content;
 mod parse;

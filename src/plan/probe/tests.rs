@@ -9,7 +9,8 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// All shells and tool sets on this machine that a host may have.
+/// The shells to run the script with: `sh`, and if BusyBox is installed, its `sh` with only
+/// BusyBox's tools in `PATH`.
 fn shells() -> Vec<Command> {
     let mut all = vec![Command::new("sh")];
     if let Some(busybox) = busybox() {
@@ -74,7 +75,7 @@ fn listening_ports_are_found() {
 }
 
 #[test]
-fn port_owner_is_shown() {
+fn process_that_listens_on_a_port_is_reported() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     let (facts, _) =

@@ -51,7 +51,8 @@ impl Builder<'_, '_> {
         self.program.blocks.len() - 1
     }
 
-    /// The context for the tasks of a block, role or included file: `context` with the keywords of its entry.
+    /// The context for the tasks of a block, role or included file: `context` plus the keywords,
+    /// such as `when` and `tags`, of the YAML mapping `node` that declares or includes them.
     pub(super) fn inner_context(
         &mut self,
         entries: &[Entry],

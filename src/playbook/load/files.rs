@@ -37,6 +37,7 @@ impl Loader<'_> {
                 // Values that no Vault password decrypts cause an error only when they are used.
                 let decrypt = |text: &str| self.decrypt(text).ok();
                 node.decrypt(&decrypt);
+                // At the top level of a file, strings are not bare Jinja2 expressions.
                 let is_code = false;
                 self.find_old_filters(&node, is_code);
                 self.refuse_python_plugins(&node, is_code);

@@ -46,7 +46,7 @@ impl Builder<'_, '_> {
         };
         let has_loop =
             entries.iter().any(|entry| entry.key == "loop" || entry.key.starts_with("with_"));
-        // Role defaults are not used here, since an inventory can override them.
+        // A name that depends on role defaults is not static, since an inventory can override them.
         let is_name_static = || {
             let play_vars: Vec<_> =
                 std::iter::once(&self.program.vars).chain(&context.vars).collect();
@@ -124,8 +124,8 @@ impl Builder<'_, '_> {
             _ => self.read_file_of_task(task, name, &context),
         };
         self.program = program;
-        // The role might not run, so its custom modules must not replace built-in modules in later
-        // tasks.
+        // An included role might not run, so its custom modules must not replace built-in modules
+        // in later tasks.
         self.loader
             .custom_modules
             .retain(|name, _| custom_modules.contains_key(name) || !is_supported(name));

@@ -101,7 +101,7 @@ fn apply(plan: &Plan, host: &mut HostState) -> Vec<Change> {
 }
 
 #[test]
-fn new_host_gets_engine_after_settings() {
+fn new_host_writes_engine_settings_before_it_installs_the_engine() {
     let mut debian = host(PackageManager::Apt);
     let wanted = [
         "create directory /etc/docker",
@@ -129,7 +129,7 @@ fn only_missing_packages_are_installed() {
     let installed = PackageState::Installed("1.8.9-2".into());
     debian.packages.states.insert("iptables".into(), installed);
     assert_eq!(texts(&plan(&[]), &debian)[2], "install package docker.io");
-    // A killed dpkg left the program behind.
+    // dpkg was killed after it had unpacked `dockerd`, so the package is unfinished.
     put_file(&mut debian, Path::new(DOCKERD), "");
     debian.packages.states.insert("docker.io".into(), PackageState::Unfinished);
     let again = "install package docker.io (an earlier installation was interrupted)";
@@ -211,7 +211,7 @@ fn plan_has_oldest_sufficient_format() {
 }
 
 #[test]
-fn package_names_like_options_are_refused() {
+fn invalid_package_and_registry_names_are_refused() {
     for name in ["-y", "a b", "", "a;b", "$(x)"] {
         let names = PackageNames { dnf: vec![name.into()], ..PackageNames::default() };
         let plan = Plan::new("c", "h", vec![Step::Packages { names, unless: Vec::new() }]);
