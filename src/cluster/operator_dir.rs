@@ -85,7 +85,8 @@ impl OperatorDir {
         !self.authority.has_valid_operator_certificate(&self.dir)
     }
 
-    /// Placeholders for a run of `mesoform adopt`, which fills the folder later.
+    /// Creates a temporary CA and password in memory for `mesoform adopt`, which writes the real
+    /// credentials into the folder later.
     ///
     /// # Errors
     /// The system's random number generator failed.
@@ -167,10 +168,10 @@ mod tests {
         );
     }
 
-    /// The fixture is a folder that commit c2e32be wrote, without its keys and its password. It must
-    /// never be changed.
+    /// The fixture is a folder that commit c2e32be wrote, without its keys and its password. The
+    /// fixture must never be changed.
     #[test]
-    fn certificates_of_the_release_are_read() {
+    fn certificates_written_by_an_earlier_release_are_read() {
         let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/c2e32be");
         let operator_dir = OperatorDir::read(&dir, "local").unwrap();
         assert_eq!(

@@ -158,7 +158,8 @@ pub(crate) fn clock_difference(seconds: i64) -> String {
     )
 }
 
-/// Checks that the host has an engine or can install one, and that its settings can be changed.
+/// Checks that the host has a container engine or can install one, and that the engine's settings
+/// can be changed.
 fn check_engine(host: &HostSpec, observed: &HostState) -> Option<PreflightProblem> {
     let registries = host.engine.as_ref()?;
     let found = ContainerEngine::found(observed);

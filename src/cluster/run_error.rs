@@ -18,8 +18,8 @@ pub enum RunError {
 }
 
 impl RunError {
-    /// Combines the errors of all hosts, which were reported before. Returns `None` without errors.
-    /// As in Ansible, unreachable hosts have priority over failed ones.
+    /// Summarizes the hosts' errors, each of which was already reported. Returns `None` without
+    /// errors. As in Ansible, unreachable hosts have priority over failed ones.
     pub(crate) fn of_hosts<'s>(errors: impl Iterator<Item = &'s Self>) -> Option<Self> {
         let (mut refused, mut failed, mut unreachable) = (0, 0, 0);
         for error in errors {

@@ -15,7 +15,7 @@ pub struct AdminCredential {
     pub user: String,
     /// `None` after `mesoform adopt`, since the hosts have only the salted hash.
     pub password: Option<Secret>,
-    /// The credentials line on the hosts: `user:salt:hash`.
+    /// The line in the hosts' credentials files: `user:salt:hash`.
     credentials_line: Secret,
 }
 
@@ -104,7 +104,7 @@ impl AdminCredential {
         }
     }
 
-    /// The line for the hosts: a salted hash without the password.
+    /// The line for the hosts' credentials files. It contains a salted hash, not the password.
     pub fn line(&self) -> String {
         format!("{}\n", self.credentials_line.expose())
     }

@@ -22,7 +22,8 @@ pub(crate) struct MasterFiles {
     /// Certificate and key of the master's own CA.
     pub master_ca_pem: String,
     pub master_ca_key: Secret,
-    /// The credentials line; `None` if the APIs need no password, or if the line was not read.
+    /// The line `user:salt:hash` from the master's credentials file; `None` if the APIs need no
+    /// password, or if the file was not read.
     pub credentials: Option<String>,
 }
 
@@ -164,7 +165,7 @@ mod tests {
         let (changed, _) =
             OperatorDir::adopt(second.path(), "c", &master_files(&created), NEW_PASSWORD).unwrap();
         assert!(changed.credential.password.is_some());
-        // An operator who has the folder keeps the CA's key and the password.
+        // Adopting into the folder that created the cluster keeps the CA's key and the password.
         let (same, _) =
             OperatorDir::adopt(first.path(), "c", &master_files(&created), KEEP_PASSWORD).unwrap();
         assert!(same.authority.has_key() && same.credential.password.is_some());

@@ -80,7 +80,7 @@ async fn open_session_with(
     Ok(())
 }
 
-/// Without a new binary, the session uses the installed one.
+/// Opens a session with the binary that is installed on the host, for runs that upload none.
 async fn open_installed_session(host: &mut HostRun) -> Result<(), RunError> {
     match host.connection()?.installed_session().await? {
         Some(channel) => host.session = Some(Session::open(channel).await?),
@@ -152,7 +152,7 @@ fn is_done_by_lock(change: &Change) -> bool {
 
 /// Locks all hosts. Fails if a host has failed.
 pub(super) async fn lock(run: &mut Run) -> Result<(), RunError> {
-    // The check below returns the errors of all hosts.
+    // The error is also recorded as the host's failure, which `check_reachable_hosts` reports.
     drop(lock_usable(run).await);
     run.check_reachable_hosts()
 }
@@ -164,7 +164,8 @@ pub(super) async fn lock(run: &mut Run) -> Result<(), RunError> {
 /// Another run has locked the first host. No host is locked.
 pub(super) async fn lock_usable(run: &mut Run) -> Result<(), RunError> {
     let is_usable = |host: &HostRun| host.failure.is_none() && host.session.is_some();
-    // If the first host fails for another reason, the next host is tried first instead.
+    // If the first host fails for any reason other than another run's lock, the next host becomes
+    // the first.
     while let Some(first) = run.hosts.iter().position(is_usable) {
         let first_name = run.hosts[first].spec.name.clone();
         lock_selected(run, |name| name == first_name).await;
@@ -197,7 +198,7 @@ async fn lock_selected(run: &mut Run, wanted: impl Fn(&str) -> bool) {
     .await;
 }
 
-/// Releases the locks. If a host cannot be reached, its session ends and releases the lock.
+/// Releases the locks. An unreachable host releases its lock itself when its session ends.
 pub(super) async fn unlock(run: &mut Run) {
     let sessions = run.hosts.iter_mut().filter_map(|host| host.session.as_mut());
     futures::future::join_all(sessions.map(Session::unlock)).await;
@@ -299,7 +300,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn no_host_is_locked_if_another_run_has_the_first_one() {
+    async fn no_host_is_locked_if_another_run_has_locked_the_first_host() {
         let mut run = run_with_answers([Some(BUSY), Some(BUSY), Some(BUSY)]).await;
         let error = lock_usable(&mut run).await.unwrap_err().to_string();
         assert!(error.starts_with("h1: ann is changing this host"), "{error}");

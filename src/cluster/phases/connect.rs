@@ -80,8 +80,8 @@ fn central_host_names(run: &Run) -> BTreeSet<String> {
     addresses.filter(|address| address.parse::<IpAddr>().is_err()).collect()
 }
 
-/// Queries the hosts whose plan has changed since the last query. Also finds out which of the host
-/// names `names` they cannot resolve.
+/// Queries the hosts whose plan has changed since the last query. Also checks which of the DNS
+/// names in `names` each host cannot resolve.
 async fn query_hosts(run: &mut Run, names: &BTreeSet<String>) {
     let observer = Arc::clone(&run.observer);
     let names: Arc<BTreeSet<String>> = Arc::new(names.clone());
@@ -101,8 +101,9 @@ async fn query_hosts(run: &mut Run, names: &BTreeSet<String>) {
             if let Some([Step::Binary { path, .. }]) =
                 host.plan.as_ref().map(|plan| &plan.steps[..])
             {
-                // This plan only installs the binary, and the session verifies it. So ask only
-                // whether the file exists: its hash would take longer than the rest of the query.
+                // This plan only installs the binary, and opening the session verifies the binary.
+                // So ask only whether the file exists: hashing it would take longer than the rest
+                // of the query.
                 query.paths.insert(path.clone(), PathDetail::Stat);
             }
             // For other plans, the host compares the binary with this checksum. That is faster than
@@ -159,7 +160,7 @@ async fn start_session_if_installed(
     let connection = host.connection()?;
     let target = connection.target();
     if target.sudo.is_none() && target.user != "root" {
-        // A user with another name may still have uid 0, but only the inspection detects that.
+        // A user not named root may still have uid 0, but only the inspection detects that.
         return Ok(());
     }
     let started = connection.session(&artifact.binary, UploadMode::Never, &|_, _| ()).await;
@@ -168,7 +169,8 @@ async fn start_session_if_installed(
         Err(BinaryMissing { .. } | BinaryNotInstalled { .. }) => return Ok(()),
         Err(error) => return Err(error.into()),
     };
-    // A binary for another architecture does not start. The inspection then finds the right one.
+    // A binary for another architecture does not start. The inspection then selects the right
+    // binary.
     if let Ok(session) = Session::open(channel).await {
         host.session = Some(session);
         host.facts.arch.clone_from(&artifact.arch);
@@ -291,7 +293,7 @@ pub(super) async fn choose_binaries(run: &mut Run) -> Result<(), RunError> {
 }
 
 /// Continues without the unreachable hosts if the cluster exists and a majority of its voters can
-/// run. The run reports the unreachable hosts, and ends with the exit code for them.
+/// run. The run reports the unreachable hosts, and its exit code says that hosts were unreachable.
 fn continue_if_majority_remains(run: &mut Run) -> Result<(), RunError> {
     let unreachable = find_unreachable(run)?;
     let is_voter = |host: &&HostRun| host.spec.runs(Service::Quorum);
@@ -355,8 +357,8 @@ mod tests {
     use super::*;
     use crate::phases::unselected_hosts::tests::limited_run;
 
-    /// Whether a run continues if the voter of h1 runs, that of h2 has this state, and h3 cannot be
-    /// reached.
+    /// Whether a run continues if the voter of h1 runs, the voter of h2 has the state `second`, and
+    /// h3 cannot be reached.
     fn continues_with(second: UnitState) -> bool {
         let mut run = limited_run("[masters]\nh[1:3]\n", &["h1", "h2", "h3"]);
         let first = UnitState { active: "active".into(), ..UnitState::default() };

@@ -98,8 +98,8 @@ async fn undrain_connected(run: &Run, hosts: &[String]) -> Result<(), RunError> 
         let host = find_host(run, name);
         let hostname = host.map_or(name, |host| &host.hostname).clone();
         if host.is_none_or(|host| !host.runs(Service::Agent)) {
-            // The name may be a typo, and the action `undrain` accepts any name. So check it with
-            // `show`, which fails if the host is not drained.
+            // The name may be a typo, and `mesoform drained undrain` accepts any name. So check the
+            // name with `mesoform drained show`, which fails if the host is not drained.
             run_drained_command(run, "show", &hostname).await?;
         }
         agents.push((name.clone(), hostname));

@@ -66,7 +66,8 @@ pub(super) fn check_quorum_kind(spec: &ClusterSpec, host: &HostRun) -> Option<Pr
     if host.observed.paths.contains_key(&voter_data_dir(&paths)) {
         return Some(PreflightProblem::StoreWasBundled { etcd: etcd.urls().join(",") });
     }
-    // The probe script sends the content of the marker file only if it differs from the query.
+    // The probe script sends the content of the marker file only if its hash differs from the hash
+    // in the query.
     let found = marker?.text.as_ref()?.trim().to_owned();
     let wanted = etcd.key_prefix();
     (found != wanted).then_some(PreflightProblem::OtherKeyPrefix { found, wanted })

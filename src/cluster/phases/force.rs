@@ -28,14 +28,15 @@ impl NewClusterPreview {
         self.others.iter().filter(|(_, other)| other.has_more_than(&self.data) == Some(true))
     }
 
-    /// Voters that may have data that `host` lacks: the positions cannot be compared.
+    /// Voters that may have data that `host` lacks, since their log positions cannot be compared
+    /// with the log position of `host`.
     pub fn perhaps_ahead(&self) -> impl Iterator<Item = &(String, VoterData)> {
         self.others.iter().filter(|(_, other)| other.has_more_than(&self.data).is_none())
     }
 
     /// Refuses to continue if some voters run and others are stopped: the log position of a stopped
-    /// voter is unknown, so their data cannot be compared. Accepts that all are stopped, as after
-    /// an interrupted run. Ignores voters of another quorum, and the voters in `without`.
+    /// voter is unknown, so their data cannot be compared. Continues if all voters are stopped, as
+    /// after an interrupted run. Ignores voters of another quorum, and the voters in `without`.
     fn check_stopped_voters(&self, without: &BTreeSet<String>) -> Result<(), RunError> {
         let others = self
             .others
@@ -107,8 +108,8 @@ fn describe(host: &str, data: &VoterData) -> String {
 /// lost. `confirm` receives the details, and may refuse.
 ///
 /// # Errors
-/// The quorum has a leader; `host` is not a voter, has no data or less than another one, or cannot
-/// be reached; `confirm` refused; or a host failed.
+/// The quorum has a leader; `host` is not a voter, has no data or less data than another voter, or
+/// cannot be reached; `confirm` refused; or a host failed.
 pub async fn force_new_cluster(
     run: &mut Run,
     host: &str,
@@ -267,7 +268,7 @@ mod tests {
         );
         assert!(message.ends_with("--without h2"), "{message}");
         assert_eq!(message_for(&h2_stopped, &["h2"]), None);
-        // After an interrupted run, no voter runs, or another one has no data of this quorum.
+        // After an interrupted run, all voters may be stopped.
         let data = quorum_data("1a", None);
         let all =
             NewClusterPreview { data: data.clone(), ..preview(&[("h2", quorum_data("1a", None))]) };
@@ -275,13 +276,14 @@ mod tests {
         // A running voter may have more data than a stopped one.
         let message = message_for(&NewClusterPreview { data, ..h2_stopped }, &[]).unwrap();
         insta::assert_snapshot!(message, @"h1 does not run and may have less data than h3 (quorum 1a at revision 7, log up to 90); name h3 instead, or start h1 to find out (`mesoform restart quorum`), or discard the additional data of others with --without h3");
+        // After an interrupted run, a stopped voter may have no data of this quorum.
         for other in [quorum_data("2b", None), VoterData::default()] {
             assert_eq!(message_for(&preview(&[("h2", other)]), &[]), None);
         }
     }
 
     #[test]
-    fn unknown_data_is_only_reported() {
+    fn data_that_cannot_be_compared_is_listed_but_not_refused() {
         for (other, unknown_voters) in [
             (quorum_data("1a", Some((7, 90))), 0),
             (quorum_data("1a", Some((6, 80))), 0),

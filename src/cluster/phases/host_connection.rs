@@ -15,7 +15,7 @@ static DOCUMENT_COUNT: AtomicU32 = AtomicU32::new(0);
 /// A connected and locked host, which applies documents one after the other: `#cloud-config`, or
 /// parts of playbooks.
 pub struct HostConnection {
-    /// The user of the connection.
+    /// The user as whom the connection has logged in.
     pub user: String,
     session: Mutex<Session>,
     run_id: String,
@@ -28,7 +28,7 @@ pub struct HostConnection {
 pub async fn connect_hosts(run: &mut Run) -> Vec<(String, Result<HostConnection, RunError>)> {
     let mut run_error = push::inspect_each(run).await.err();
     if run_error.is_none() {
-        // Each host has recorded its own error.
+        // Errors are recorded in each host's `failure`, and returned per host below.
         drop(push::open_sessions(run).await);
     }
     if run_error.is_none() && !run.options.check {

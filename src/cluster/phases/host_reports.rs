@@ -47,7 +47,7 @@ pub(super) async fn query_voters(run: &mut Run) -> Reports {
         .await
 }
 
-/// Uses an open session if there is one, since a new command may call sudo again.
+/// Queries a host's report. Prefers an open session, since a new command may call sudo again.
 async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
     if let (None, Some(session)) = (&host.failure, &host.session) {
         match session.report().await {

@@ -43,7 +43,8 @@ pub(super) async fn use_if_root_key_is_missing(run: &mut Run) -> Result<(), RunE
     )))
 }
 
-/// Reads the CA of a master, without the credentials of the HTTP APIs.
+/// Reads the root certificate and the master's CA (certificate and key) from a master's host.
+/// Does not read the credentials of the HTTP APIs.
 pub(super) async fn read_master_files(host: &HostRun) -> Result<MasterFiles, RunError> {
     let pki = PkiPaths::in_dir(&HostPaths::system().pki, Role::Issuer.as_str());
     Ok(MasterFiles {

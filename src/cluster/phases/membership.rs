@@ -35,7 +35,8 @@ pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     let quorum = QuorumState::of(&reports);
     let wanted = wanted_voters(run);
     let unselected = unselected_hosts::inspect(run, &quorum).await;
-    // The selected hosts may be new and know no members. Then use the view of the other hosts.
+    // The hosts that `--limit` selects may be new and know no members. Then use the members that
+    // the excluded hosts report.
     let known_quorum = if quorum.members.is_empty() { &unselected.quorum } else { &quorum };
     if let Some(message) = no_common_voter(&wanted, known_quorum) {
         return Err(RunError::Refused(message + role_moves::remedy_for_voters(run, &wanted)));
@@ -219,7 +220,7 @@ async fn remove_former_voter(run: &mut Run, name: &str) -> Result<(), RunError> 
 async fn query_members(run: &mut Run) -> QuorumState {
     let reports = host_reports::query_where(run, |host| host.spec.runs(Service::Quorum)).await;
     let state = QuorumState::of(&reports);
-    let members = match host_with_leader(run, &state) {
+    let members = match host_that_knows_leader(run, &state) {
         Some(host) => {
             serde_json::from_slice(&voter::run_command(host, "members").await.unwrap_or_default())
         }
@@ -228,7 +229,7 @@ async fn query_members(run: &mut Run) -> QuorumState {
     QuorumState::new(members.unwrap_or_default(), state.running)
 }
 
-fn host_with_leader<'r>(run: &'r Run, quorum: &QuorumState) -> Option<&'r HostRun> {
+fn host_that_knows_leader<'r>(run: &'r Run, quorum: &QuorumState) -> Option<&'r HostRun> {
     run.hosts.iter().find(|host| {
         let running = quorum.running.get(&host.spec.name);
         host.failure.is_none() && running.is_some_and(|running| running.has_leader)
@@ -254,7 +255,7 @@ async fn make_step(
             return Err(StepError::Temporary("the quorum may still add this voter".into()));
         }
     };
-    match host_with_leader(run, quorum) {
+    match host_that_knows_leader(run, quorum) {
         Some(host) => voter::run_command(host, &args).await.map(drop).map_err(StepError::Temporary),
         None => Err(StepError::Temporary("no voter knows a leader".into())),
     }
@@ -266,7 +267,7 @@ async fn replace_voter_data(run: &mut Run, name: &str) -> Result<(), RunError> {
     let no_connection = || RunError::Failed(format!("there is no connection to {name}"));
     let host = run.hosts.iter_mut().find(|h| h.spec.name == name).ok_or_else(no_connection)?;
     host.session()?.stop(vec![Service::Quorum.unit()], deadline).await?;
-    replace_data(run, name, "renew").await?;
+    replace_data(run, name, voter::RESET_DATA_COMMAND).await?;
     let host = run.hosts.iter_mut().find(|h| h.spec.name == name).ok_or_else(no_connection)?;
     let units = units::of_services(host, &[Service::Quorum]);
     units::restart(host, units, deadline, &observer).await

@@ -24,8 +24,8 @@ pub async fn push(run: &mut Run, document: &DocumentRequest) -> Result<RunSummar
 }
 
 async fn apply_and_unlock(run: &mut Run, document: &DocumentRequest) -> Result<(), RunError> {
-    // Selects the message for an interruption. A check only uploads the binary, so it uses the
-    // message of the upload phase, "carry".
+    // Selects the message for an interruption. A dry run only uploads the binary, so it uses the
+    // message of the upload phase, whose name in JSON events is "carry".
     let interruption = if document.check { "carry" } else { "document" };
     let work = async |run: &mut Run| {
         let applied = apply_document(run, document).await;
@@ -57,7 +57,7 @@ pub(super) async fn inspect_each(run: &mut Run) -> Result<(), RunError> {
         binary.into_iter().for_each(|binary| run.keep_local_artifact(binary));
         plan_local_binary(run).await;
     }
-    // Each host has recorded its own error.
+    // Errors are recorded in each host's `failure`, so the combined error is not needed.
     drop(connect::inspect_all_planned(run).await);
     plan_missing_binaries(run).await
 }

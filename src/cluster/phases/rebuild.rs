@@ -99,7 +99,7 @@ async fn switch_to_new_quorum(
     let others: Vec<String> = voters(run).filter(|other| other != host).collect();
     if overwrite {
         for other in &others {
-            replace_data(run, other, "renew").await?;
+            replace_data(run, other, voter::RESET_DATA_COMMAND).await?;
         }
     }
     replace_data(run, host, if overwrite { "begin --overwrite" } else { "begin" }).await?;
@@ -163,7 +163,8 @@ async fn restart_old_voters(run: &mut Run) {
 }
 
 /// Lists the voters that were restarted with their old data, and why the rest were not. A timeout
-/// is only reported, since the quorum may already have had no leader before this run.
+/// causes only a notice, not an error, since the quorum may have had no leader even before this
+/// run.
 fn restart_messages(started: &[(String, Result<(), RunError>)]) -> Vec<String> {
     let restarted = started.iter().filter(|(_, result)| result.is_ok());
     let restarted: Vec<&str> = restarted.map(|(host, _)| host.as_str()).collect();

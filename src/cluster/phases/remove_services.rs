@@ -1,5 +1,5 @@
 //! Removes services that are still on a host, but not in the inventory. Hosts that were removed
-//! from the inventory cannot be reached; the cluster's health lists what is known about them.
+//! from the inventory cannot be reached; the health check reports what is known about them.
 
 use super::apply::apply_without_certificates;
 use super::drain::{self, AgentHost};
@@ -117,7 +117,7 @@ pub(super) async fn remove_service(
     let (id, cluster) = (format!("{}-retire-{service}", run.id), run.spec.name.clone());
     let no_connection = || RunError::Failed(format!("there is no connection to {name}"));
     let host = run.hosts.iter_mut().find(|h| h.spec.name == name).ok_or_else(no_connection)?;
-    // The service may write to its data until it is stopped.
+    // Stop the service before listing its data folder, since a running service may still write.
     let stop = hostplan::stop_plan(&cluster, name, service);
     apply_without_certificates(host, &format!("{id}-end"), stop, &|_| ()).await?;
     let data = list_data(host, service).await?;

@@ -28,7 +28,7 @@ pub struct RestorePreview {
 pub struct RestoreOptions {
     /// Existing data of voters may be moved aside.
     pub overwrite: bool,
-    /// These voters cannot be stopped, but the operator knows that they do not run.
+    /// Unreachable voters that the operator confirms are not running.
     pub without: BTreeSet<String>,
 }
 
@@ -60,9 +60,10 @@ pub async fn restore(
     }
     operator_folder::create_folder_or_renew_certificate(run).await?;
     master_ca::use_if_root_key_is_missing(run).await?;
-    // `open_sessions` skips hosts without changes, but each host needs a session, so that its voter
-    // can be stopped.
+    // `open_sessions` skips hosts without changes. Mark all hosts as changing, since each host
+    // needs a session so that its voter can be stopped.
     run.hosts.iter_mut().for_each(|host| host.in_membership_change = true);
+    // "carry" is the name of the upload phase in JSON events.
     run.phase("carry", "Upload the binary", apply::open_sessions).await?;
     run.phase("lock", "Lock the hosts", apply::lock).await?;
     // Another run may have created data before the hosts were locked.
@@ -222,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn without_accepts_voters_of_old_quorum() {
+    fn option_without_accepts_voters_of_old_quorum() {
         let known = |without| check_names(&names(without), &names("h1 h2 h3"), &names("h1 h4 h5"));
         assert_eq!(known("h2 h3"), Ok(()));
         assert_eq!(known("h4"), Ok(()));

@@ -1,6 +1,7 @@
-//! The first release ignored groups such as `[zookeeper]` and `[marathon]`, and ran voters and
-//! schedulers on the masters. In later releases, these groups select the hosts. So an upgrade can
-//! move the services to other hosts, which the operator must confirm (`--yes`).
+//! Detects that an upgrade would move services to other hosts, which the operator must confirm
+//! (`--yes`). Mesoform's first release ignored inventory groups such as `[zookeeper]` and
+//! `[marathon]`, and ran voters (servers of the key-value store) and schedulers on the masters. In
+//! later releases, these groups select the hosts of those services.
 
 use super::unselected_hosts::{UnselectedHosts, has_service};
 use crate::membership::QuorumState;

@@ -80,8 +80,9 @@ async fn start_in_parallel(
     run.check_reachable_hosts()
 }
 
-/// Refuses the restart of a voter if some voters are unreachable and the rest are a bare
-/// majority.
+/// Refuses the restart of a voter (a server of the key-value store) if some voters are unreachable
+/// and the rest are a bare majority. In the message, "end consensus" means losing the Raft
+/// majority, and both numbers count voters.
 fn check_majority_without_one(run: &Run) -> Result<(), RunError> {
     let voters = run.hosts.iter().filter(|host| host.spec.runs(Service::Quorum));
     let unreachable = voters.filter(|host| host.failure.is_some()).count();
@@ -206,7 +207,7 @@ mod tests {
     }
 
     #[test]
-    fn running_voters_stay_up_if_started_ones_just_restored_consensus() {
+    fn running_voters_stay_up_if_starting_stopped_voters_restored_the_majority() {
         let mut run = run(&["h3"]);
         assert!(running_voters_may_restart(&run).is_err());
         run.hosts[1].observed.units.clear();

@@ -1,5 +1,5 @@
 //! Reads the state of hosts that `--limit` excludes, if a run starts voters or schedulers: the
-//! cluster may already have them on these hosts. The run never changes these hosts.
+//! excluded hosts may already run such services. The run never changes the excluded hosts.
 
 use super::status::WithoutFailures;
 use super::{connect, host_reports};
@@ -39,7 +39,7 @@ pub(super) async fn inspect(run: &mut Run, known_quorum: &QuorumState) -> Unsele
     let quorum = QuorumState::of(&host_reports::query_voters(run).await);
     run.observer = observer;
     let hosts = std::mem::replace(&mut run.hosts, selected);
-    // `connect::inspect` has counted the excluded hosts.
+    // Restore the host count, which `connect::inspect` has set to the number of excluded hosts.
     run.summary.hosts = run.hosts.len();
     UnselectedHosts { hosts, quorum }
 }

@@ -22,6 +22,7 @@ pub async fn up(run: &mut Run) -> Result<RunSummary, RunError> {
     operator_folder::create_folder_or_renew_certificate(run).await?;
     master_ca::use_if_root_key_is_missing(run).await?;
     if run.hosts.iter().any(HostRun::needs_changes) {
+        // "carry" is the name of the upload phase in JSON events.
         run.phase("carry", "Upload the binary", apply::open_sessions).await?;
         run.phase("lock", "Lock the hosts", apply::lock).await?;
         run.phase("apply", "Apply the plans", apply::apply).await?;

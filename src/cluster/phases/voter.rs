@@ -18,6 +18,9 @@ const TIMEOUT: Duration = Duration::from_secs(1800);
 const MAX_OUTPUT: u64 = 64 * 1024;
 /// Exit code for unknown arguments.
 const UNKNOWN_ARGUMENTS: u32 = 5;
+/// The subcommand of `mesoform voter` that moves a voter's data aside, so that the voter starts
+/// without data and joins as a new member.
+pub(super) const RESET_DATA_COMMAND: &str = "renew";
 
 /// The command line that runs `mesoform voter` with the installed binary.
 pub(super) fn command(args: &str) -> String {
@@ -75,9 +78,9 @@ pub(super) fn reachable_host<'r>(
     found.ok_or_else(|| RunError::Refused(format!("{name} is not among the reachable voters")))
 }
 
-/// Replaces the data of a stopped voter. `args` are those of `mesoform voter`: with the
-/// subcommand `renew`, the voter starts without data; with the subcommand `begin`, it starts with
-/// the prepared data of a new quorum.
+/// Replaces the data of a stopped voter. `args` are the arguments of `mesoform voter`: with
+/// [`RESET_DATA_COMMAND`], the voter starts without data; with the subcommand `begin`, it starts
+/// with the prepared data of a new quorum.
 /// The old data is moved aside, and the operator is told where it is.
 pub(super) async fn replace_data(run: &mut Run, name: &str, args: &str) -> Result<(), RunError> {
     #[derive(Deserialize)]

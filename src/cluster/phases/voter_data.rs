@@ -146,7 +146,7 @@ fn data_dir() -> PathBuf {
 /// Files in a voter's data folder, as defined in the crate `quorum`.
 const RECORD_FILE: &str = "voter.json";
 const DATA_FILES: [&str; 3] = ["state.redb", "log.redb", UNFINISHED_SWAP_DIR];
-/// Holds the new data of a restore or of `--force-new-cluster` while it replaces the old data.
+/// Folder that holds the new data while a restore or `--force-new-cluster` replaces the old data.
 const UNFINISHED_SWAP_DIR: &str = ".begun";
 
 fn query(dir: &Path) -> StateQuery {

@@ -138,7 +138,7 @@ pub struct QuorumView {
     /// Ids and states of all members. `roster` is the name in JSON.
     #[serde(rename = "roster")]
     pub raft_members: Vec<RaftMember>,
-    /// Replicates the data without voting.
+    /// Whether this server is a Raft learner, which replicates the data without voting.
     pub learner: bool,
     /// Index of the last applied log entry.
     pub applied: u64,
@@ -159,9 +159,9 @@ pub struct QuorumView {
 }
 
 impl QuorumView {
-    /// Whether the voter knows an active leader. Followers of a leader that has lost its majority
-    /// still name it, so `all`, the views of all voters, is checked for a leader that has stepped
-    /// down.
+    /// Whether the voter knows an active leader. Followers still report a leader after that leader
+    /// has lost its majority and stepped down. So the leader's own view in `all` (the views of all
+    /// voters) is checked as well.
     pub fn has_active_leader<'v>(&self, mut all: impl Iterator<Item = &'v Self>) -> bool {
         self.leader_id != 0
             && !all.any(|view| view.member_id == self.leader_id && view.leader_id != view.member_id)
@@ -202,7 +202,8 @@ pub struct AgentEntry {
     pub frameworks: BTreeMap<String, usize>,
 }
 
-/// An agent that has accepted messages from other masters, and refuses those of the leading one.
+/// An agent that has accepted messages from other masters, and refuses the messages of the leading
+/// master.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct FencedEntry {
@@ -235,7 +236,7 @@ pub struct SchedulerView {
     pub connected_master: Option<String>,
     /// The reason why the leading scheduler currently refuses changes.
     pub refused: Option<String>,
-    /// Set by the leading scheduler.
+    /// Number of apps; set by the leading scheduler.
     pub apps: Option<usize>,
     /// Apps without enough instances; set by the leading scheduler.
     pub waiting: Vec<WaitingApp>,

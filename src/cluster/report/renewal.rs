@@ -10,7 +10,7 @@ pub struct RenewalView {
     pub at: Option<Timestamp>,
     /// Time of the first failure since the last success.
     pub failing_since: Option<Timestamp>,
-    /// Errors of the last attempt. `trouble` is the stored name.
+    /// Errors of the last attempt. `trouble` is the name in JSON.
     #[serde(rename = "trouble")]
     pub errors: Vec<String>,
 }

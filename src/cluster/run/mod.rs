@@ -55,8 +55,8 @@ pub struct Run {
     pub(crate) id: String,
     /// Remove services and voters that are not in the inventory.
     pub(crate) prune: bool,
-    /// Descriptions of services that move to other hosts, because of groups that the first release
-    /// ignored.
+    /// Descriptions of services that an upgrade moves to other hosts, because the inventory has
+    /// groups that mesoform's first release ignored.
     pub role_moves: Vec<String>,
     /// Whether the services in `role_moves` may move.
     pub(crate) accepts_role_moves: bool,
@@ -140,7 +140,7 @@ impl Run {
         Self { binaries, ..self }
     }
 
-    /// Continues an earlier run, whose locks it can take over.
+    /// Uses the id of an earlier run, so that this run can take over that run's locks.
     #[must_use]
     pub fn with_id(self, id: &str) -> Self {
         Self { id: id.to_owned(), ..self }
@@ -151,16 +151,16 @@ impl Run {
         &self.id
     }
 
-    /// User and machine, which others see as the owner of the hosts' locks.
+    /// User and machine, which other runs show as the owner of the hosts' locks.
     pub(crate) fn owner() -> String {
         let user = std::env::var("USER").unwrap_or_else(|_| "someone".into());
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         format!("{user}@{} (pid {})", host.trim(), std::process::id())
     }
 
-    /// The binary for hosts with this machine's architecture, unless it has to be built or
-    /// downloaded. Most hosts have this architecture, but that is not certain before the first
-    /// query.
+    /// The binary for hosts with this machine's architecture; `None` if it would have to be built
+    /// or downloaded. Most hosts have this architecture, but a host's architecture is unknown
+    /// until the host is first queried.
     pub(crate) async fn local_artifact(&mut self) -> Option<Artifact> {
         let arch = std::env::consts::ARCH;
         if let Some(cached) = self.artifacts.get(arch) {
@@ -170,7 +170,8 @@ impl Run {
         self.cache_artifact(arch, Ok(found)).ok()
     }
 
-    /// The search behind [`Self::local_artifact`]. Does not borrow the run, so it can overlap with connecting.
+    /// Searches for the binary that [`Self::local_artifact`] returns. The future does not borrow
+    /// the run, so it can run while the connections are opened.
     pub(crate) fn search_local_artifact(&self) -> impl Future<Output = Option<Artifact>> + use<> {
         let (binaries, observer) = (self.binaries.clone(), Arc::clone(&self.observer));
         async move {
@@ -202,8 +203,8 @@ impl Run {
     ) -> Result<Artifact, RunError> {
         if let Ok(found) = &found {
             // Compress the binary for the upload while the hosts are queried. Skip this with
-            // `--check`, since it writes a file beside the binary, and if the hosts were created
-            // with the binary, since they need no upload.
+            // `--check`, since compressing writes a file beside the binary. Also skip it if the
+            // hosts were created with the binary installed, since they need no upload.
             let binary = found.binary.clone();
             if !self.options.check && !self.binaries.is_installed(arch) {
                 tokio::spawn(async move { binary.prepare().await });

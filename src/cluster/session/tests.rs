@@ -2,7 +2,7 @@ use super::*;
 use mesoform_plan::{FORMAT, Language, Ownership, Step};
 use mesoform_transport::{Auth, Connection, Target};
 
-/// A session with a host that answers each request with the next one of `answers`, and then ends.
+/// A session with a host that answers each request with the next of `answers`, and then exits.
 pub async fn session_with_answers(answers: &[&str]) -> Result<Session, SessionError> {
     let command = |answer: &&str| format!("read -r line; printf '%s\\n' '{answer}'");
     let script = answers.iter().map(command).collect::<Vec<_>>().join("; ");
@@ -98,7 +98,7 @@ async fn lock_owner_is_reported_despite_extreme_timestamps() {
 }
 
 #[tokio::test]
-async fn busy_host_reports_when_it_is_free() {
+async fn error_for_a_locked_host_says_when_the_lock_is_released() {
     // The session on the host ends at most 35 s after the last contact (`heard_ms`).
     for (has_active_job, free) in [
         ("false", "if it was aborted, the host is unlocked in at most 23 s"),
@@ -140,7 +140,7 @@ async fn heartbeats_are_sent() {
 }
 
 #[tokio::test]
-async fn late_answer_is_not_taken_for_the_next_one() {
+async fn late_answer_is_not_mistaken_for_the_answer_to_the_next_request() {
     let script = format!(
         "read -r line; echo '{HELLO}'; read -r line; read -r line; echo '{DONE}'; read -r line"
     );

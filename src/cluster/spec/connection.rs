@@ -112,8 +112,8 @@ fn smart_card_options(provider: &str) -> Vec<String> {
     options.into_iter().flat_map(|option| ["-o".to_owned(), option]).collect()
 }
 
-/// Mesoform's variable has priority over Ansible's. If neither is set, the environment and the
-/// OpenSSH configuration decide.
+/// `mesoform_host_key_checking` has priority over Ansible's variables for host key checking. If
+/// none is set, the environment and the OpenSSH configuration decide.
 fn host_key_checking(
     host: &Host,
     vars: &ConnectionVars,
@@ -197,9 +197,10 @@ mod tests {
         assert!(arguments.ends_with(" -C"), "{arguments}");
     }
 
-    /// Errors of sudo and su name the variable with the password that was used.
+    /// The options record which variable supplied the password, so that errors of sudo and su can
+    /// name that variable.
     #[test]
-    fn variable_of_the_password_is_named() {
+    fn variable_that_supplied_the_become_password_is_recorded() {
         let all =
             "ansible_su_pass=a ansible_sudo_pass=b ansible_become_pass=c ansible_become_password=d";
         for (vars, password, from) in [

@@ -25,7 +25,8 @@ impl fmt::Display for SpecError {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SpecErrors {
     pub errors: Vec<SpecError>,
-    /// Settings without effect, as from [`super::ignored_settings`]. They can be the cause of an error.
+    /// Notes about settings that have no effect; see [`super::ignored_settings`]. Such a setting
+    /// can be the cause of an error.
     pub notes: Vec<String>,
 }
 

@@ -7,8 +7,8 @@ use mesoform_transport::ConnectionKind;
 /// Variables for key files; the first one has priority.
 const NAMES: [&str; 2] = ["ansible_ssh_private_key_file", "ansible_private_key_file"];
 
-/// Reads the key files of the hosts that `is_selected` selects. Returns the errors with the
-/// positions of the variables.
+/// Reads the key files of the hosts that `is_selected` selects. Each error has the position of
+/// the inventory variable that names the key file.
 pub fn check_keys(
     inventory: &Inventory,
     spec: &ClusterSpec,

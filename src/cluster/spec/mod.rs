@@ -74,7 +74,7 @@ impl ClusterSpec {
         self.hosts.iter().filter(move |h| h.runs(service))
     }
 
-    /// The hosts with voters, in the order of their numbers.
+    /// The hosts with voters, sorted by [`HostSpec::slot`].
     pub fn voters(&self) -> Vec<&HostSpec> {
         let mut voters: Vec<_> = self.hosts_with(Service::Quorum).collect();
         voters.sort_by_key(|h| h.slot);

@@ -144,13 +144,14 @@ fn suggested_role(name: &str) -> Option<(Service, &'static str)> {
     };
     let found = words.iter().find_map(|word| role(word));
     if let (Some(service), Some(first)) = (found, words.first()) {
-        // `agents_east` and `msos_agents`, but not `redis_masters`.
+        // Accept `agents_east` and `msos_agents`, but not `redis_masters`, a group of other
+        // software.
         let is_for_mesos = NEUTRAL_WORDS.contains(first)
             || role(first).is_some()
             || closest_name(first, ["mesos"].into_iter()).is_some();
         return is_for_mesos.then(|| with_canonical_group(service)).flatten();
     }
-    // A short name is similar to many others.
+    // Do not check short names for typos: they are similar to too many other names.
     if name.len() <= 4 {
         return None;
     }

@@ -57,8 +57,8 @@ pub(super) fn group_names(inventory: &Inventory) -> [&'static str; 2] {
     })
 }
 
-/// Group names that the first release ignored. A cluster that it installed may have its voters and
-/// schedulers on other hosts than these groups select.
+/// Group names that mesoform's first release ignored. A cluster that the first release installed
+/// may have its voters and schedulers on other hosts than these groups select.
 const GROUPS_ADDED_AFTER_FIRST_RELEASE: &[&str] = &[
     "mesos_primaries",
     "mesos-primaries",
@@ -78,7 +78,7 @@ pub(super) struct Roles {
     /// The groups that select the voters (servers of the key-value store). If empty, the masters
     /// are the voters.
     quorum: &'static [&'static str],
-    /// Hosts of these groups that do not vote.
+    /// Hosts in the `quorum` groups that do not vote.
     non_voters: BTreeSet<String>,
     /// The groups that select the schedulers. If empty, the masters' hosts run the schedulers.
     schedulers: &'static [&'static str],

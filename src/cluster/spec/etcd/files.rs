@@ -26,7 +26,8 @@ impl EtcdSpec {
     /// Reads the files. Returns `None` without TLS.
     ///
     /// # Errors
-    /// All errors, with the positions of the variables.
+    /// A file is unreadable or invalid. Each error has the file and line of the inventory variable
+    /// that names the faulty file.
     pub fn read_files(&self) -> Result<Option<EtcdFiles>, SpecErrors> {
         let Some(tls) = &self.tls else { return Ok(None) };
         let mut spec_errors = SpecErrors::default();

@@ -24,7 +24,7 @@ pub struct EtcdSpec {
     pub tls: Option<EtcdTlsSpec>,
 }
 
-/// Files on the operator's machine.
+/// The TLS files for etcd, on the operator's machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EtcdTlsSpec {
     pub ca: NamedFile,
@@ -65,8 +65,8 @@ impl EtcdSpec {
 }
 
 impl ClusterSpec {
-    /// Fails if the cluster uses an external etcd. `remedy` tells the operator how to do the same with
-    /// that etcd.
+    /// Fails if the cluster uses an external etcd. `remedy` tells the operator how to perform the
+    /// refused operation with etcd's own tools.
     ///
     /// # Errors
     /// The cluster uses an external etcd.

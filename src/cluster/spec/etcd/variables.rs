@@ -22,7 +22,7 @@ const BUNDLED_QUORUM_VARIABLES: [&str; 4] = [
     "mesoform_election_timeout_ms",
 ];
 
-/// Related settings in the inventory.
+/// The other parts of the inventory that [`read`] needs.
 pub(in crate::spec) struct InventoryContext<'a> {
     pub cluster: &'a str,
     /// The base folder for relative paths.

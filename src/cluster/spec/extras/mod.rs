@@ -163,7 +163,8 @@ fn is_reserved(path: &Path) -> bool {
         // The operator may create a folder for drop-ins.
         && !name.ends_with(".d");
     is_mesoform_unit
-        // Docker's settings file is not reserved: it is the only one, so the operator may need it.
+        // Docker's settings file is not reserved: Docker has no drop-in files, so the operator may
+        // need this file for other options.
         || ContainerEngine::Podman.settings_file() == Some(path)
         || RESERVED_FOLDERS.iter().any(|folder| path.starts_with(folder))
 }
