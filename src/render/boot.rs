@@ -35,7 +35,8 @@ pub struct BootConfig {
 
 pub(crate) const HOSTNAME_FILE: &str = "/etc/hostname";
 
-/// Prefix of mesoform's units. Only these wait for the units that download the binary and join.
+/// Prefix of mesoform's units. Only units with this prefix wait for the units that download the
+/// binary and join the cluster.
 const UNIT_PREFIX: &str = "mesoform-";
 
 impl BootConfig {
@@ -67,7 +68,7 @@ impl BootConfig {
                 Step::Packages { names, unless } => {
                     boot.engine = Some(Engine::of(&boot.cluster, &names, &unless, context)?);
                 }
-                // The unit is part of [`Engine`].
+                // The container engine's unit is already part of [`Engine`].
                 Step::Engine { .. } => {}
                 Step::Certificate { .. } => boot.missing_parts.certificates += 1,
                 Step::Credential { .. } => boot.missing_parts.credentials += 1,
@@ -106,8 +107,9 @@ impl BootConfig {
         }
     }
 
-    /// Uses the name in the operator's own `/etc/hostname`, and removes this file: each format writes it
-    /// itself, and Ignition refuses to write it twice.
+    /// If the operator provides `/etc/hostname`, takes the host name from that file, and removes
+    /// the file from `files`. Each format already sets the host name, and Ignition refuses two
+    /// entries for one file.
     fn read_hostname_file(&mut self) {
         let is_hostname =
             |file: &File| file.path == Path::new(HOSTNAME_FILE) && !has_placeholder(&file.content);
@@ -140,7 +142,8 @@ impl BootConfig {
         self.files.push(File { path, ownership: Ownership::root(0o644), content });
     }
 
-    /// Documents do not contain the binary. A unit downloads it before other units start.
+    /// Adds a unit that downloads the binary before mesoform's units start, since the user data
+    /// cannot contain the binary.
     fn add_fetch_unit(
         &mut self,
         binary: &Binary,

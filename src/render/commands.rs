@@ -1,4 +1,5 @@
-//! Commands for what files cannot express: owners of folders, symlinks, and enabled units.
+//! The commands that a host runs at its first boot, for the steps that do not write a file: they
+//! create folders and symlinks, and enable and start units.
 
 use crate::{BootConfig, Directory, Link};
 use mesoform_plan::Ownership;
@@ -14,7 +15,7 @@ pub(crate) fn commands(boot: &BootConfig) -> Vec<Vec<String>> {
     }
     all.push(args(["systemctl", "daemon-reload"]));
     all.push(args(["systemctl", "enable"].into_iter().chain(units.iter().copied())));
-    // If certificates or the binary are missing, `up` starts the services.
+    // If certificates or the binary are missing, `mesoform up` starts the services later.
     let start: Vec<&str> = match boot.missing_parts.is_empty() {
         true => units,
         false => boot.fetch.iter().map(String::as_str).collect(),

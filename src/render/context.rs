@@ -20,9 +20,10 @@ pub struct RenderContext<'a> {
     pub templates: &'a Templates,
     /// Caches compressed files, since most files are the same on several hosts.
     pub compressor: &'a Compressor,
-    /// Download URL of the binary. `None` if `up` installs it.
+    /// Download URL of the binary. `None` if `mesoform up` installs it.
     pub artifact_url: Option<&'a str>,
-    /// `None` if `up` installs the certificates and credentials.
+    /// How the host joins the cluster. `None` if `mesoform up` installs the certificates and
+    /// credentials instead.
     pub join: Option<&'a JoinTicket>,
     /// Address of the host, if it is known. CoreOS documents replace it with a variable.
     pub address: Option<IpAddr>,

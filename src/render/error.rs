@@ -3,7 +3,7 @@ use mesoform_template::TemplateError;
 use std::fmt;
 use thiserror::Error;
 
-/// A plan cannot be written as a document.
+/// A plan cannot be written as a document (a machine's user data).
 #[derive(Debug, Error)]
 pub enum RenderError {
     #[error(transparent)]

@@ -1,5 +1,6 @@
-//! Compresses files until a document meets its size limit. Files stay readable if possible. Those
-//! that save the most bytes are compressed first.
+//! Compresses files until a document (a machine's user data) meets its size limit. As many files as
+//! possible stay uncompressed, and thus readable. The files whose compression saves the most bytes
+//! are compressed first.
 
 use crate::error::LargestParts;
 use crate::{BootConfig, Compressor, File, RenderError};

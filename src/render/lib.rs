@@ -5,10 +5,11 @@
 //!                                     ──tree──────▶ unit files and settings
 //! ```
 //!
-//! The plan is the same as for `up`. [`BootConfig`] groups its steps by kind, and each format writes
-//! the same [`BootConfig`]. Keys, certificates and credentials must not be in a document, since all
-//! processes on a host can read its user data. [`MissingParts`] counts them. To add a format, add a
-//! file below `dialect/` and a variant of [`Dialect`].
+//! The plan is the same as for `mesoform up`. [`BootConfig`] groups its steps by kind, and each
+//! format writes the same [`BootConfig`]. Keys, certificates and credentials must not be in a
+//! document (the rendered user data), since all processes on a host can read it. [`MissingParts`]
+//! counts these omitted parts. To add a format, add a file below `dialect/` and a variant of
+//! [`Dialect`].
 
 mod boot;
 mod commands;

@@ -1,4 +1,4 @@
-//! Renders the documents of many hosts on all processors.
+//! Renders the documents (user data) of many hosts on all processors.
 
 use crate::Compressor;
 use std::num::NonZero;

@@ -6,7 +6,8 @@ use mesoform_plan::{Ownership, paths, unit_file, wants_link};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// Configuration of systemd-sysusers and systemd-tmpfiles, since a copied tree has no owners.
+/// Configuration of systemd-sysusers and systemd-tmpfiles, since copying the tree does not preserve
+/// file owners.
 const SYSUSERS: &str = "/etc/sysusers.d/mesoform.conf";
 const TMPFILES: &str = "/etc/tmpfiles.d/mesoform.conf";
 

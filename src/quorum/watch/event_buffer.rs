@@ -54,12 +54,13 @@ impl EventBuffer {
         ring.complete_from = ring.complete_from.max(revision);
     }
 
-    /// The newest revision.
+    /// Subscribes to the number of the newest revision.
     pub fn newest_revision(&self) -> watch::Receiver<i64> {
         self.newest.subscribe()
     }
 
-    /// The revisions from `from` on, at most `limit`; none if some of them are not in the buffer.
+    /// Returns at most `limit` revisions, starting at `from`. Returns `None` if some of them are
+    /// not in the buffer.
     pub fn since(&self, from: i64, limit: usize) -> Option<Vec<Revision>> {
         let ring = self.ring();
         if from < ring.complete_from {

@@ -36,7 +36,7 @@ impl KeyEvents {
         Self { state, event_buffer, watcher, newest, pending_events: VecDeque::new() }
     }
 
-    /// Waits for the next event; none if a compaction has removed it.
+    /// Waits for the next event. Returns `None` if a compaction has removed that event.
     ///
     /// # Errors
     /// The storage failed, or the voter is shutting down.

@@ -36,7 +36,8 @@ impl<'b> RevisionCache<'b> {
         Self { event_buffer, from: 0, revisions: None }
     }
 
-    /// At most [`MAX_REVISIONS_READ`] revisions from `from` on; none if some of them are not in memory.
+    /// Returns at most [`MAX_REVISIONS_READ`] revisions, starting at `from`. Returns `None` if some
+    /// of them are not in memory.
     fn since(&mut self, from: i64) -> Option<&[Revision]> {
         if self.revisions.is_none() || self.from != from {
             self.revisions = self.event_buffer.since(from, MAX_REVISIONS_READ);
@@ -46,7 +47,8 @@ impl<'b> RevisionCache<'b> {
     }
 }
 
-/// Reads the next complete revisions for `watcher` from memory; none if they are only in the database.
+/// Reads the next complete revisions for `watcher` from memory. Returns `None` if they are only in
+/// the database.
 pub fn read_memory(cache: &mut RevisionCache<'_>, watcher: &Watcher) -> Option<WatchUpdate> {
     let revisions = cache.since(watcher.next_revision)?;
     let mut upto = watcher.next_revision - 1;

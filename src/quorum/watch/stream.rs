@@ -147,8 +147,8 @@ impl WatchStream {
     }
 
     fn create(&mut self, request: &WatchCreateRequest) {
-        // The stream has sent events up to this revision, which may be older than the store's
-        // revision.
+        // Use the newest revision of the event buffer, from which the stream sends its events. It
+        // may be older than the store's revision.
         let revision = *self.newest.borrow();
         let next_revision = self.first_revision(request.start_revision, revision);
         let create_result = self.watchers.create(request, next_revision);
@@ -241,8 +241,8 @@ impl WatchStream {
         }
     }
 
-    /// Queues a progress notification (a response without events) for each watcher that has asked
-    /// for them and is due for one.
+    /// Queues a progress notification (a response without events) for each watcher that has set
+    /// `progress_notify`, has received all events, and has got no response for `progress_interval`.
     fn queue_progress_notifications(&mut self) {
         let newest = *self.newest.borrow();
         let now = Instant::now();

@@ -47,7 +47,7 @@ impl Watcher {
         !filtered && self.interval.matches(event)
     }
 
-    /// The event as the client has requested it.
+    /// A copy of the event, with the previous value only if the client has requested `prev_kv`.
     pub fn event_for_client(&self, event: &Event) -> Event {
         let prev_kv = event.prev_kv.clone().filter(|_| self.prev_kv);
         Event { r#type: event.r#type, kv: event.kv.clone(), prev_kv }

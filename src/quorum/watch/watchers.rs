@@ -26,7 +26,7 @@ impl Watchers {
         request: &WatchCreateRequest,
         next_revision: i64,
     ) -> Result<i64, &'static str> {
-        // Like in etcd, an empty key means the smallest one.
+        // Like in etcd, an empty key means the smallest possible key.
         let smallest = Bytes::from_static(&[0]);
         let key = if request.key.is_empty() { &smallest } else { &request.key };
         let interval = Interval::new(key, &request.range_end);

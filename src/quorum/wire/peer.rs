@@ -4,7 +4,8 @@ use crate::levels::{LevelRange, SenderLevels};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// Sends the [`VoterInfo`] of the sender, and asks the receiver for its own. All versions must understand this message.
+/// Sends the [`VoterInfo`] of the sender, and asks for that of the receiver. All versions must
+/// understand this message.
 #[derive(Clone, PartialEq, prost::Message)]
 pub struct HelloRequest {
     /// Always [`super::HELLO_PROTOCOL`].
@@ -117,11 +118,12 @@ pub struct JoinResponse {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, prost::Enumeration)]
 #[repr(i32)]
 pub enum JoinOutcome {
-    /// The receiver does not lead: ask again.
+    /// The receiver is not the leader. The joining voter must ask again.
     NotLeader = 0,
     /// The voter is a voting member.
     Joined = 1,
-    /// The voter is being added, or another change is in progress: ask again.
+    /// The voter is being added, or another membership change is in progress. The voter must ask
+    /// again.
     InProgress = 2,
     /// The voter is a learner until an operator promotes it.
     Learner = 3,
@@ -236,14 +238,15 @@ pub struct AppendRequest {
     /// The last committed entry.
     #[prost(message, optional, tag = "5")]
     pub commit: Option<LogId>,
-    /// The members whose full disks block all writes: the `DiskSpace` of each, by id.
+    /// The members whose full disks block all writes, since replication to them cannot be paused.
+    /// Maps each member's id to its `DiskSpace`.
     #[prost(btree_map = "uint64, uint32", tag = "6")]
     pub needed: BTreeMap<u64, u32>,
     /// A sequence number, echoed in the response so that the leader cannot match a late response to the next request.
     #[prost(uint64, tag = "7")]
     pub call: u64,
-    /// The paused members, which receive no entries until their disks have space: the `DiskSpace` of each,
-    /// by id.
+    /// The paused members, which receive no entries until their disks have space. Maps each
+    /// member's id to its `DiskSpace`.
     #[prost(btree_map = "uint64, uint32", tag = "8")]
     pub paused: BTreeMap<u64, u32>,
 }
@@ -252,13 +255,13 @@ pub struct AppendRequest {
 pub struct AppendResponse {
     #[prost(enumeration = "AppendOutcome", tag = "1")]
     pub outcome: i32,
-    /// For `Partial`: the last entry that matches; none: no entry matches.
+    /// For `Partial`: the last entry that matches the leader's log, or `None` if no entry matches.
     #[prost(message, optional, tag = "2")]
     pub matching: Option<LogId>,
     /// For `HigherVote`: the vote of the responder.
     #[prost(message, optional, tag = "3")]
     pub vote: Option<WireVote>,
-    /// The responder's `DiskSpace`; 0: plenty.
+    /// The responder's `DiskSpace`; 0 means that the disk has enough space.
     #[prost(uint32, tag = "4")]
     pub space: u32,
     /// The oldest and the newest format level that the responder supports.
@@ -389,7 +392,7 @@ pub struct RenewRequest {
     pub envelope: Option<Envelope>,
     #[prost(int64, tag = "2")]
     pub lease: i64,
-    /// Whether to return only the remaining time.
+    /// Whether to return only the remaining time, without renewing the lease.
     #[prost(bool, tag = "3")]
     pub peek: bool,
 }

@@ -23,7 +23,8 @@ pub(super) fn write(
     compressed: &CompressedFiles,
 ) -> Result<String, RenderError> {
     let mut document = skeleton(boot, context)?;
-    // Separate commands, so that the other units are enabled even if the installation failed.
+    // The container engine has its own commands, so that the other units are enabled even if the
+    // installation of the engine failed.
     let engine = boot.engine.iter().flat_map(|engine| engine.commands());
     let config = CloudConfig {
         users: users(&boot.users),

@@ -13,9 +13,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 
 const SHELL: &str = "/sbin/nologin";
-/// Unit that runs the commands, since the format has none. CoreOS creates it at each boot, below
-/// `/run`. It does nothing if the binary exists, since `up` may have installed another version and its
-/// links.
+/// Unit that runs the setup commands, since the format has no key for commands. CoreOS creates the
+/// unit at each boot, below `/run`. The unit does nothing if the binary exists, since `mesoform up`
+/// may have installed another version and its links.
 const BOOT_UNIT: &str = "mesoform-boot.service";
 
 pub(super) fn write(

@@ -60,7 +60,7 @@ pub(super) fn write(
             units.push(unit(boot, name, None));
         }
     }
-    // The image contains the engine. The operator may provide its unit.
+    // The OS image contains the container engine. The operator may provide the engine's unit file.
     if let Some(engine) = &boot.engine {
         match units.iter_mut().find(|unit| unit.name == engine.unit) {
             Some(unit) => unit.enabled = Some(true),
@@ -113,7 +113,8 @@ fn non_empty<T>(items: Vec<T>) -> Option<Vec<T>> {
     (!items.is_empty()).then_some(items)
 }
 
-/// Sets the group explicitly, since some images do not create one for each user.
+/// The users, each with an explicit group of the same name, since some images do not create a group
+/// for each user.
 fn passwd(boot: &BootConfig) -> Option<schema::Passwd> {
     let group = |user: &crate::User| schema::Group { name: user.name.clone(), system: true };
     let user = |user: &crate::User| schema::User {
@@ -171,7 +172,7 @@ fn link(link: &crate::Link) -> schema::Link {
     }
 }
 
-/// The default owner is root.
+/// Returns `None` for root, which is Ignition's default owner.
 fn owner(name: &str) -> Option<schema::Owner> {
     (!matches!(name, "" | "root")).then(|| schema::Owner { name: name.to_owned() })
 }

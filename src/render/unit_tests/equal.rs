@@ -1,4 +1,5 @@
-//! Documents in all formats, compressed or not, contain exactly the content of the plan.
+//! Rendered documents (user data) in all formats, compressed or not, contain exactly the content of
+//! the plan.
 
 use super::plans::plan;
 use super::{boot, templates, text, yaml};
@@ -57,7 +58,7 @@ fn files_of_cloud_config(document: &Value) -> Files {
             Some(other) => panic!("{other}"),
             None => str_field(file, "content").to_owned(),
         };
-        // Other owners exist only after cloud-init has created the users.
+        // Owners other than root exist only after cloud-init has created the users.
         let is_deferred = (user, group) != ("root", "root");
         assert_eq!(file["defer"].as_bool().unwrap_or_default(), is_deferred, "{file}");
         (str_field(file, "path").to_owned(), (user.to_owned(), group.to_owned(), mode, content))

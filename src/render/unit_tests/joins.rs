@@ -1,4 +1,5 @@
-//! A host with a token requests the missing parts before mesoform's services start.
+//! A host with a join token requests what its user data lacks, such as certificates, from the
+//! cluster before mesoform's services start.
 
 use super::plans::plan;
 use super::{context, templates, text, yaml};

@@ -1,4 +1,5 @@
-//! Rendered documents stay within the size limit, and leave as many files uncompressed as possible.
+//! Rendered documents (user data) stay within the size limit, and leave as many files uncompressed
+//! as possible.
 
 use super::{boot, context, templates, text, yaml};
 use crate::{BootConfig, Compressor, Dialect, RenderError, document};

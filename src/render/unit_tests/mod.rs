@@ -1,4 +1,5 @@
-//! Compares documents with their plans.
+//! Checks that each rendered document (a machine's user data, for example a cloud-config) matches
+//! the plan that it was rendered from.
 
 mod equal;
 mod joins;

@@ -36,7 +36,8 @@ impl ApiServer {
         if let Some(response) = self.answer_locally(&api_request) {
             return response;
         }
-        // `HttpServer` sets the caller of each request, and has checked passwords. Only tests have no caller.
+        // `HttpServer` sets the caller of each request, and has checked passwords. `caller` is
+        // `None` only in tests.
         if let Some(Err(cause)) = caller.map(|caller| caller.require_role_in(&ALLOWED_ROLES)) {
             return ErrorResponse::new(StatusCode::FORBIDDEN, cause).into_response();
         }
@@ -73,7 +74,7 @@ impl ApiServer {
                         Ok(response) => return response,
                         Err(error) => error,
                     };
-                    // Nothing was changed, so the next leader may get the same request.
+                    // The request had no effect, so it can be sent again to the next leader.
                     let deposed = timeout_at(deadline, self.wait_until_deposed(&leader)).await;
                     if deposed.is_err() {
                         return self.explain_missing_leader(error).await.into_response();

@@ -80,7 +80,8 @@ impl Subscription {
                 continue;
             }
             let filter = self.filter.clone();
-            // Plans of deployments may contain thousands of apps.
+            // Format the events on a blocking thread, since plans of deployments may contain
+            // thousands of apps.
             let text = spawn_blocking(move || filter.events(&view, first)).await.ok()?;
             if !text.is_empty() {
                 return Some(text);

@@ -1,6 +1,6 @@
-//! Marathon's REST API. Reads return the committed state, and changes are commands for the engine.
-//! The API has its own router: app ids contain slashes, and clients send these slashes doubled or
-//! escaped, or add a trailing slash.
+//! Marathon's REST API. Reads return the committed state, and changes are sent as commands to the
+//! engine (the leading scheduler's event loop). The API has its own router: app ids contain
+//! slashes, and clients send these slashes doubled or escaped, or add a trailing slash.
 
 mod app_json;
 mod app_list;

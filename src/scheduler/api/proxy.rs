@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// A header with the schedulers that have forwarded a request.
+/// A header that lists the schedulers that have forwarded a request.
 const VIA: HeaderName = HeaderName::from_static("x-marathon-via");
 /// Headers that belong to a single connection, which a proxy must not forward.
 const HOP_BY_HOP: [&str; 7] = [

@@ -59,7 +59,8 @@ fn summary(offers: &OfferStats, reason: &str) -> Value {
     summary
 }
 
-/// For each requirement, in the order of the checks, how many offers were checked, and how many did not meet it.
+/// Lists the requirements for an offer in the order in which they are checked. Each item says how
+/// many offers were checked against the requirement, and how many did not meet it.
 fn offer_summary(mut processed: usize, declined: &BTreeMap<OfferMismatch, usize>) -> Vec<Value> {
     let step = |reason: OfferMismatch| {
         let count = declined.get(&reason).copied().unwrap_or(0);

@@ -18,7 +18,8 @@ pub struct ApiRequest {
     pub path: Vec<String>,
     query: Vec<(String, String)>,
     pub body: Bytes,
-    /// The address of the client, or of the scheduler that has forwarded the request. Only tests have none.
+    /// The address of the client, or of the scheduler that has forwarded the request. `None` only
+    /// in tests.
     pub remote: Option<IpAddr>,
 }
 
@@ -66,7 +67,7 @@ impl ApiRequest {
     }
 
     /// Whether a query parameter is `true` in any case (Python clients send `True`), or has no
-    /// value; `default` without the parameter.
+    /// value. Returns `default` if the parameter is missing.
     pub fn flag_or(&self, name: &str, default: bool) -> bool {
         let is_true = |value: &str| value.is_empty() || value.eq_ignore_ascii_case("true");
         self.param(name).map_or(default, is_true)

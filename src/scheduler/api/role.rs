@@ -1,4 +1,4 @@
-//! Whether this scheduler leads, and access to the engine if it does.
+//! Whether this scheduler leads, and access to the engine (the leader's event loop) if it does.
 
 use super::reply::ErrorResponse;
 use super::request::ApiRequest;
@@ -15,7 +15,7 @@ use tokio_util::sync::CancellationToken;
 /// requests to the key-value store.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The addresses of a scheduler, as stored in the election.
+/// The addresses of a scheduler, as stored in its record for the leader election.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Candidate {
     pub host: String,

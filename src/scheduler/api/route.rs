@@ -68,8 +68,8 @@ async fn read_shared(
         let served = served.unwrap_or_else(|| Err(ErrorResponse::method_not_allowed(allowed)));
         served.unwrap_or_else(ErrorResponse::into_response)
     };
-    // The data source `()` may change at any time, so requests only share a response if they arrive
-    // before its build begins.
+    // Pass `()` as the data source, since the state may change at any time. Requests then share a
+    // response only if they arrive before its build begins.
     handle.responses.get(key, (), async {}, build).await
 }
 

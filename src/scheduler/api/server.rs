@@ -38,8 +38,8 @@ impl ApiServer {
         self.own_candidate.scheme.as_deref().unwrap_or("http")
     }
 
-    /// The leading scheduler, if it is known. If the election names this scheduler although it does
-    /// not lead, the record is outdated and is ignored.
+    /// The leading scheduler, if it is known. If the election record names this scheduler as the
+    /// leader although it does not lead, the record is outdated and is ignored.
     pub fn leader(&self) -> Option<Candidate> {
         match self.role() {
             Role::Leading(_) => Some(self.own_candidate.clone()),

@@ -10,8 +10,9 @@ use tokio_util::sync::CancellationToken;
 
 /// Interval between pings of the leader.
 const PING_INTERVAL: Duration = Duration::from_millis(300);
-/// Maximum time without a leader for which the copy of the records is used. After that, this
-/// scheduler has probably lost its connection to the key-value store, and its copy may be outdated.
+/// How long the local copy of the stored records is used after the leader has stopped answering.
+/// After that, this scheduler has probably lost its connection to the key-value store, and its copy
+/// may be outdated.
 const MAX_LEADERLESS_TIME: Duration = Duration::from_secs(15);
 
 /// Answers reads from a local copy of the records in the key-value store while no leader answers.
@@ -41,8 +42,8 @@ impl Standby {
                 Role::Standby { leader: Some(leader) } if leader.http != own_candidate.http => {
                     proxy.ping(leader).await
                 }
-                // If the election names this scheduler although it does not lead, the record is
-                // outdated.
+                // If the election record names this scheduler as the leader although it does not
+                // lead, the record is outdated.
                 Role::Standby { .. } | Role::Starting => false,
             };
             self.record_ping(answered);

@@ -37,7 +37,8 @@ impl Backoffs {
         self.0.insert(app.id.clone(), Backoff { config_version, delay, until, reset_at });
     }
 
-    /// A task of `app` has started. If it runs for long enough, the backoff is reset.
+    /// Records that a task of `app` has started. If no task fails during the maximum delay from now
+    /// on, the backoff is reset.
     pub fn task_started(&mut self, app: &AppDefinition, now: Now) {
         if let Some(backoff) = self.0.get_mut(&app.id) {
             let max_delay = Duration::from_secs(app.max_launch_delay_seconds);

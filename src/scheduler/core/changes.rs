@@ -274,9 +274,10 @@ impl<'a> StateAfter<'a> {
         }
     }
 
-    /// The apps that change or are in a group that changes, everything that they depend on, and the
-    /// groups with dependencies that contain any of these. That is enough to find new dependency
-    /// cycles, since each new cycle contains an app that changes or is in a group that changes.
+    /// Returns the apps that change or are in a group that changes, all apps that they depend on,
+    /// and the groups that have dependencies and contain any of these apps. That is enough to find
+    /// new dependency cycles, since each new cycle contains an app that changes or is in a group
+    /// that changes.
     fn reachable(&self) -> (Apps, Groups) {
         let (mut apps, mut groups) = (Apps::new(), Groups::new());
         let mut visited = BTreeSet::new();

@@ -28,7 +28,7 @@ pub struct GroupOptions {
     pub dry_run: bool,
 }
 
-/// The API request of a command, for events.
+/// The client and path of the API request that has caused a command. Events report them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RequestSource {
     /// The address of the client, or of the scheduler that has forwarded the request.

@@ -100,7 +100,7 @@ fn group_by(
 
 fn group_count(constraint: &Constraint) -> Option<usize> {
     match constraint.value.as_deref()? {
-        // As in Marathon: one instance for each value.
+        // As in Marathon, `inf` allows one instance for each value.
         "inf" => Some(usize::MAX),
         number => number.parse().ok().filter(|n| *n > 0),
     }

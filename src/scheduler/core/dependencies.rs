@@ -1,5 +1,5 @@
-//! The order in which apps are deployed: each after the apps that it or one of its groups depends
-//! on.
+//! Computes the order in which apps are deployed. An app is deployed after its own dependencies and
+//! after those of the groups that contain it.
 
 use crate::model::{AppDefinition, AppId, Group, GroupId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,8 +13,8 @@ pub type Levels = BTreeMap<AppId, u32>;
 #[derive(Debug, PartialEq, Eq)]
 pub struct Cycle(pub Vec<AppId>);
 
-/// The dependency graph. Groups are nodes, too, and depend on their members. That limits the number
-/// of edges between large groups.
+/// The dependency graph. Groups are nodes, too, and depend on their members. A dependency on a
+/// large group then needs one edge, not one for each member.
 #[derive(Default)]
 struct Graph<'a> {
     /// The app of each node; `None`: a group.

@@ -8,8 +8,8 @@ use crate::records;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The maximum size of all definitions in a deployment's record, in bytes. Larger deployments refer
-/// to versions in the apps' histories instead.
+/// The maximum size of all definitions in a deployment's record, in bytes. If the previous
+/// definitions are larger, the record refers to their versions in the apps' histories instead.
 const MAX_INLINE_BYTES: usize = 256 * 1024;
 /// The maximum size of a deployment's record, in bytes. The key-value store accepts 1.5 MiB, and
 /// the record grows when it is embedded as a JSON string in the transaction journal.
@@ -181,7 +181,8 @@ impl Core {
         self.events.add(now, Event::DeploymentEnded { deployment, succeeded });
     }
 
-    /// Rolls a deployment back with a new one, or only removes it if `force` is set.
+    /// Rolls a deployment back by starting a new deployment, or only removes the deployment if
+    /// `force` is set.
     pub(super) fn cancel(
         &mut self,
         id: &str,

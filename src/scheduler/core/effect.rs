@@ -23,7 +23,8 @@ pub struct Launch {
     pub app: Arc<AppDefinition>,
 }
 
-/// An action that the engine performs after the records are committed.
+/// An action that the engine (the scheduler's event loop) performs after the changed records are
+/// committed to the key-value store.
 #[derive(Debug, PartialEq)]
 pub enum Effect {
     /// Answer the command with this id.

@@ -48,7 +48,8 @@ impl Core {
         if stored.is_some_and(|stored| **stored == current) {
             return;
         }
-        // Use a later version if this one is taken: deleting an app changes the group without a new version.
+        // Use a later version if other content is already stored under this version. That can
+        // happen, since deleting an app changes the group without giving it a new version.
         let version = match stored {
             Some(_) => {
                 let last = self.state.group_versions.keys().next_back().copied();

@@ -51,7 +51,7 @@ async fn certificates_are_renewed_while_voters_run() {
     }
     // Wait until the old certificates have expired.
     tokio::time::sleep_until(end).await;
-    // The restarted member opens new connections to those that kept running.
+    // The restarted member opens new connections to the members that kept running.
     cluster.kill(3);
     cluster.start(3).await;
     let mut client = cluster.client(3);
@@ -170,7 +170,8 @@ async fn leases_expire_without_renewal_and_survive_leader_changes() {
     let follower = if leader == 1 { 2 } else { 1 };
     let mut client = cluster.client(follower);
     client.ready().await;
-    // Much longer than the time between two renewals on a busy machine.
+    // The TTL of `renewed` is much longer than the time between two renewals, even on a busy
+    // machine.
     let (renewed, expiring) = (client.grant(15).await.unwrap(), client.grant(5).await.unwrap());
     let mut revision = 0;
     for (key, lease) in [("kept", renewed), ("left", expiring)] {
@@ -380,7 +381,8 @@ async fn errors_match_etcd() {
         (lease.code(), lease.message()),
         (Code::NotFound, "etcdserver: requested lease not found")
     );
-    // Like etcd 3.5. The conformance tests cannot check it, since etcd 3.4 crashes at this request.
+    // An invalid sort target gives the same error as in etcd 3.5. The conformance tests cannot
+    // check this error, since etcd 3.4 crashes at this request.
     let order = RangeRequest { key: common::b("a"), sort_target: 9, ..Default::default() };
     let order = client.kv.range(order).await.unwrap_err();
     assert_eq!(

@@ -1,4 +1,4 @@
-//! Container engines in all formats.
+//! Tests how the user data sets up a container engine, in all formats.
 
 use crate::support::{CONTAINER_ENGINES, Cluster, script};
 use mesoform_render::{Dialect, Entry, tree};
@@ -99,7 +99,7 @@ fn installation_unit_installs_packages_only_if_image_has_no_engine() {
     let calls = root.path().join("calls");
     fs::create_dir_all(root.path().join("usr/bin")).unwrap();
     fs::create_dir_all(root.path().join("usr/sbin")).unwrap();
-    // An update of the package lists may fail.
+    // The fake `apt-get update` fails, which must not prevent the installation.
     for (name, status) in [("apt-get", "case $* in *update) exit 1; esac"), ("systemctl", "")] {
         let program = root.path().join("usr/bin").join(name);
         let text = format!("#!/bin/sh\necho {name} $* >> {}\n{status}\n", calls.display());

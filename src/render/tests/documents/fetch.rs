@@ -114,7 +114,7 @@ fn download_unit_ends_if_host_has_a_binary() {
     let binary = folder.path().join("versions/abc/mesoform");
     let unit = unit(&binary, "file:///dev/null");
     assert!(!unit.contains("\nCondition"), "a skipped unit does not remove itself: {unit}");
-    // Any existing program stands for the binary.
+    // `/bin/sh` stands in for an installed binary, since any existing program will do.
     let script = script(&unit).replace(BINARY_LINK, "/bin/sh");
     let output = Command::new("timeout").args(["60", "/bin/sh", "-c", &script]).output().unwrap();
     assert!(output.status.success(), "{output:?}");

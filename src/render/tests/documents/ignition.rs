@@ -1,4 +1,5 @@
-//! Applies documents to a folder with the real Ignition, and compares the result with the plan.
+//! Applies rendered Ignition documents to a folder with the real Ignition, and compares the result
+//! with the plan.
 
 use crate::support::{
     Cluster, EXTRA_FILES_AND_UNITS, LOWEST_LIMIT, THREE_MASTERS, programs, report_skipped,

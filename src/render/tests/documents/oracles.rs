@@ -1,4 +1,5 @@
-//! Checks documents with the published schema, Debian's cloud-init, Ignition and systemd.
+//! Checks rendered documents (user data) with the published schema, Debian's cloud-init, Ignition
+//! and systemd.
 
 use crate::support::{
     ALL_FORMATS, CONTAINER_ENGINES, Cluster, EXTRA_FILES_AND_UNITS, FIVE_MASTERS, LOWEST_LIMIT,
@@ -45,7 +46,7 @@ fn documents_match_published_schema() {
 fn cloud_init_accepts_documents() {
     let Some(programs) = programs() else { return };
     let folder = tempfile::tempdir().unwrap();
-    // One document of each kind, since Python needs a second for each.
+    // Check only one document of each kind, since each run of cloud-init takes a second.
     let documents = [
         (ONE_HOST, "m1", None),
         (THREE_MASTERS, "m3.example.org", Some(LOWEST_LIMIT)),

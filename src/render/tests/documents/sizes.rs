@@ -1,4 +1,4 @@
-//! Documents meet the size limits of providers.
+//! Rendered documents (user data) meet the size limits of cloud providers.
 
 use crate::support::{ALL_FORMATS, Cluster, FIVE_MASTERS, LOWEST_LIMIT, ONE_HOST, THREE_MASTERS};
 use mesoform_render::Dialect;

@@ -1,4 +1,5 @@
-//! Snapshots of the documents, so that a change shows what is different on the hosts of users.
+//! Snapshots of the rendered documents (user data). A snapshot diff shows how a code change affects
+//! the hosts of users.
 
 use crate::support::{Cluster, EXTRA_FILES_AND_UNITS, FIVE_MASTERS, ONE_HOST, THREE_MASTERS};
 use mesoform_render::{Dialect, Entry, tree};
@@ -32,7 +33,7 @@ fn one_of_five_masters() {
 #[test]
 fn extra_files_and_units() {
     let text = Cluster::of(EXTRA_FILES_AND_UNITS).document(Dialect::CloudConfig, "m1", None);
-    // The other parts do not depend on the extra files and units.
+    // Leave out mesoform's own files, which do not depend on the extra files and units.
     let added = |part: &&str| {
         !part.starts_with("/etc/mesoform") && !part.contains("mesoform: change the template")
     };

@@ -1,4 +1,5 @@
-//! Clusters from inventories, their documents, and programs that check documents.
+//! Builds test clusters from inventories, renders their documents (user data), and finds the
+//! programs that check documents.
 
 use mesoform_cluster::{BinaryRef, ClusterSpec, HostSpec, PlanBuilder, resolve};
 use mesoform_inventory::{ExtraVars, Inventory};

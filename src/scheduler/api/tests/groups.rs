@@ -261,8 +261,9 @@ async fn health_is_shown_with_apps_and_tasks() {
     assert!(result["firstSuccess"].is_string() && result["lastSuccess"].is_string());
 }
 
-/// marathon-lb sends no requests to tasks with an empty list of health check results. Without the
-/// list, it keeps the last state of a task, which matters after each leader change.
+/// marathon-lb sends no requests to tasks with an empty list of health check results. If the list
+/// is missing, marathon-lb keeps the task's last known health. That matters after each leader
+/// change, since a new leader has no results yet.
 #[tokio::test]
 async fn before_the_first_result_a_task_has_no_list_of_results() {
     let scheduler = scheduler();

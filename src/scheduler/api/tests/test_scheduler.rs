@@ -1,4 +1,5 @@
-//! The API with a real engine, an in-memory quorum (key-value store) and a simulated master.
+//! The API with a real engine (the scheduler's event loop), an in-memory quorum (key-value store)
+//! and a simulated master.
 
 use crate::api::{ApiServer, Candidate, LeaderHandle, Proxy, Role, Standby};
 use crate::core::{
@@ -93,7 +94,7 @@ pub fn api_server(
     }
 }
 
-/// The leader forwards no requests, so its proxy needs to trust no server.
+/// The leader forwards no requests, so its proxy does not need to trust any server.
 fn empty_tls_config() -> Arc<rustls::ClientConfig> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
