@@ -131,7 +131,8 @@ fn check_subscription(
     Ok(())
 }
 
-/// The host in the agent's certificate. Empty for other callers, so that the core refuses them: no agent has this host.
+/// The host in the agent's certificate. For callers without a certificate, returns an empty name,
+/// which matches no agent, so that the master refuses their requests.
 fn certificate_host(caller: &Caller) -> String {
     match caller {
         Caller::Peer(peer) => peer.host.clone(),

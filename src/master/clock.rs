@@ -1,7 +1,7 @@
 use crate::core::Now;
 use std::time::{Duration, Instant, SystemTime};
 
-/// Measures the time for the core.
+/// Provides the current time to the master's state machine (`Core`).
 #[derive(Debug, Clone, Copy)]
 pub struct Clock {
     start: Instant,

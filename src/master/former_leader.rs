@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// Pause after a connection that failed at once.
+/// Pause before the next connection attempt, if the last one failed before the deadline.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Stores the leading master in `former` whenever a master other than `own_candidate` leads. Never returns.

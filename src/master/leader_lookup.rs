@@ -55,7 +55,8 @@ impl LeaderLookup {
         if let Some(engine) = self.engine.borrow().clone() {
             return Route::Local(engine);
         }
-        // The election may name this master before its engine has started, or after it has stopped.
+        // The election's record may name this master as leader before its engine has started, or
+        // after the engine has stopped.
         match self.leader() {
             Some(leader) if leader.candidate != self.own_candidate => Route::Remote(leader),
             _ => Route::NoLeader,

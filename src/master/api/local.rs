@@ -10,7 +10,7 @@ use mesoform_mesos::system_metrics;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Always 200: the process responds.
+/// Always returns 200, which shows only that the process responds.
 pub async fn health() -> StatusCode {
     StatusCode::OK
 }

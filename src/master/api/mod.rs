@@ -15,7 +15,7 @@ use serde_json::Value;
 
 type View = fn(&Core) -> Value;
 
-/// The endpoints that show a part of the core's state.
+/// The endpoints that show a part of the master's state.
 const VIEWS: [(&str, View); 6] = [
     ("state", Core::state_json),
     ("state-summary", Core::state_summary_json),

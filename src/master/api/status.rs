@@ -36,7 +36,8 @@ pub async fn status(State(lookup): State<LeaderLookup>) -> Response {
             let status = Status { leader: Some(json!(leader)), ..Status::default() };
             return Json(status).into_response();
         }
-        // The election may still name this master, although its leadership has ended.
+        // Report no leader: the election's record may still name this master, although its
+        // leadership has ended.
         Route::NoLeader => return Json(Status::default()).into_response(),
     };
     let (fence, candidate) = (engine.fence(), lookup.own_candidate.clone());

@@ -79,7 +79,8 @@ impl Consensus for Quorum {
         let candidate = serde_json::to_vec(candidate).map_err(|e| ConsensusError(e.to_string()))?;
         let address = |value: &[u8]| Some(serde_json::from_slice::<Candidate>(value).ok()?.agents);
         tokio::select! {
-            // Otherwise this master would have to wait for the lease of a leader whose process has ended.
+            // While campaigning, revoke the lease of a leader whose process has ended. Otherwise
+            // this master would have to wait until that lease expires.
             never = self.coordination.revoke_dead_leaders(ELECTION, address) => match never {},
             elected = self.coordination.campaign(ELECTION, candidate, ttl) => {
                 elected.map_err(consensus_error)
@@ -101,7 +102,7 @@ impl Consensus for Quorum {
     }
 }
 
-// Calls the inherent methods of the same names.
+// Each method delegates to the inherent method of the same name.
 impl Leadership for mesoform_coordination::Leadership {
     fn fence(&self) -> FencingToken {
         FencingToken::new(QuorumId(self.quorum_id()), self.revision())

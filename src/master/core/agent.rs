@@ -19,7 +19,8 @@ pub struct Agent {
     pub last_heard: Duration,
     /// When the last ping was sent, on the master's monotonic clock.
     pub last_ping: Duration,
-    /// The agent has not answered the last ping in time, or its stream has ended. It may still return.
+    /// The agent has not answered the last ping in time, or its stream has ended. It is not
+    /// unreachable yet, and may still answer or reconnect.
     pub is_unresponsive: bool,
     /// The agent has timed out. The master removes it once the registry has stored it as
     /// unreachable.

@@ -86,7 +86,7 @@ impl Framework {
         if self.info.has_capability(capability::PARTITION_AWARE) { state } else { TaskState::Lost }
     }
 
-    /// How long the framework may be disconnected; `None` if its value is invalid.
+    /// How long the framework may be disconnected; `None` if its `failover_timeout` is invalid.
     pub fn failover_timeout(&self) -> Option<Duration> {
         failover_timeout(&self.info)
     }

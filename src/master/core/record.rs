@@ -32,8 +32,9 @@ impl AgentRecord {
 mod tests {
     use super::*;
 
-    /// The fixture has the record of one agent, before and after it became unreachable. Commit
-    /// c2e32be wrote it, and it must never be changed.
+    /// Records of an earlier release must be read without losing a field. The fixture has the
+    /// record of one agent, before and after it became unreachable. The code of commit c2e32be
+    /// wrote the fixture, which must never be changed.
     #[test]
     fn records_of_the_release_are_read_whole() {
         let mut unreachable = Vec::new();

@@ -48,7 +48,7 @@ pub enum Refusal {
     Resources(#[from] ResourceError),
 }
 
-/// The message for the operator of a fenced agent, with the remedy.
+/// The message of [`Refusal::Fenced`], which tells the operator the remedy.
 fn fenced_message(accepted: FencingToken, master: FencingToken) -> String {
     let condition = match accepted.quorum == master.quorum {
         true => "if the quorum was restored from an older backup",

@@ -52,7 +52,8 @@ impl Task {
         !self.state.is_terminal() && !self.unreachable
     }
 
-    /// The state in the unacknowledged update, if there is one, and otherwise `self.state`.
+    /// The state to report to the framework: that of the unacknowledged update, if there is one,
+    /// and otherwise `self.state`.
     /// That update may be older than the state that the agent has reported, but the framework must
     /// get the updates in order.
     pub fn known_state(&self) -> TaskState {

@@ -63,7 +63,8 @@ impl EngineHandle {
         self.write_error.borrow().clone()
     }
 
-    /// Changes the core, and returns when the effects are carried out.
+    /// Applies `change` to the master's state machine (`Core`), and returns when the engine has
+    /// carried out the effects.
     /// # Errors
     /// The core has rejected the change, or the leadership has ended.
     pub async fn apply<F>(&self, change: F) -> Result<(), EngineError>

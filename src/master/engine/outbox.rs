@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
-/// Maximum time without any record being read, while some are buffered.
+/// How long the receiver may read nothing while records are buffered.
 const MAX_STALL: Duration = Duration::from_secs(60);
 
 /// The sending end.

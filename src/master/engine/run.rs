@@ -17,7 +17,7 @@ use tokio_util::sync::CancellationToken;
 /// Maximum time between two checks of the clock.
 const MAX_SLEEP: Duration = Duration::from_secs(60);
 
-/// The engine of one term as leader.
+/// Runs the state machine and carries out its effects, for one term of this master as leader.
 struct Engine<L> {
     core: Tracked<Core>,
     clock: Clock,
@@ -49,7 +49,8 @@ pub fn start<L: Leadership>(
     let engine = Engine { core, clock, leadership, streams, writes, ended };
     let task = async move {
         engine.run(inbox, completed_writes).await;
-        // The writer also has a reference to the leadership. The leader loop must hold the last reference to resign.
+        // Wait until the writer has dropped its reference to the leadership: the leader loop can
+        // resign only if it holds the last reference.
         let _ = writer.await;
     };
     (handle, tokio::spawn(task))
@@ -75,8 +76,9 @@ impl<L: Leadership> Engine<L> {
                 Some(command) = inbox.commands.recv() => self.handle_command(command),
                 () = tokio::time::sleep(sleep.min(MAX_SLEEP)) => {}
             }
-            // Checked in every iteration, so a flood of commands cannot delay timers. Only call `tick` when needed:
-            // it counts as a change of the core, which invalidates the cached responses.
+            // Check the timers in every iteration, so that a flood of commands cannot delay them.
+            // Call `tick` only when needed: it counts as a change of the core, which invalidates
+            // the cached responses.
             let now = self.clock.now();
             if self.core.needs_tick(now) {
                 let effects = self.core.tick(now);

@@ -158,7 +158,7 @@ impl<T: TokenStore> JoinHandler<T> {
         now: Timestamp,
     ) -> Result<JoinResponse, JoinError> {
         let authority = MasterCa::load(&self.issuer).map_err(unavailable)?;
-        // After this error, the host tries another master.
+        // An expired CA is reported as `Unavailable`, so that the host tries another master.
         if authority.expires_at() <= now {
             return Err(JoinError::Unavailable(format!(
                 "this master's own CA expired on {}",
@@ -195,7 +195,7 @@ async fn join<T: TokenStore>(
         let message = "too many requests from this address; try again in a minute".to_owned();
         return refuse(StatusCode::TOO_MANY_REQUESTS, message);
     }
-    // The parser's error could contain a part of the token.
+    // The parser's error is not shown, since it could contain a part of the token.
     let Ok(request) = serde_json::from_slice::<JoinRequest>(&body) else {
         return refuse(StatusCode::BAD_REQUEST, "the body is not a valid join request".to_owned());
     };

@@ -270,7 +270,7 @@ async fn a_host_joins_with_its_token_once() {
     assert!(!message.contains(&other_machine.token[..40]), "{message}");
 }
 
-/// The error is temporary, since another master may have a valid CA.
+/// The master answers with a temporary error (503), since another master may have a valid CA.
 #[tokio::test]
 async fn a_master_with_an_expired_ca_signs_nothing() {
     let harness = Harness::new().await;

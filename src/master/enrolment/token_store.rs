@@ -88,7 +88,7 @@ fn key(host: &str) -> String {
 /// Stores used tokens in the quorum.
 pub struct QuorumTokenStore(pub Coordination);
 
-// Calls the inherent methods of the same names.
+// Each method delegates to the inherent method of the same name.
 impl ClaimStore for Coordination {
     async fn get(&self, key: &str) -> Result<Option<Entry>> {
         self.get(key).await

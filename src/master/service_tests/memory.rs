@@ -143,6 +143,6 @@ impl Leadership for MemoryLeadership {
         Ok(())
     }
 
-    /// The permit is released when this is dropped.
+    /// Dropping `self` releases the semaphore permit, so that another master can lead.
     async fn resign(self) {}
 }

@@ -44,7 +44,7 @@ fn get(path: &str) -> Request<Body> {
     Request::get(path).body(Body::empty()).unwrap()
 }
 
-/// Each response is polled only once, and the engine cannot run in the meantime.
+/// The test polls each response future only once, so the engine's task never gets to run.
 #[tokio::test]
 async fn health_does_not_wait_for_the_engine() {
     let (router, _engine, _quorum) = leading_master().await;

@@ -1,4 +1,4 @@
-//! Mesos' responses to invalid calls.
+//! Tests that the master refuses invalid calls, with the same responses as Mesos.
 
 use super::agent::{agent_client, client, plain_client, subscribe_body};
 use super::task_lifecycle::next_event;

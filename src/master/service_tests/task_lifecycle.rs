@@ -91,7 +91,7 @@ async fn a_task_is_launched_on_an_offer_reported_and_killed() {
     assert_eq!(status["leading"], true);
     assert_eq!(status["agents"][0]["tasks"], 0);
     assert_eq!(status["agents"][0]["registered"], true);
-    // With the paths and names that Datadog reads.
+    // Datadog reads the metrics at these paths and under these names.
     for path in ["/metrics/snapshot", "/stats.json", "/master/stats.json"] {
         let metrics = master.get(path).await;
         assert_eq!(metrics["master/cpus_total"], 4.0);

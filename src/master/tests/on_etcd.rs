@@ -157,7 +157,7 @@ async fn run_scenario(dir: &Path, service_manager: UnixDatagram) {
     assert_eq!(standby["leading"], false);
     assert_eq!(standby["leader"]["agents"], first.settings.advertise_agents.as_str());
 
-    // Sent to the standby, which redirects.
+    // The agent subscribes at the standby master, which redirects it to the leader.
     let agent = client(&issue(Role::Agent, "a1"));
     let url = format!("https://{}{SUBSCRIBE_PATH}", second.settings.advertise_agents);
     let mut messages = agent.post(url).json(&subscribe()).send().await.unwrap();

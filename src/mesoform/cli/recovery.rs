@@ -9,7 +9,7 @@ pub struct BackupArgs {
     /// File to write the backup to; an existing one is replaced when the new one is complete
     #[arg(short = 'o', long, value_name = "FILE")]
     pub file: PathBuf,
-    // Not `OutputOptions`: its `-o` is the output format.
+    // This struct cannot flatten `OutputOptions`, whose `-o` would conflict with that of `--file`.
     /// Output format; json: one object per line
     #[arg(long, value_enum, default_value_t = OutputFormat::Text)]
     pub output: OutputFormat,

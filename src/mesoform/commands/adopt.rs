@@ -17,11 +17,12 @@ pub async fn run(args: AdoptArgs) -> anyhow::Result<Exit> {
     let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
     let adopted =
         until_interrupted(&mut run, async |run| adopt(run, args.new_password).await).await?;
-    // Ends the live progress.
+    // Dropping the observer ends the live progress display.
     drop(run);
     drop(observer);
     if let Some(machines) = machines {
-        // Stores the machines' cluster id in the operator's folder. Later commands recognise the machines by it.
+        // The hosts are machines at a cloud provider. Store their cluster id in the operator's
+        // folder, so that later commands recognise the machines by that id.
         machines.fleet.adopt(&machines.found, &adopted.host)?;
     }
     match args.output.output {

@@ -17,10 +17,11 @@ use std::sync::Arc;
 /// `mesoform apply`: applies plans and documents on this host.
 pub fn run(args: ApplyArgs) -> anyhow::Result<Exit> {
     match (args.job, args.cloud_config) {
-        // The job writes its outcome to the folder, where sessions read it.
+        // `--job` applies the plan or document that is stored in `dir`, and writes the outcome to
+        // that folder. An `apply --session` process reads the outcome from there.
         (Some(dir), _) => drop(mesoform_apply::job(&dir, &AnyDocumentExecutor)?),
         (None, Some(file)) => return apply_document(&file, args.options),
-        // The option is `--session`, since clap requires one of the three options.
+        // `--session` is set here, since clap requires one of the three options.
         (None, None) => {
             mesoform_apply::session(
                 std::io::stdin(),
@@ -99,7 +100,7 @@ fn apply_document(file: &Path, options: DocumentOptions) -> anyhow::Result<Exit>
     let host = host.trim().to_owned();
     let outcome =
         CloudConfigExecutor.execute(&request, &mut |event| report(&*observer, &host, event));
-    // Ends the live progress.
+    // Dropping the observer ends the live progress display.
     drop(observer);
     let changed = match outcome {
         Outcome::Done { changed } => changed,

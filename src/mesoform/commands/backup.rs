@@ -24,7 +24,7 @@ pub async fn run(args: BackupArgs) -> anyhow::Result<Exit> {
     let mut sink = tokio::fs::File::from_std(partial_file.as_file().try_clone()?);
     let host = until_interrupted(&mut run, async |run| backup(run, &mut sink).await).await;
     let host = host.with_context(|| args.file.display().to_string())?;
-    // Ends the live progress.
+    // Dropping the observer ends the live progress display.
     drop(run);
     drop(observer);
     let info = save(partial_file, &target, &host)?;

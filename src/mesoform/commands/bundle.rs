@@ -27,7 +27,7 @@ pub async fn run(args: BundleArgs) -> anyhow::Result<Exit> {
             return Err(CommandError::Interrupted(message.to_owned()).into());
         }
     };
-    // Ends the live progress.
+    // Dropping the observer ends the live progress display.
     drop(on_event);
     drop(observer);
     match args.output.output {

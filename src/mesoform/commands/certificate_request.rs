@@ -5,7 +5,7 @@ use reqwest::{Client, Error, StatusCode};
 use std::any::Any;
 use std::time::Duration;
 
-/// Applies to each server separately.
+/// Time limit for connecting to one server.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// `tls` is a rustls configuration.

@@ -3,9 +3,10 @@ use mesoform_mesos::AgentId;
 use mesoform_mesos::agent_protocol::{FencingToken, Subscribe};
 use std::time::Duration;
 
-/// Maximum number of fenced agents that are listed.
+/// Maximum number of [`Fenced`] agents that the master records for its status endpoint.
 const MAX_FENCED: usize = 10_000;
-/// Agents retry every few seconds. An agent that has not retried for this long is removed from the list.
+/// Rejected agents retry their registration every few seconds. The record of an agent that has not
+/// retried for this long expires.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// An agent that would refuse this master's messages, since it has accepted messages from a master

@@ -70,7 +70,8 @@ impl Core {
         self.effects.push(Effect::Write(RegistryWrite::Put(record)));
     }
 
-    /// Removes an agent that will not return with this id, with its tasks and its record.
+    /// Permanently removes an agent, its tasks and its record in the registry. The agent is not
+    /// expected to register with this id again.
     pub(super) fn remove_agent(&mut self, id: &AgentId) {
         self.withdraw_offers_of_agent(id);
         if let Some(hostname) = self.host_of(id).cloned() {

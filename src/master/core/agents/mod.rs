@@ -40,7 +40,7 @@ pub struct AgentTotals {
     pub recovery_removals: u64,
 }
 
-/// An unreachable agent. It may return.
+/// An unreachable agent. It may register again later.
 #[derive(Debug, Clone)]
 pub struct Unreachable {
     pub record: AgentRecord,

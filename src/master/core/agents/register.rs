@@ -91,8 +91,8 @@ impl Core {
         tasks
     }
 
-    /// Removes other agents of the same host. A new id on the host means that these agents have
-    /// lost their work folder, and therefore their tasks.
+    /// Removes other agents of the same host. If a host's agent registers with a new id, it has
+    /// lost its work folder, and therefore the tasks that ran under the earlier ids.
     fn remove_other_agents_of_host(&mut self, id: &AgentId, hostname: &str) {
         let others = self.hosts.get(hostname).cloned().unwrap_or_default();
         for other in others.iter().filter(|other| *other != id) {

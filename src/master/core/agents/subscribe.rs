@@ -83,7 +83,8 @@ impl Core {
     }
 }
 
-/// The id becomes part of a key in the registry.
+/// Whether `id` is valid. Length and characters are limited, since the id becomes part of a key in
+/// the registry.
 fn is_agent_id(id: &AgentId) -> bool {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
     (1..=MAX_AGENT_ID).contains(&id.value.len()) && id.value.chars().all(is_allowed)

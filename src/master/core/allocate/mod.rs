@@ -30,7 +30,7 @@ impl Core {
     }
 
     /// Schedules a round of offers as early as possible, for a framework that has called REVIVE.
-    /// The previous round must be at least `offer_delay` ago.
+    /// Two rounds are at least `offer_delay` apart.
     pub(super) fn allocate_at_once(&mut self) {
         let earliest = self.last_offer_time.saturating_add(self.limits.offer_delay);
         self.timers.set_at_latest(Timer::Allocate, earliest.max(self.now.since_start));

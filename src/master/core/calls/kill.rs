@@ -5,8 +5,8 @@ use mesoform_mesos::agent_protocol::MasterMessageKind;
 use mesoform_mesos::scheduler::{Kill, ReconcileTask};
 
 impl Core {
-    /// KILL: forwarded to the agent, at the latest when it reconnects. For an unknown task, the
-    /// framework gets the same status as for RECONCILE.
+    /// KILL: forwards the call to the agent; a disconnected agent gets it when it reconnects. For
+    /// an unknown task, the framework gets the same status as for RECONCILE.
     pub(super) fn kill(&mut self, id: &FrameworkId, kill: &Kill) {
         let framework = self.frameworks.get_mut(id);
         let Some(task) = framework.and_then(|f| f.task_mut(&kill.task_id)) else {

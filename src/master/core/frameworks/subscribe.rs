@@ -7,7 +7,7 @@ impl Core {
     /// Subscribes or resubscribes a framework, which gets its events on `stream_id`. If its
     /// `FrameworkInfo` is invalid, the framework gets an ERROR event.
     /// # Errors
-    /// The call contains two different ids.
+    /// The framework id of the call differs from the id in its `FrameworkInfo`.
     pub fn subscribe_framework(
         &mut self,
         stream_id: StreamId,

@@ -195,7 +195,7 @@ fn while_most_agents_are_missing_none_is_removed_early() {
     simulation.subscribe_agent(Some(&"b".into()), "b", cpus(1.0), Vec::new()).unwrap();
     simulation.advance_by(Duration::from_secs(2));
     simulation.subscribe_agent(Some(&"c".into()), "c", cpus(1.0), Vec::new()).unwrap();
-    // `Limits::unreachable_after` never extends the overall time limit.
+    // `Limits::unreachable_after` never extends the time limit of 10 s after the election.
     simulation.advance_by(Duration::from_millis(1900));
     assert_eq!(lost(&mut simulation), 0);
     simulation.advance_by(Duration::from_millis(200));

@@ -25,7 +25,8 @@ pub struct Simulation {
     pub held_writes: Vec<RegistryWrite>,
     /// The streams that the core has closed.
     pub closed: BTreeSet<StreamId>,
-    /// The fencing token of the leader whose messages subscribing agents have accepted before.
+    /// The fencing token that agents report when they subscribe: that of the last leader whose
+    /// messages they have accepted.
     pub accepted_fence: Option<FencingToken>,
     /// Whether agents answer pings.
     pub answers_pings: bool,

@@ -52,8 +52,8 @@ impl Core {
         self.frameworks.iter().map(|(id, framework)| self.framework_json(id, framework)).collect()
     }
 
-    /// Only the ids of removed frameworks are known. The lists are empty, but clients expect them
-    /// to be present.
+    /// The removed frameworks. The master keeps only their ids, so their lists of tasks, offers and
+    /// executors are empty. Clients expect these lists to be present.
     pub(super) fn completed_json(&self) -> Vec<Value> {
         let render = |id: &FrameworkId| {
             json!({

@@ -54,7 +54,7 @@ impl Core {
         rendered.collect()
     }
 
-    /// Agents that are registered or may return.
+    /// Agents that are registered, or that may register again.
     pub fn agent_summaries(&self) -> Vec<AgentSummary> {
         let agents = self.agents.iter().map(|(id, agent)| AgentSummary {
             id: id.value.clone(),
