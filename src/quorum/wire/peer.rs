@@ -238,8 +238,8 @@ pub struct AppendRequest {
     /// The last committed entry.
     #[prost(message, optional, tag = "5")]
     pub commit: Option<LogId>,
-    /// The members whose full disks block all writes, since replication to them cannot be paused.
-    /// Maps each member's id to its `DiskSpace`.
+    /// The members whose full disks block all writes, since they are needed for a majority or
+    /// replication to them cannot be paused. Maps each member's id to its `DiskSpace`.
     #[prost(btree_map = "uint64, uint32", tag = "6")]
     pub needed: BTreeMap<u64, u32>,
     /// A sequence number, echoed in the response so that the leader cannot match a late response to the next request.
