@@ -9,7 +9,7 @@ use std::path::Path;
 /// this host. An event of an Ansible play can contain all variables of a host.
 const MAX_LINE: usize = 16 * 1024 * 1024;
 
-/// The log of a job: one event per line.
+/// The log of a job (the process that applies a plan or document): one event per line.
 pub struct Journal {
     file: File,
     run_id: String,
@@ -27,11 +27,12 @@ impl Journal {
         Ok(Self { file, run_id: run_id.to_owned(), has_partial_line })
     }
 
-    /// Write errors, for example on a full disk, do not stop the job. The outcome has its own file.
+    /// Appends an event. Ignores write errors, for example on a full disk, so that the job
+    /// continues. The job's outcome is also stored in a separate file.
     pub fn write(&mut self, event: &Event) {
         if let Ok(mut line) = serde_json::to_vec(event) {
             line.push(b'\n');
-            // Terminate the partial line first, or readers would skip this event as part of it.
+            // Terminate the partial line first, or readers would skip this event with that line.
             if self.has_partial_line {
                 line.insert(0, b'\n');
             }

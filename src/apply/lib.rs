@@ -1,10 +1,10 @@
 //! Applies a [`mesoform_plan::Plan`] to the machine that it runs on.
 //!
 //! All changes go through the trait [`Machine`]. The function [`mesoform_plan::changes`], which
-//! `--check` uses as well, decides what to change. [`session`] serves the operator on standard
-//! input and output. A run is one application of a plan or document; [`job`] executes it,
-//! independent of any connection. [`apply_local`] applies a plan as the current user, for a cluster
-//! that consists of one machine only.
+//! `--check` uses as well, decides what to change. [`session`] serves `mesoform` on the operator's
+//! machine, over standard input and output. A run is one application of a plan or document; [`job`]
+//! executes a run, independent of any connection. [`apply_local`] applies a plan as the current
+//! user, for a cluster that consists of one machine only.
 //!
 //! - `machine`: the trait. `host`: the type that implements it. The implementation is in
 //!   `machine_for_host`, and uses `observe` (reads the state), `single_change` (makes one change)

@@ -104,7 +104,8 @@ fn read(state: &StateDir) -> Result<Option<Lock>> {
     }
 }
 
-/// Does not fsync: after a crash of the host, no session and no job is left that needs the lock.
+/// Writes the lock file without fsync: after a crash of the host, no session and no job is left
+/// that needs the lock.
 fn store(state: &StateDir, lock: Lock) -> Result<Lock> {
     let text = serde_json::to_string(&lock)
         .map_err(|error| ApplyError::io("write", state.lock_file())(error.into()))?;

@@ -1,8 +1,8 @@
 use crate::{Machine, PlanSecrets};
 use mesoform_plan::{Change, Event, HostState, Outcome, Plan, changes};
 
-/// Returns the changes that the plan's job would make on a machine in the state `observed`. Omits
-/// the starts and restarts of units, which belong to a later phase.
+/// Returns the changes that applying `plan` would make on a machine in the state `observed`. Omits
+/// the starts and restarts of units, which `mesoform up` requests separately in a later phase.
 pub fn pending_changes(plan: &Plan, observed: &HostState) -> Vec<Change> {
     let mut todo = changes(plan, observed, jiff::Timestamp::now());
     todo.retain(|change| !change.kind.is_start());

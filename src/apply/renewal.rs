@@ -22,7 +22,7 @@ use std::path::{Path, PathBuf};
 /// certificate.
 const ALWAYS_RENEW_S: u64 = 100 * 365 * 24 * 3600;
 
-/// Owner of the host's lock during a renewal.
+/// The owner name in the host's lock during a renewal.
 const OWNER: &str = "the renewal of certificates";
 
 /// Result for one certificate that was due.
@@ -269,7 +269,8 @@ impl InstalledCertificate {
         Plan::new(cluster, &info.host, steps)
     }
 
-    /// Returns when the new certificate expires. This must be later than for the old one.
+    /// Returns when the new certificate expires. Fails unless the new certificate has the same
+    /// names and addresses as the old one, and expires later.
     fn verified_expiry(&self, chain_pem: &str) -> std::result::Result<Timestamp, String> {
         let new = inspect(chain_pem, &self.ca_pem).map_err(|e| e.to_string())?;
         if (&new.dns, &new.ips) != (&self.info.dns, &self.info.ips) {

@@ -1,5 +1,6 @@
-//! The folder of each run on this host: its plan or document, secrets, events and outcome. A
-//! document is a `#cloud-config` or a part of an Ansible play.
+//! The folder of each run on this host: its plan or document, secrets, events and outcome. A run
+//! applies one plan or document, in a separate process called a job. A document is a
+//! `#cloud-config` or a part of an Ansible play.
 
 use crate::journal::{self, Journal};
 use crate::state::{StateDir, make_folder, write_file, write_unflushed};
@@ -177,7 +178,7 @@ impl RunFolder {
     /// Records `failure` as the outcome, if the job has not started. A job that starts later finds
     /// this outcome and does nothing. Returns `false` if the job has started.
     pub fn prevent_start(&self, failure: Failure) -> Result<bool> {
-        // Held until the outcome is written, since the job could start in between.
+        // Hold the lock until the outcome is written, so that the job cannot start in between.
         let Some(_job_lock) = self.try_lock_job()? else { return Ok(false) };
         let has_events = fs::metadata(self.journal_file()).is_ok_and(|journal| journal.len() > 0);
         if has_events || self.outcome().is_some() {

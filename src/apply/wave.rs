@@ -69,7 +69,7 @@ impl Wave {
                 true => StartAction::Await,
             };
             let (old_invocation, old_restarts) = (status.invocation, status.restarts);
-            // The first check reports the state even if it does not change later.
+            // Start with an empty status, so that the first check always reports the unit's state.
             let last_status = UnitStatus::default();
             StartingUnit {
                 unit: unit.name.clone(),

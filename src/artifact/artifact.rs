@@ -2,8 +2,8 @@ use crate::ArtifactError;
 use mesoform_transport::Artifact as Binary;
 use std::path::Path;
 
-/// A static binary for one architecture. Adds the architecture to `mesoform_transport::Artifact`,
-/// the file to upload.
+/// A static binary for one architecture. Pairs the file to upload
+/// (`mesoform_transport::Artifact`) with its architecture.
 #[derive(Debug, Clone)]
 pub struct Artifact {
     /// The architecture as in `uname -m`.

@@ -22,7 +22,7 @@ impl CompressedContent {
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 2, 255];
 
 thread_local! {
-    /// Reused between calls, since initialising it takes as long as compressing a file.
+    /// The compressor is reused, since initialising it takes as long as compressing a file.
     static COMPRESS: RefCell<Compress> = RefCell::new(Compress::new(Compression::best(), false));
 }
 
@@ -44,7 +44,7 @@ pub fn compress(content: &str) -> io::Result<CompressedContent> {
 fn deflate(compress: &mut Compress, content: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
     compress.reset();
     loop {
-        // Sufficient for most strings.
+        // This capacity holds the compressed form of most strings.
         out.reserve(content.len() / 2 + 64);
         let consumed = usize::try_from(compress.total_in()).unwrap_or(usize::MAX);
         let rest = content.get(consumed..).unwrap_or_default();

@@ -22,8 +22,8 @@ pub fn merge(document: &mut Value, more: Value) {
     }
 }
 
-/// Removes all but the first `default` from the list of users. After [`merge`], the operator's list may have added
-/// another one.
+/// Removes all but the first `default` from the list of users. [`merge`] adds a second `default` if
+/// the operator's list also contains one.
 pub fn remove_duplicate_default(document: &mut Value) {
     let Some(users) = document.get_mut("users").and_then(Value::as_array_mut) else { return };
     let mut has_default = false;

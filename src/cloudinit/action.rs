@@ -315,7 +315,7 @@ fn change(
     reasons: Vec<String>,
 ) -> Change {
     Change {
-        // Set when the document is applied.
+        // The step number is set when the document is applied.
         step: 0,
         kind,
         resource,

@@ -40,7 +40,8 @@ impl DocumentExecutor for CloudConfigExecutor {
     }
 }
 
-/// Prepares this machine for changes, and locks it against other documents.
+/// Prepares this machine for changes, and takes a lock so that no other document is applied at the
+/// same time.
 fn lock_for_changes() -> Result<(LocalWriter, Flock<File>)> {
     // Set the usual umask, since commands would otherwise inherit that of the caller.
     umask(Mode::S_IWGRP | Mode::S_IWOTH);

@@ -88,7 +88,7 @@ impl RootFs {
         let owner_only = Mode::from_bits_truncate(0o600);
         let mut file: File =
             openat(&location.folder, temp_name.as_os_str(), flags, owner_only)?.into();
-        // In two parts, so that tests can simulate a write that fails in the middle.
+        // Write in two parts, so that tests can simulate a write that fails in the middle.
         let half = bytes.len() / 2;
         file.write_all(&bytes[..half])?;
         self.inject_fault("write", &location.path)?;

@@ -126,8 +126,8 @@ impl Session {
     }
 }
 
-/// Refuses hosts of another cluster, even of one with the same name: the cluster file also has the
-/// fingerprint of the cluster's CA.
+/// Fails if the host belongs to another cluster than the plan. This includes another cluster with
+/// the same name, since the cluster file also has the fingerprint of the cluster's CA.
 fn check_cluster(plan: &Plan, observed: &HostState) -> Result<()> {
     let Some(found) = &observed.cluster_name else { return Ok(()) };
     let refuse = |found: &str, wanted: &str| {

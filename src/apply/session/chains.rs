@@ -27,7 +27,7 @@ pub fn check(state: &StateDir, plan: &Plan, step: usize, pair: &CertifiedKey) ->
         return Err(refuse(format!("it was issued for {}/{}/{}", found.0, found.1, found.2)));
     }
     check_key(state, ca, pair).map_err(|error| match error {
-        // A problem of the host, for example a full disk.
+        // An IO error, for example a full disk, is a problem of the host and not of the chain.
         ApplyError::Io { .. } => error,
         _ => refuse(error.to_string()),
     })

@@ -17,7 +17,7 @@ pub struct OperatorHeartbeat {
     clock: Clock,
     /// Time of the last message, in milliseconds of the clock.
     last_message: AtomicU64,
-    /// Whether the operator's protocol version has heartbeats.
+    /// Whether the protocol version of the operator's `mesoform` has heartbeats.
     is_expected: AtomicBool,
 }
 

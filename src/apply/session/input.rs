@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 const IDLE_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval at which the operator's heartbeat is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// A line of this many bytes or more cannot be a heartbeat, so it is not parsed here.
+/// A line of this many bytes or more cannot be a heartbeat, so `is_heartbeat` does not parse it.
 const MAX_HEARTBEAT: usize = 64;
 /// Maximum line length in bytes. A plan with a hundred files is a few hundred KiB.
 const MAX_LINE: u64 = 16 * 1024 * 1024;
@@ -66,7 +66,7 @@ impl Input {
     }
 
     /// Whether neither a request nor a heartbeat has arrived for [`IDLE_TIMEOUT`]. This detects a
-    /// lost operator whose protocol version has no heartbeats.
+    /// lost connection if the operator's `mesoform` uses a protocol version without heartbeats.
     fn is_idle(&self, since: Instant) -> bool {
         since.elapsed() > IDLE_TIMEOUT && self.heartbeat.idle_time() > IDLE_TIMEOUT
     }

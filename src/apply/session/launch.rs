@@ -20,9 +20,9 @@ pub trait JobLauncher {
         Duration::from_secs(30)
     }
 
-    /// Interval at which the session reports the current change again while the job reports nothing. The operator's
-    /// side times out a host that sends nothing for 180 s, and one change, such as the removal of many files, may take
-    /// longer.
+    /// Interval at which the session reports the current change again while the job reports
+    /// nothing. The operator's `mesoform` times out a host that sends nothing for 180 s, and a
+    /// single change, such as the removal of many files, may take longer.
     fn repeat_interval(&self) -> Duration {
         Duration::from_secs(30)
     }
@@ -126,7 +126,7 @@ fn start_as_unit(program: &Path, run: &RunFolder) -> Result<()> {
     run_checked(&SystemCommands, &call).map(drop)
 }
 
-/// The job leaves the session of this process with `setsid`.
+/// Starts the job as a child process. The job calls `setsid` to leave this process's Unix session.
 fn start_as_process(program: &Path, run: &RunFolder) -> Result<()> {
     let mut child = Command::new(program)
         .args(["apply", "--job"])

@@ -1,4 +1,5 @@
-//! A session with the operator: requests in, replies out, one JSON object per line.
+//! A session serves one connection from `mesoform` on the operator's machine, which this module
+//! calls the operator. The session reads requests and writes replies, one JSON object per line.
 
 mod applying;
 pub(crate) mod chains;

@@ -153,7 +153,7 @@ impl Session {
     }
 
     fn take_lock(&mut self, owner: &str, run_id: &str) -> Result<Reply> {
-        // Release the old lock first. Otherwise its thread would renew the new lock, too.
+        // Release the old lock first. Otherwise its renewal thread would renew the new lock, too.
         if let Some(old) = self.held_lock.take() {
             old.release()?;
         }
@@ -165,8 +165,8 @@ impl Session {
 
     fn unlock(&mut self) -> Result<Reply> {
         if let Some(held_lock) = self.held_lock.take() {
-            // Sessions that lost their operator leave the journals of plays behind. Only the holder
-            // of the lock deletes these journals.
+            // A session whose connection was lost leaves the journal of its Ansible play behind.
+            // Only the holder of the lock deletes these journals.
             if held_lock.renew().is_ok() {
                 runs::delete_play_journals(&self.state);
             }
@@ -213,7 +213,8 @@ impl Session {
     ///
     /// Does nothing if the session has lost the lock: the last run may belong to another session, whose job is about to
     /// start. If a job is active, the session holds the lock until the job ends, so that no other run starts in the
-    /// meantime. After [`JOB_TIMEOUT`], it lets the lock expire, and only the job's own lock prevents other runs.
+    /// meantime. After [`JOB_TIMEOUT`], the session lets the host's lock expire, and only the job's
+    /// own lock prevents other runs.
     fn release_lock(&mut self) {
         let Some(held_lock) = self.held_lock.take().filter(|lock| lock.renew().is_ok()) else {
             return;

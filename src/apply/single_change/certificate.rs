@@ -18,8 +18,9 @@ pub fn finish_replacement(host: &mut Host, dir: &Path, role: &str, key_is_new: b
 /// the existing files.
 ///
 /// Two files cannot be replaced atomically. So the new certificate is written beside the old one
-/// first, then the key is replaced, then the certificate. If a run ends in between, the extra file
-/// still exists, and `mesoform_plan::changes` reports that a new pair is needed.
+/// first, then the key is replaced, then the certificate. If a run ends in between, the file with
+/// the new certificate still exists, and `mesoform_plan::changes` reports that a new key and
+/// certificate are needed.
 pub fn install(
     host: &mut Host,
     dir: &Path,

@@ -73,7 +73,7 @@ pub fn start_or_reload(
 
 fn start(host: &Host, unit: &str, on_event: &mut dyn FnMut(Event)) -> Result<()> {
     let call = CommandLine::new("systemctl", &["start", "--", unit]).with_timeout(START_TIMEOUT);
-    // `systemctl` prints nothing, but `follow` reports every few seconds.
+    // `systemctl` prints nothing, but `follow` still calls `report` every few seconds.
     let text = format!("{unit} starts");
     let mut report = |_: &str| on_event(Event::Progress { text: text.clone() });
     let done = host.commands.follow(&call, &mut report)?;

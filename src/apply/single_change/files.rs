@@ -35,7 +35,8 @@ pub fn remove(host: &mut Host, path: &Path, recursive: bool) -> Result<()> {
     }
 }
 
-/// Removes the folder of a version. Does nothing if `path` is not a version folder in `dir`.
+/// Removes the folder of a version of mesoform's binary. Does nothing if `path` is not a version
+/// folder in `dir`.
 pub fn remove_version(host: &mut Host, dir: &Path, path: &Path) -> Result<()> {
     let name = path.file_name().and_then(|name| name.to_str());
     match (path.parent(), name) {

@@ -23,7 +23,7 @@ fn lock_excludes_second_operator() {
         failure(bob.apply("r1", &small_plan()).1)
             .contains("this session does not hold the lock of the host")
     );
-    // The same run reconnects after a lost connection.
+    // The same operator reconnects for the same run after a lost connection.
     let mut next = test_host.session();
     assert!(matches!(next.lock("ann@desk"), Reply::Locked { .. }));
     // The end of the old session does not release the lock.

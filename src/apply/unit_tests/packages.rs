@@ -17,8 +17,8 @@ root=${0%/usr/bin/*}
 note() { echo \"${0##*/} $*\" >>\"$root/calls\"; }
 ";
 
-/// Installs the packages after `install`, and records whether the engine's settings exist at that
-/// time.
+/// A stub for `apt-get`. Marks the packages after the argument `install` as installed, and records
+/// whether the container engine's settings exist at that time.
 const APT: &str = "note \"$@\"
 case \" $* \" in
 *' install '*)

@@ -198,7 +198,7 @@ mod tests {
     async fn a_build_by_hand_is_not_repeated() {
         let folder = tempfile::tempdir().unwrap();
         let Some((checkout, target)) = checkout(folder.path(), "fn main() {}\n") else { return };
-        // The command in the README, and in the message about a missing binary.
+        // Run the command that the README and the error about a missing binary suggest.
         let mut by_hand = std::process::Command::new("cargo");
         by_hand.args(["build", "--release", "--target", &target.to_string()]);
         by_hand.current_dir(folder.path()).env("CARGO_TARGET_DIR", &checkout.target_dir);

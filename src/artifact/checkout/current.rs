@@ -1,5 +1,5 @@
-//! Checks whether a binary is up to date without calling cargo. This is faster, but misses
-//! sources that changed while the binary was built.
+//! Checks whether a binary is up to date without calling cargo. This check is faster than cargo,
+//! but misses sources that changed while the binary was built.
 
 use super::{Checkout, Profile};
 use crate::Target;

@@ -88,7 +88,8 @@ impl<'a> BuildReporter<'a> {
         }
     }
 
-    /// Reports progress after the build was announced. Cargo also prints progress if there is nothing to build.
+    /// Reports progress only if the build was announced, since cargo also prints progress when
+    /// there is nothing to build.
     fn progress(&mut self, text: String) {
         let Some(announced_at) = self.announced_at else { return };
         if self.last_notice.elapsed() >= REPORT_EVERY {

@@ -26,7 +26,7 @@ fn is_option(text: &str) -> bool {
 fn is_special_word(text: &str) -> bool {
     const WORDS: [&str; 10] = ["y", "n", "yes", "no", "on", "off", "true", "false", "null", "nan"];
     let lower = text.to_ascii_lowercase();
-    // Also `-inf`. Quoting other words with this suffix is harmless.
+    // The suffix check covers `inf` and `-inf`. Quoting other words with this suffix is harmless.
     WORDS.contains(&lower.as_str()) || lower.ends_with("inf")
 }
 

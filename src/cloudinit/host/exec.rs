@@ -8,7 +8,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 use std::process::Stdio;
 
-/// Size in bytes above which the log is deleted and started again.
+/// Size in bytes above which the log is deleted and a new one is created.
 const MAX_LOG: u64 = 8 * 1024 * 1024;
 /// Number of trailing output lines to include in the error of a failed command.
 const LAST_LINES: usize = 3;

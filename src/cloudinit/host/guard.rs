@@ -2,8 +2,9 @@ use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, Stdio};
 
-/// Reads a process group id from stdin when a command starts, and an empty line when it exits. If stdin
-/// is closed while a command is running, kills that command.
+/// The guard's shell script. It reads a process group id from stdin when a command starts, and an
+/// empty line when the command exits. If stdin is closed while a command is running, the script
+/// sends SIGTERM to that command's process group.
 const SCRIPT: &str = r#"while read -r group; do under_way=$group; done
 [ -z "$under_way" ] || kill -s TERM -- "-$under_way""#;
 

@@ -14,7 +14,8 @@ use std::path::Path;
 /// The value of `PATH` for commands.
 pub(crate) const SEARCH_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Whether the kernel provides this file, so that it can be written but not replaced. `/dev/shm` has ordinary files.
+/// Whether the kernel provides this file. Such a file can be written but not replaced. `/dev/shm`
+/// is an exception: it has ordinary files.
 pub(crate) fn is_kernel_file(path: &Path) -> bool {
     ["/proc", "/sys", "/dev"].iter().any(|folder| path.starts_with(folder))
         && !path.starts_with("/dev/shm")

@@ -115,7 +115,8 @@ fn create_parents(tree: &RootFs, path: &Path) -> Result<()> {
     Ok(())
 }
 
-/// An unspecified user or group is root for a new file, and the current one for an existing file.
+/// Resolves `owner` to ids. If the user or group is unspecified, a new file gets root, and an
+/// existing file keeps its present user or group.
 fn owner_ids(reader: &dyn HostReader, path: &Path, owner: &Owner) -> Result<OwnerIds> {
     let accounts = Accounts::of(reader)?;
     let existing = reader.status(path)?;

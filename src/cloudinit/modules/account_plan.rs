@@ -13,6 +13,7 @@ pub struct AccountPlan<'a> {
     /// The users and groups that exist before the actions run.
     present: Accounts,
     passwords: Passwords,
+    /// The new users whose setup has not finished yet.
     incomplete: IncompleteUsers,
     /// Groups that earlier actions create.
     groups: BTreeSet<String>,
@@ -109,7 +110,7 @@ impl<'a> AccountPlan<'a> {
     /// standard input, since all users can read the arguments of processes.
     fn set_passwords(&mut self, name: &str, user: &User) -> bool {
         let is_new = self.incomplete.contains(name);
-        // `passwd` applies only to new users.
+        // The document's key `passwd` applies only to new users.
         let hashes = [user.passwd.as_ref().filter(|_| is_new), user.hashed_passwd.as_ref()];
         let before = self.actions.len();
         if let Some(plain) = &user.plain_text_passwd {
