@@ -4,7 +4,8 @@ pub use mesoform_inventory::key_value::unquote;
 use mesoform_inventory::key_value::{find_equals_sign, unescape};
 use serde_json::{Map, Value};
 
-/// Options that `command`, `shell` and `script` accept within their command line. All others need `args`.
+/// Options that `command`, `shell` and `script` accept within their command line.
+/// Other options must be given in the task's keyword `args`.
 const COMMAND_OPTIONS: &[&str] = &[
     "chdir",
     "creates",
@@ -16,7 +17,7 @@ const COMMAND_OPTIONS: &[&str] = &[
     "warn",
 ];
 
-/// The argument for all words that are not `key=value`.
+/// The name of the argument that collects all words that are not `key=value`.
 pub const RAW: &str = "_raw_params";
 
 /// Reads `key=value` words.

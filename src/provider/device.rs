@@ -18,7 +18,7 @@ pub struct Device {
     /// The public address: IPv4 if there is one, else IPv6.
     pub public: Option<IpAddr>,
     pub private: Option<IpAddr>,
-    /// The type of its hardware, such as `c3.small.x86` or `cx22`.
+    /// The machine's hardware type, such as `c3.small.x86` or `cx22`.
     pub plan: String,
     pub location: String,
     pub created: Option<Timestamp>,
@@ -65,7 +65,7 @@ pub struct NewDevice {
 /// not list the machine yet.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct QueuedOrder {
-    /// The id in the response to the order. `None` if the provider does not report it.
+    /// The id that the provider gave the order. `None` if the provider does not report it.
     pub id: Option<String>,
     /// When the provider accepted the order.
     pub created: Option<Timestamp>,

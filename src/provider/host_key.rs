@@ -17,8 +17,8 @@ const PREFIX: &[u8] = b"\0\0\0\x0bssh-ed25519\0\0\0\x20";
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct HostKey([u8; 32]);
 
-/// A host key in a machine's user-data. All processes on the machine can read the user-data, so the
-/// first login replaces this key.
+/// A temporary host key that mesoform puts in a machine's user-data. All processes on the machine
+/// can read the user-data, so mesoform replaces this key at the first login.
 pub struct OneTimeKey {
     pub public: HostKey,
     /// In OpenSSH's format.

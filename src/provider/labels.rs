@@ -1,4 +1,4 @@
-//! The labels that mesoform sets on machines: their cluster, their host, and its SSH keys.
+//! The labels that mesoform sets on machines: the cluster, the host name, and the SSH host keys.
 
 use crate::HostKey;
 
@@ -22,7 +22,7 @@ pub struct Labels {
 pub struct HostKeys {
     /// The key in the user-data. It is valid until the first login, and again after a reinstallation.
     pub one_time: Option<HostKey>,
-    /// The key that is replacing the one-time key.
+    /// The future permanent key, while the first login installs it in place of the one-time key.
     pub next: Option<HostKey>,
     /// The key that was generated on the machine.
     pub permanent: Option<HostKey>,

@@ -1,5 +1,5 @@
-//! The first login to a new machine, which replaces the host key from its user-data and, if the host sets itself up,
-//! waits until it has the binary.
+//! The first login to a new machine. It replaces the host key from the machine's user-data. If the
+//! user-data installs mesoform, it also waits until the machine has downloaded the binary.
 
 use crate::{Device, Event, FleetError, HostKey, Provider};
 use mesoform_cluster::{RunEvent, RunObserver};
@@ -42,8 +42,8 @@ chmod 644 ssh_host_ed25519_key.pub
 systemctl reload ssh.service 2>/dev/null || systemctl reload sshd.service 2>/dev/null || true
 "#;
 
-/// Waits up to 5 s until the host has downloaded the binary. If the unit is missing, the user-data had no effect,
-/// and `mesoform up` uploads the binary.
+/// Waits up to 5 s until the host has downloaded the binary. If the download's systemd unit is
+/// missing, the user-data had no effect, and `mesoform up` uploads the binary.
 fn download_script() -> String {
     let unit_file = unit_file(FETCH_UNIT);
     format!(
@@ -159,12 +159,12 @@ impl Login<'_> {
         Ok(())
     }
 
-    /// Repeats the login until the machine has one of these host keys. While it boots, sshd may not run, the user may not
-    /// exist, or the host key may be that of the image.
+    /// Retries the login until the machine has one of these host keys. While the machine boots,
+    /// sshd may not run, the user may not exist, or sshd may still use the image's host key.
     async fn connect(&self, keys: &[HostKey]) -> Result<Connection, FleetError> {
         let mut options = self.options.clone();
         options.host_keys = keys.iter().map(|key| key.to_openssh()).collect();
-        // New machines accept only keys, and each repeated login would try the password again.
+        // Send no password: new machines accept only keys, and each retry would try it again.
         options.password = None;
         let mut target = options.resolve().await.map_err(|error| self.failed(&error))?;
         // The labels contain the host keys, so they are not written to known_hosts.
@@ -181,7 +181,7 @@ impl Login<'_> {
                     if self.provider.capabilities().has_user_states && next_check <= Instant::now()
                     {
                         next_check = Instant::now() + CHECK_INTERVAL;
-                        // Compatible services may have no events.
+                        // API-compatible providers may not list events.
                         let events = self.provider.events(self.device).await.unwrap_or_default();
                         self.check_user_data(&events)?;
                     }

@@ -5,7 +5,8 @@ use std::time::Duration;
 /// The result of a request to a provider.
 pub type ProviderFuture<'a, T> = BoxFuture<'a, Result<T, ProviderError>>;
 
-/// Receives the ids of all parts of an order, as in [`QueuedOrder::id`].
+/// A callback that receives the provider's ids for an accepted order, as in [`QueuedOrder::id`]. An
+/// order for several machines can have several ids.
 pub type OnAccepted<'a> = &'a mut (dyn FnMut(Vec<String>) + Send);
 
 /// The API of a provider, for one account or project.
@@ -28,8 +29,9 @@ pub trait Provider: Send + Sync {
     /// Looks up a machine by the provider's id.
     fn get<'a>(&'a self, id: &'a str) -> ProviderFuture<'a, Device>;
 
-    /// Orders machines, if possible in one request, and does not wait until they are running. Calls `on_accepted` as soon
-    /// as the provider has accepted all of them, unless an id is unknown.
+    /// Orders machines, if possible in one request, and does not wait until they are running. Calls
+    /// `on_accepted` as soon as the provider has accepted all of them, unless a response lacks an
+    /// id.
     ///
     /// # Errors
     /// [`ProviderError::Lost`] if the provider may still have created some of them, and [`ProviderError::NotCreated`] if

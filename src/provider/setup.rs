@@ -14,7 +14,7 @@ use mesoform_template::Templates;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Renders the documents of a cluster's hosts.
+/// Renders the user-data for a cluster's hosts.
 pub(crate) struct SetupDocuments<'a> {
     spec: &'a ClusterSpec,
     templates: Templates,

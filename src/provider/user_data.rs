@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// The content of the document.
 pub struct UserData<'a> {
-    /// Without a domain, which would change how the names of services are resolved.
+    /// The host name without a domain, since a domain would change how service names are resolved.
     pub hostname: Option<String>,
     /// The user that mesoform logs in as.
     pub user: &'a str,
@@ -15,7 +15,7 @@ pub struct UserData<'a> {
     pub host_key: Option<&'a OneTimeKey>,
     /// URL of the metadata service of Equinix Metal, to which the machine reports its host key.
     pub metadata: Option<&'a str>,
-    /// The operator's additions.
+    /// The operator's additions from `mesoform_extra_cloud_config`.
     pub extra: Option<&'a Value>,
 }
 
@@ -31,7 +31,7 @@ impl UserData<'_> {
             "disable_root": self.user != "root",
             "ssh_pwauth": false,
             "ssh_deletekeys": true,
-            // Labels cannot contain other kinds of keys.
+            // Only Ed25519 public keys are short enough for the machine's labels.
             "ssh_genkeytypes": ["ed25519"],
             "ssh_authorized_keys": self.keys,
         });
@@ -84,7 +84,7 @@ done
 exit 1
 "#;
 
-/// The text before the key in an event.
+/// The text that precedes the host key in the event that [`REPORT_HOST_KEY`] creates.
 pub(crate) const HOST_KEY_EVENT: &str = "mesoform host key: ";
 
 fn pretty(config: &Value) -> String {

@@ -25,7 +25,8 @@ fn main() {
         )
         .method(method("forward", "Forward", "ForwardRequest", "ForwardResponse").build())
         .method(method("read_index", "ReadIndex", "ReadIndexRequest", "ReadIndexResponse").build())
-        // Voters of different versions call each other, so the names of routes never change.
+        // `GiveWay` is the wire name of `support_candidate`. Voters of different versions call each
+        // other, so the names of routes never change.
         .method(method("support_candidate", "GiveWay", "SupportRequest", "SupportResponse").build())
         .method(method("renew", "Renew", "RenewRequest", "RenewResponse").build())
         .build();

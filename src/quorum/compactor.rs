@@ -30,8 +30,8 @@ impl Compactor {
         self.prune_samples(now);
     }
 
-    /// The next revision to compact at, if any. `newest` is the newest revision, and `compacted` the one of the last
-    /// compaction, or -1.
+    /// The next revision to compact at, if any. `newest` is the newest revision. `compacted` is the
+    /// revision of the last compaction, or -1.
     pub fn next(&mut self, now: Instant, newest: i64, compacted: i64) -> Option<i64> {
         self.prune_samples(now);
         let old_sample = self.newest_revisions.front().filter(|sample| is_old(sample, now));

@@ -150,7 +150,7 @@ ports={'http': '{{ 80 + 1 }}'}
     assert_eq!(site.run(hosts).normalized().text(), "urls: a=False True\nports: a=True\n");
 }
 
-/// Each task sees what other hosts have set before.
+/// Each task sees the variables that other hosts have set in earlier tasks.
 #[test]
 fn hostvars_have_the_current_values_of_other_hosts() {
     let site = Site::new(&[(
@@ -297,7 +297,7 @@ common : see: a=common of the first folder
     );
 }
 
-/// The first host reads its own variable, and must not replace it before the others have read it.
+/// Host `a` reads its own variable `r`, and must not overwrite `r` before host `b` has read it.
 #[test]
 fn hostvars_do_not_change_while_others_read_them() {
     let site = Site::new(&[(
@@ -336,8 +336,8 @@ fn only_internal_variables_are_hidden() {
     assert_eq!(site.run("a\nb\n").normalized().text(), expected);
 }
 
-/// The roles see these variables although the play does not, since it includes `outer` without
-/// `public`.
+/// The play includes `outer` without `public`, so the play does not see the variables of `outer`
+/// and `common`. The roles still see them.
 #[test]
 fn roles_see_variables_of_dependencies_and_of_roles_that_include_them() {
     let debug_task = |text: &str| format!("- {{name: see, debug: {{msg: '{text}'}}}}\n");

@@ -126,7 +126,7 @@ fn notifications_without_a_handler_are_reported() {
     let unknown = "  - {ping: , notify: restart wbe}\n";
     let expected = "site.yml:4:5: there is no handler 'restart wbe'; did you mean 'restart web'?";
     assert_eq!(warnings(unknown), expected);
-    // The file could include a role that has the handler.
+    // No warning after `include_tasks`: the included file could load a role with this handler.
     assert_eq!(warnings(&format!("{unknown}  - include_tasks: more.yml\n")), "");
 }
 

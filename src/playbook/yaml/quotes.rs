@@ -7,12 +7,13 @@ use serde_json::Value;
 pub enum Quotes {
     None,
     Single,
-    /// With escapes.
+    /// The only style that allows escape sequences.
     Double,
 }
 
 impl Quotes {
-    /// `is_in_flow`: the text is in a flow-style collection. `is_key`: it is a key, which must be on one line.
+    /// `is_in_flow`: the text is in a flow-style collection. `is_key`: the text is a mapping key,
+    /// which must be on one line.
     pub fn of(text: &str, is_in_flow: bool, is_key: bool) -> Self {
         let chars: Vec<char> = text.chars().collect();
         let has_breaks = chars.contains(&'\n');
@@ -41,7 +42,8 @@ pub fn is_printable(c: char) -> bool {
         && !matches!(c, '\u{2028}' | '\u{2029}' | '\u{feff}')
 }
 
-/// Whether a string has characters that would end it early without quotes, or make it a list, a comment and so on.
+/// Whether a string has YAML indicator characters. Without quotes, a parser would end the string
+/// early, or read it as a list, a comment and so on.
 fn has_indicators(chars: &[char], is_in_flow: bool) -> bool {
     let is_blank = |c: Option<&char>| c.is_none_or(|c| matches!(c, ' ' | '\n'));
     let is_indicator = |(at, c): (usize, &char)| {

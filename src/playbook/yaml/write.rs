@@ -63,7 +63,7 @@ impl Writer {
     }
 
     fn key(&mut self, key: &str) {
-        // A key has no further lines that could be indented.
+        // A key is never wrapped, so its indentation is unused.
         let (indent, is_key) = (0, true);
         self.text(key, indent, is_key);
         self.punctuation(":");
@@ -144,7 +144,7 @@ impl Writer {
         entries
     }
 
-    /// Separates the item from the one before it.
+    /// Starts item number `at` of a flow-style collection: writes the comma, and wraps a long line.
     fn next_in_flow(&mut self, at: usize, indent: usize) {
         if at > 0 {
             self.punctuation(",");
@@ -303,7 +303,7 @@ mod tests {
     use super::YamlStyle;
     use serde_json::json;
 
-    /// Each text is what PyYAML wrote.
+    /// Expected values are from PyYAML.
     #[test]
     fn yaml_is_written_as_pyyaml_writes_it() {
         let nice = YamlStyle { indent: 4, is_flow: Some(false), ..YamlStyle::default() };

@@ -7,16 +7,18 @@ use jiff::Timestamp;
 use mesoform_render::hostname;
 use std::sync::Arc;
 
-/// The hosts whose machines belong to one account.
+/// One provider account, and the orders for its hosts. An order describes the machine that a host
+/// needs.
 pub(super) struct AccountOrders {
     pub kind: ProviderKind,
     pub provider: Arc<dyn Provider>,
-    /// At least one.
+    /// Never empty.
     pub orders: Vec<Order>,
 }
 
 impl AccountOrders {
-    /// The machines of the cluster with this id. An empty id matches all clusters of this name.
+    /// The machines of the cluster named `cluster` with this `id`. An empty `id` matches all
+    /// clusters with that name.
     pub async fn devices(&self, cluster: &str, id: &str) -> Result<Vec<Device>, ProviderError> {
         let mut devices = self.provider.find(cluster).await?;
         devices.retain(|Device { labels, state, .. }| {
@@ -41,8 +43,8 @@ impl AccountOrders {
     ) -> Result<bool, ProviderError> {
         let orders = match self.provider.queued_orders().await {
             Ok(orders) => orders,
-            // Compatible services may not list queued orders, and the token may have no access to
-            // the list. The status range excludes 429, which is only a rate limit.
+            // API-compatible providers may not list queued orders, and the token may have no access
+            // to the list. The status range excludes 429, which is only a rate limit.
             Err(
                 ProviderError::Refused { status: 400..=428, .. }
                 | ProviderError::Token { .. }
@@ -61,7 +63,7 @@ impl AccountOrders {
     pub async fn price(&self, device: &NewDevice) -> Result<String, ProviderError> {
         match self.provider.price(device).await {
             Ok(price) => Ok(price.map(|price| format!(", {price}")).unwrap_or_default()),
-            // Compatible services may have no price list, and tokens may have no access to it.
+            // API-compatible providers may have no price list, or the token may not read it.
             Err(ProviderError::Refused { .. } | ProviderError::Token { .. }) => Ok(String::new()),
             Err(error) => Err(error),
         }

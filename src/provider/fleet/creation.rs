@@ -14,7 +14,7 @@ pub struct Timing {
     /// Time after which an order without a response counts as failed.
     pub lost_limit: Duration,
     /// Time within which the provider must list the machines of an accepted order, unless the order
-    /// is still in its queue.
+    /// is still in the provider's queue.
     pub accepted_limit: Duration,
     /// Maximum time to wait for an order in the provider's queue.
     pub queue_limit: Duration,
@@ -46,7 +46,8 @@ impl Timing {
     }
 }
 
-/// Maximum number of orders. An order is repeated only if its response was lost.
+/// Maximum number of times that an order is sent. An order is repeated only if its response was
+/// lost.
 const MAX_ORDERS: u32 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -104,7 +105,7 @@ impl Creation {
         if elapsed >= self.timing.queue_limit {
             return Step::NotListed;
         }
-        // After the order has left its queue, the provider may list the machines with a delay.
+        // After the order has left the queue, the provider may list the machines with a delay.
         let deadline = elapsed + self.timing.lost_limit;
         let accepted = self.pending.is_some_and(|order| order.accepted);
         self.pending = Some(PendingOrder { deadline, accepted });

@@ -7,7 +7,7 @@ use crate::{FleetError, NewDevice};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Estimate {
     pub host: String,
-    /// Its plan, image, location and, if known, price.
+    /// The machine's plan, image, location and, if known, price.
     pub text: String,
 }
 
@@ -19,7 +19,8 @@ impl Fleet {
     pub async fn estimates(&self, hosts: &[&str]) -> Result<Vec<Estimate>, FleetError> {
         let mut estimates = Vec::new();
         for account in &self.accounts {
-            // Most machines of an account have the same price, and providers limit the number of requests.
+            // Cache the prices: most machines of an account have the same price, and providers
+            // limit the number of requests.
             let mut prices: Vec<(&NewDevice, String)> = Vec::new();
             let is_wanted = |order: &&Order| hosts.contains(&order.host.as_str());
             for order in account.orders.iter().filter(is_wanted) {

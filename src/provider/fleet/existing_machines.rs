@@ -49,7 +49,7 @@ impl Fleet {
     /// deletes the others, since each machine costs money.
     ///
     /// # Errors
-    /// A provider refuses, or the machines were created from another folder.
+    /// A provider refuses, or the machines were created from another operator's folder.
     pub async fn delete_all(
         &self,
         found: &FleetMachines,
@@ -122,7 +122,7 @@ impl AccountOrders {
         if !is_new || !self.provider.capabilities().has_user_states {
             return false;
         }
-        // Compatible services may have no events.
+        // API-compatible providers may not list events.
         let events = self.provider.events(device).await.unwrap_or_default();
         device.labels.reported_failure(&events).is_some()
     }
@@ -149,9 +149,10 @@ async fn labels_after_reinstallation(
     if account.provider.capabilities().has_user_states {
         match account.provider.events(device).await {
             Ok(events) => labels.ignore_reports(&events),
-            // The machine will report a new host key. Without the events, an old report would count as the new one.
+            // The machine will report a new host key. Without the events, its old reports cannot be
+            // marked as old, and the old key would be taken for the new key.
             Err(error) if labels.keys.one_time.is_none() => return Err(error),
-            // Compatible services may have no events.
+            // API-compatible providers may not list events.
             Err(_) => {}
         }
     }

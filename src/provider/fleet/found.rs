@@ -12,7 +12,7 @@ pub struct FleetMachines {
     hosts: BTreeMap<String, (usize, Device)>,
     /// Hosts of the inventory without a machine.
     missing: Vec<String>,
-    /// Machines of hosts that are not in the inventory, and extra machines of hosts that have one.
+    /// Machines of hosts that are not in the inventory, and a host's duplicate machines.
     surplus: Vec<(usize, Device)>,
 }
 

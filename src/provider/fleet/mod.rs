@@ -23,7 +23,7 @@ use state_file::{FleetState, StateFile};
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The hosts of an inventory that are machines of providers.
+/// Manages the cloud machines of the inventory's hosts that name a provider.
 pub struct Fleet {
     /// The cluster, resolved without the addresses of the machines.
     spec: ClusterSpec,
@@ -75,8 +75,8 @@ impl Fleet {
         Ok(found)
     }
 
-    /// Whether earlier calls may have created, changed or deleted a machine. The error of a later
-    /// call does not tell whether earlier calls have changed anything.
+    /// Whether any method call so far may have created, changed or deleted a machine. Callers need
+    /// this after an error, which says nothing about the effects of earlier calls.
     pub fn has_changed_machines(&self) -> bool {
         self.has_changed_machines.load(Ordering::Relaxed)
     }
@@ -92,7 +92,7 @@ impl Fleet {
         }
     }
 
-    /// The hosts of the inventory with a provider.
+    /// The inventory's hosts that name a provider.
     pub fn hosts(&self) -> impl Iterator<Item = &str> {
         self.accounts.iter().flat_map(|account| &account.orders).map(|order| order.host.as_str())
     }

@@ -26,7 +26,8 @@ impl Fleet {
     /// from their user-data.
     ///
     /// # Errors
-    /// A provider refuses, a machine failed, or the machines were created from another folder.
+    /// A provider refuses, a machine failed, or the machines were created from another operator's
+    /// folder.
     pub async fn create(
         &self,
         found: &FleetMachines,
@@ -71,8 +72,8 @@ impl Fleet {
     ) -> Result<(), FleetError> {
         let begin = Instant::now();
         let mut lost_response = None;
-        // Whether the provider had no queued order for the missing machines before the machines
-        // were last listed.
+        // True if the previous iteration found no queued order for the missing machines, and
+        // therefore lists the machines once more.
         let mut queue_was_empty = false;
         loop {
             let devices = account.devices(&self.spec.name, &state.id).await?;
@@ -226,8 +227,9 @@ impl Fleet {
         FleetError::Failed(format!("these hosts have no running machine (see above): {hosts}"))
     }
 
-    /// Replaces host keys that were in the user-data of new machines, or gets those that the machines have reported.
-    /// Stores the public keys in the labels. Waits until hosts that set themselves up have downloaded the binary.
+    /// Gets a permanent SSH host key for each new machine: replaces the key from its user-data, or
+    /// reads the key that the machine has reported. Stores the public keys in the labels. Waits
+    /// until hosts with `mesoform_bootstrap=user-data` have downloaded the binary.
     ///
     /// # Errors
     /// The login to a machine failed.

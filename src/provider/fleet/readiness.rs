@@ -5,7 +5,8 @@ use crate::{Device, State};
 use jiff::{SignedDuration, Timestamp};
 use std::time::Duration;
 
-/// A new machine may be off between its installation and its first start.
+/// How long after its creation a machine may be off without counting as failed. A new machine may
+/// be off between its installation and its first start.
 const FIRST_START_LIMIT: SignedDuration = SignedDuration::from_mins(5);
 
 /// The state of all machines of an account.
@@ -13,7 +14,7 @@ const FIRST_START_LIMIT: SignedDuration = SignedDuration::from_mins(5);
 pub(super) enum Readiness {
     Ready,
     Wait,
-    /// Returned only when no other machine is pending, or after the time limit.
+    /// These machines failed. Returned only when no machine is pending, or after the time limit.
     Failed(Vec<Failure>),
 }
 

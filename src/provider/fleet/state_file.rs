@@ -23,10 +23,11 @@ pub(super) struct FleetState {
     /// The id of the cluster in the labels of its machines. Empty before the first machine is created.
     #[serde(default)]
     pub id: String,
-    /// When machines were ordered; `None` once the result is known. Stored as `creating`.
+    /// When the last order was sent; `None` once its result is known. Stored as `creating`.
     #[serde(rename = "creating", default, skip_serializing_if = "Option::is_none")]
     pub unconfirmed_order: Option<Timestamp>,
-    /// The provider's ids of all orders whose result is unknown. `None` if a response has not arrived.
+    /// The provider's ids of all orders whose result is unknown. `None` if the ids are incomplete,
+    /// because the response to an order has not arrived.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order_ids: Option<Vec<String>>,
 }

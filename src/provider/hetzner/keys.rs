@@ -40,7 +40,8 @@ fn is_same(one: &str, other: &str) -> bool {
     one.split_whitespace().take(2).eq(other.split_whitespace().take(2))
 }
 
-/// The name for a new key. It contains the end of the key, since names must be unique in a project.
+/// The name for a new key. Names must be unique in a project, so the name contains the key's last
+/// characters.
 fn name(key: &str) -> String {
     let data = key.split_whitespace().nth(1).unwrap_or_default();
     let letters: Vec<char> = data.chars().filter(char::is_ascii_alphanumeric).collect();

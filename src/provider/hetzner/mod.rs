@@ -19,8 +19,9 @@ use std::time::Duration;
 const PER_PAGE: &str = "50";
 /// Interval between requests for the state of an action.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// An installation takes up to a minute. An action that is still running after this number of requests counts as
-/// successful, since the API has accepted it.
+/// Maximum number of requests for the state of an action. An installation takes up to a minute. An
+/// action that is still running after these requests counts as successful, since the API has
+/// accepted it.
 const MAX_POLLS: u32 = 300;
 /// What the operator can do about servers whose creation failed.
 const DELETE_INCOMPLETE: &str = "`mesoform hosts delete HOST` deletes a server that is incomplete";

@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
-/// Maximum length of a message without JSON, in characters.
+/// Maximum length of a message from a body that is not JSON, in characters.
 const MAX_TEXT: usize = 200;
 
-/// `{"error": "…"}`, `{"error": {"code": …, "message": …}}`, `{"errors": ["…"]}`, or the text of a proxy.
+/// The message of an error response. The body can be `{"error": "…"}`,
+/// `{"error": {"code": …, "message": …}}`, `{"errors": ["…"]}`, or plain text from a proxy.
 pub(super) fn cause(status: reqwest::StatusCode, body: &[u8]) -> String {
     let reason = || status.canonical_reason().unwrap_or("no reason is given").to_lowercase();
     let Ok(value) = serde_json::from_slice::<Value>(body) else {

@@ -70,7 +70,7 @@ impl<'a> Call<'a> {
     }
 }
 
-/// Why an attempt failed, and the error to return if it was the last one.
+/// Why an attempt failed, and the error to return if no further attempt follows.
 type FailedAttempt = (AttemptFailure, ProviderError);
 
 impl Client {
@@ -147,7 +147,8 @@ impl Client {
         remedy::for_cause(self.endpoint.remedies, cause)
     }
 
-    /// Sends the request once. The inner result is final. After a [`FailedAttempt`], another attempt may succeed.
+    /// Sends the request once. The outer error is a failure after which a retry may succeed. The
+    /// inner result is final.
     async fn attempt(
         &self,
         call: &Call<'_>,
@@ -230,7 +231,8 @@ impl Client {
     fn refusal(&self, call: &Call<'_>, status: StatusCode, cause: String) -> ProviderError {
         let (service, variable) = (self.service(), self.endpoint.variable);
         let status = status.as_u16();
-        // Skip the lookup for rate limits (429), whose messages may match the remedies for quotas.
+        // Ignore the matched remedy for a rate limit (429), whose message may look like a quota
+        // error.
         let known = remedy::for_cause(self.endpoint.remedies, &cause).filter(|_| status != 429);
         match (status, known) {
             (401, _) | (403, None) => ProviderError::Token { service, status, cause, variable },

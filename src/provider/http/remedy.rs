@@ -1,6 +1,7 @@
 //! Finds what the operator can do about an error of an API.
 
-/// Words in the error messages of a provider, in lower case, and what the operator can do. The first match counts.
+/// Pairs of a lower-case phrase from a provider's error messages, and the advice for the operator.
+/// The first matching pair is used.
 pub type Remedies = &'static [(&'static str, &'static str)];
 
 /// The first of `remedies` whose words occur in the error message `cause`.
@@ -28,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn first_match_counts() {
+    fn first_matching_remedy_is_used() {
         let remedies: Remedies = &[("no free plan", "wait"), ("plan", "choose another plan")];
         assert_eq!(for_cause(remedies, "No free plan in sv"), Some("wait"));
         assert_eq!(for_cause(remedies, "unknown Plan"), Some("choose another plan"));

@@ -11,7 +11,7 @@ pub struct Retries {
     pub attempts: u32,
     /// Time limit for one request with its complete response.
     pub timeout: Duration,
-    /// The first pause; each further one is twice as long.
+    /// The pause before the first retry. The pause doubles with each further retry.
     pub first: Duration,
     /// The longest pause, unless the provider's headers ask for a longer one.
     pub longest: Duration,
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn pause_of_the_provider_is_limited() {
+    fn pause_requested_by_the_provider_is_capped() {
         let now = Timestamp::from_second(1_800_000_000).unwrap();
         let pause = |name: &'static str, value: &str| {
             let headers = HeaderMap::from_iter([(

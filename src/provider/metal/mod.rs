@@ -19,7 +19,8 @@ use std::time::{Duration, Instant};
 const PER_PAGE: &str = "100";
 /// Interval between requests for the state of a batch.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The batches of an order usually take seconds. After this time, the machines are searched by their tags.
+/// Maximum time to wait for the batches of an order, which usually take seconds. Afterwards, the
+/// caller looks for the machines by their tags.
 const BATCH_LIMIT: Duration = Duration::from_secs(60);
 
 /// A client for one project.

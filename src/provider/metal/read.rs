@@ -10,7 +10,7 @@ pub(super) fn text(value: &Value, name: &str) -> Option<String> {
     value[name].as_str().map(str::to_owned)
 }
 
-/// Compatible services may leave out the link to the next page.
+/// Reads the pagination data. API-compatible providers may leave out the link to the next page.
 pub(super) fn page(response: &Value) -> PageInfo {
     let meta = &response["meta"];
     let number = |name: &str| meta[name].as_u64();
@@ -46,7 +46,8 @@ pub(super) fn device(value: &Value) -> Option<Device> {
     })
 }
 
-/// Returns `None` for a batch that has ended or already has its machine, and for one that is not from mesoform.
+/// Converts a batch (a request for machines) to a queued order. Returns `None` if the batch has
+/// ended, already has its machine, or was not created by mesoform.
 pub(super) fn queued_order(batch: &Value) -> Option<QueuedOrder> {
     // mesoform orders each machine in a batch of its own.
     let is_single = batch["quantity"].as_u64().is_none_or(|quantity| quantity == 1);
@@ -104,8 +105,8 @@ pub(super) fn event(value: &Value) -> Option<Event> {
     // `interpolated` is `body` with the values of its variables.
     let words = ["interpolated", "body", "type"].iter().find_map(|name| text(value, name));
     // A machine's own status reports ("user states") have the types `user.1000` to `user.1099`, but
-    // compatible services may use other types. So only installation steps are excluded: they can
-    // also have the state `failed`, and the provider may repeat them.
+    // compatible services may use other types. So every failed event counts as a user-data failure,
+    // except for installation steps, which the provider may repeat after a failure.
     let is_provisioning =
         value["type"].as_str().is_some_and(|kind| kind.starts_with("provisioning"));
     let user_data_failed = value["state"] == "failed" && !is_provisioning;

@@ -16,7 +16,7 @@ pub enum ProviderKind {
 pub struct Account {
     pub kind: ProviderKind,
     pub url: String,
-    /// Empty if the token belongs to one project.
+    /// The project's id. Empty for Hetzner Cloud, where the token determines the project.
     pub project: String,
     pub token_file: Option<PathBuf>,
 }
@@ -58,7 +58,7 @@ impl ProviderKind {
 }
 
 impl Account {
-    /// Creates the client, without a request.
+    /// Creates the API client. Sends no request.
     ///
     /// # Errors
     /// The token is missing or invalid.

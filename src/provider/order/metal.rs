@@ -9,7 +9,7 @@ const METADATA_VARIABLE: &str = "mesoform_metal_metadata_url";
 const DEFAULT_METADATA_URL: &str = "https://metadata.platformequinix.com";
 
 pub(super) const RESERVATION_VARIABLE: &str = "mesoform_metal_reservation";
-/// The provider selects unused hardware of the plan.
+/// The reservation id with which the provider selects any unused reserved hardware of the plan.
 pub(super) const ANY_RESERVATION: &str = "next-available";
 
 /// Returns the account, the machine, and the URL of the metadata service, if there is one.

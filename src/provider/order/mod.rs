@@ -23,20 +23,21 @@ pub struct Order {
     /// The host's name in the inventory.
     pub host: String,
     pub account: Account,
-    /// Without user-data, and with labels that only name the cluster and the host.
+    /// The machine to create. It has no user-data yet, and its labels only name the cluster and the
+    /// host.
     pub device: NewDevice,
     /// The user that mesoform logs in as.
     pub user: String,
     /// URL of the metadata service to which the machine reports its host key.
     pub metadata: Option<String>,
-    /// Whether the user-data also installs mesoform on the host, except for secrets and settings
-    /// (`mesoform_bootstrap=user-data`).
+    /// Whether the user-data also installs mesoform on the host (`mesoform_bootstrap=user-data`).
+    /// The user-data never contains mesoform's secrets and settings.
     pub sets_itself_up: bool,
     /// `mesoform_extra_cloud_config`, which is merged into the user-data.
     pub extra_cloud_config: Option<Value>,
 }
 
-/// For inventories without `ansible_user`.
+/// The login user for inventories without `ansible_user`.
 const DEFAULT_USER: &str = "root";
 const BOOTSTRAP: &str = "mesoform_bootstrap";
 

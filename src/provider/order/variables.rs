@@ -53,7 +53,7 @@ impl<'a> Variables<'a> {
         text
     }
 
-    /// Text for paths and queries of URLs: only letters, digits and `-_.`.
+    /// Reads a value that is used in URL paths and queries. Allows only letters, digits and `-_.`.
     pub fn word(&mut self, name: &str, wanted: &str) -> Option<String> {
         let text = self.text(name, wanted)?;
         let plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
@@ -82,7 +82,7 @@ impl<'a> Variables<'a> {
         self.word(name, wanted).unwrap_or_default()
     }
 
-    /// A list, or text with commas.
+    /// Reads a list, or a comma-separated string.
     pub fn list(&mut self, name: &str) -> Vec<String> {
         let Some(var) = self.get(name) else { return Vec::new() };
         let words: Option<Vec<String>> = match &var.value {
@@ -99,7 +99,7 @@ impl<'a> Variables<'a> {
         words.unwrap_or_default().into_iter().filter(|word| !word.is_empty()).collect()
     }
 
-    /// Accepts HTTP only in private networks, since it does not encrypt the token.
+    /// Reads a URL. Accepts `http` only for private addresses, since HTTP sends the token in clear.
     pub fn url(&mut self, name: &str, default: &str) -> String {
         const WANTED: &str = "an https URL, or an http URL with a private address";
         let Some(text) = self.text(name, WANTED) else { return default.to_owned() };

@@ -20,8 +20,9 @@ const REQUIRE_LEADER: &str = "hasleader";
 /// long.
 pub const SLOW: bool = true;
 
-/// The roles that may use this API, at least to read. Agents may not: they do not need it, and a task that takes over
-/// its host must not be able to read the secrets of all apps.
+/// The roles that may use this API, at least to read. Agents may not: they do not need the
+/// API, and a task that compromises an agent's host must not be able to read the secrets of all
+/// apps.
 pub const READ_ROLES: &[Role] = &[Role::Quorum, Role::Master, Role::Scheduler, Role::Operator];
 
 /// Whether callers with this role may write data.

@@ -51,7 +51,8 @@ impl Api {
         }
     }
 
-    /// The header of a linearizable read that finds `key` with this create revision; none if the key was deleted.
+    /// Checks with a linearizable read that `key` still has this create revision, and returns the
+    /// response header of that read. `None` if the key was deleted.
     pub(super) async fn header_if_exists(
         &self,
         key: &Bytes,
@@ -108,12 +109,12 @@ fn still_exists(tables: &ReadTables, key: Bytes, created: i64) -> crate::mvcc::R
     Ok(found.kvs.first().is_some_and(|kv| kv.create_revision == created))
 }
 
-/// Reads the oldest key in the queue.
+/// A request for the oldest key in the queue.
 pub(super) fn oldest_key_request(name: &Bytes) -> RangeRequest {
     RangeRequest { sort_order: SortOrder::Ascend as i32, ..queue_request(name) }
 }
 
-/// Reads one key in the queue, sorted by create revision.
+/// A request that sorts the queue's keys by create revision, and returns only the first key.
 fn queue_request(name: &Bytes) -> RangeRequest {
     RangeRequest {
         key: [name.as_ref(), b"/"].concat().into(),

@@ -34,7 +34,7 @@ impl Election for Api {
         let key = Self::session_key(&name, lease);
         let outcome =
             self.create_candidate_key(&key, lease, &value).await.map_err(as_client_error)?;
-        // The only operation reads the key if it exists, and creates it otherwise.
+        // The transaction has one operation, which reads an existing key or creates a new one.
         let existing = outcome.found(0);
         let rev = existing.map_or(outcome.header.revision, |kv| kv.create_revision);
         let own_key = LeaderKey { name: name.clone(), key, rev, lease };
@@ -173,8 +173,8 @@ impl Api {
         }
     }
 
-    /// Waits for the next key in a queue that was empty at `revision`. None if a compaction has removed the events
-    /// since then.
+    /// Waits for the first candidate key of an election that had no candidates at `revision`.
+    /// `None` if a compaction has removed the events since then.
     async fn next_candidate(
         &self,
         name: &Bytes,
@@ -211,7 +211,7 @@ fn no_leader_key() -> Status {
     Status::unknown("\"leader\" field must be provided")
 }
 
-/// Removes the candidate's key when it is dropped, unless the candidate was elected.
+/// A guard that deletes the candidate's key on drop, unless the candidate was elected.
 struct Candidate {
     api: Api,
     key: Option<LeaderKey>,

@@ -69,7 +69,7 @@ impl From<InvalidRequest> for Status {
             InvalidRequest::TooManyOps => "etcdserver: too many operations in txn request",
             InvalidRequest::DuplicateKey => "etcdserver: duplicate key given in txn request",
             InvalidRequest::InvalidSortOption => "etcdserver: invalid sort option",
-            // etcd's message, although no key is missing.
+            // etcd returns this message for an empty operation, although no key is missing.
             InvalidRequest::EmptyOperation => "etcdserver: key not found",
         })
     }

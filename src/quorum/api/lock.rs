@@ -73,7 +73,7 @@ impl Api {
     }
 }
 
-/// Removes the key when it is dropped, unless the lock was acquired.
+/// A guard that deletes the client's key on drop, unless the client has acquired the lock.
 struct PendingLock {
     api: Api,
     key: Option<Bytes>,

@@ -8,7 +8,7 @@ pub struct BackupInfo {
     pub format: u32,
     /// The cluster's name.
     pub cluster: String,
-    /// Hexadecimal, like in the output of `etcdctl`.
+    /// The cluster id in hexadecimal, like in the output of `etcdctl`.
     pub cluster_id: String,
     /// The newest revision.
     pub revision: i64,

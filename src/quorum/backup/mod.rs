@@ -27,9 +27,9 @@ pub use write::write;
 const MAGIC: &[u8] = b"mesoform quorum backup\n";
 const BLOCK_BYTES: u64 = 512;
 const DIGEST_BYTES: u64 = 32;
-/// Far above the size of any [`BackupInfo`].
+/// Maximum length of the header line. It is far above the size of any [`BackupInfo`].
 const MAX_INFO_BYTES: u64 = 4096;
-/// The cache of each database that is opened to prepare the data of a new Raft cluster.
+/// The cache size of each database that is opened to prepare the data of a new Raft cluster.
 const CACHE_BYTES: usize = 64 << 20;
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ fn read_info(file: &mut File) -> Result<BackupInfo> {
         ));
     }
     let mut line = Vec::new();
-    // A buffer of one byte, since a larger one would move the file's position beyond the line.
+    // Buffer only one byte, since a larger buffer would move the file's position beyond the line.
     let mut head = BufReader::with_capacity(1, (&mut *file).take(MAX_INFO_BYTES));
     head.read_until(b'\n', &mut line).map_err(unusable)?;
     #[derive(serde::Deserialize)]

@@ -100,7 +100,8 @@ fn catch_up(state: &State, log: &LogStore) -> Result<(), String> {
     }
 }
 
-/// Returns the first missing index, unless `found` is a non-empty, consecutive sequence that starts at `next`.
+/// Returns the first index from `next` on that `found` skips, or `next` if `found` is empty. `None`
+/// if `found` has no gap.
 fn first_missing(next: u64, found: impl Iterator<Item = u64>) -> Option<u64> {
     let mut expected = next;
     for index in found {

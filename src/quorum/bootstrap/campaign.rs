@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// saves time after a restart of all voters.
 ///
 /// An election is always safe, but useful only if a majority answers, no voter knows a leader, and no voter
-/// has a longer log. If several voters have the same log, the one with the lowest slot (inventory number) starts it.
+/// has a longer log. If several voters have the same log, the voter with the lowest slot (inventory
+/// number) starts the election.
 pub fn should_campaign(
     own_info: &VoterInfo,
     answers: &HelloResponses,
@@ -24,7 +25,8 @@ pub fn should_campaign(
     voters.contains(&own_info.node_id) && majority && leaderless && is_best
 }
 
-/// Whether this voter was removed: another voter that knows a leader has a newer membership without it.
+/// Whether this voter was removed: another voter knows a leader, and has a newer membership that
+/// does not contain this voter.
 pub fn was_removed(own_info: &VoterInfo, answers: &HelloResponses) -> bool {
     let knows_removal = |peer: &VoterInfo| {
         let is_newer = peer.cluster_id == own_info.cluster_id

@@ -171,7 +171,7 @@ impl PeerDiscovery {
         foreign
     }
 
-    /// This voter according to its settings.
+    /// This voter's own entry in the settings' list of voters.
     pub fn own_voter(&self) -> Option<&Voter> {
         self.settings.voters.iter().find(|voter| voter.slot == self.settings.slot)
     }

@@ -106,8 +106,8 @@ async fn create_cluster(discovery: &PeerDiscovery, raft: &Raft, ids: &[(u8, u64)
     let members: BTreeMap<u64, Member> =
         voters.iter().filter_map(|voter| Some((id_of(voter.slot)?, Member::from(voter)))).collect();
     let cluster_id = cluster_id(&discovery.settings.cluster, members.keys());
-    // Raft's first messages need the id. It is stored on disk last, since a voter with a stored id never creates
-    // a cluster.
+    // Set the id in memory first, since Raft's first messages need it. Store it on disk only after
+    // Raft is initialized, since a voter with a stored id never creates a cluster.
     discovery.directory.set_cluster_id(cluster_id);
     tracing::info!(cluster_id = format!("{cluster_id:x}"), "creating the cluster");
     match raft.initialize(members).await {
@@ -189,8 +189,8 @@ fn is_member_as_configured(discovery: &PeerDiscovery) -> bool {
     membership.get_node(&own_id) == own.as_ref() && membership.voter_ids().any(|id| id == own_id)
 }
 
-/// Reports in the service's status why there is no leader. The voters in the slots (numbers in the
-/// inventory) `foreign` have the data of another Raft cluster.
+/// Reports in the service's status why there is no leader. `foreign` has the slots (numbers in the
+/// inventory) of the voters whose data belong to another Raft cluster.
 fn report_missing_leader(
     discovery: &PeerDiscovery,
     status: &Notifier,
@@ -230,7 +230,7 @@ async fn elect_if_best_candidate(discovery: &PeerDiscovery, raft: &Raft, answers
     }
 }
 
-/// Asks the voters in `slots`, one after the other, until the leader has accepted the request.
+/// Sends a join request to the voters in `slots`, one after the other, until the leader accepts it.
 async fn ask_to_join(discovery: &PeerDiscovery, slots: &[u8]) {
     let Some(own) = discovery.own_voter() else { return };
     for voter in discovery.settings.voters.iter().filter(|voter| slots.contains(&voter.slot)) {

@@ -17,7 +17,8 @@ use thiserror::Error;
 
 /// No protobuf message starts with this byte, so older versions refuse such a batch.
 const MARKER: u8 = 0;
-/// The first level with a checksum. Batches of later levels have the same encoding, including this level byte.
+/// The first level with a checksum. Clusters at later levels use the same encoding, and also write
+/// this number as the level byte.
 const CHECKSUM_LEVEL: u32 = 2;
 /// The size of the marker, the level byte and the checksum.
 const HEADER_SIZE: usize = 6;
@@ -108,7 +109,8 @@ mod tests {
     #[test]
     fn flipped_bit_is_detected() {
         let encoded = encode_batch(&batch(), 2);
-        // Without its marker the batch would count as one of level 1, which has no checksum.
+        // Skip the marker byte: with a damaged marker, the batch would be decoded as level 1, which
+        // has no checksum.
         let marker_bits = 8;
         for bit in marker_bits..encoded.len() * 8 {
             let mut bytes = encoded.to_vec();

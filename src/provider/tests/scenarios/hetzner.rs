@@ -22,7 +22,7 @@ fn operator_at(url: &str) -> Operator {
 #[tokio::test]
 async fn servers_are_created_once_changed_and_deleted() {
     let hetzner = Hetzner::on_loopback();
-    // This proxy refuses requests and responses that violate the published interface.
+    // Prism is a proxy that refuses requests and responses that violate the OpenAPI specification.
     let prism = Prism::before(&hetzner.url(), "hetzner/hcloud.json");
     let operator = operator_at(&prism.url());
     let fleet = operator.fleet();
@@ -76,7 +76,8 @@ async fn servers_are_created_despite_temporary_errors() {
     operator.fleet().act(&found, "m1", Action::Reinstall).await.unwrap();
 }
 
-/// The run is killed after its requests. The provider has accepted them, but does not list the servers yet.
+/// The first run is killed after it has ordered the servers. The provider has accepted the orders,
+/// but does not list the servers yet.
 #[tokio::test]
 async fn servers_in_the_queue_of_the_provider_are_not_ordered_again() {
     let hetzner = Hetzner::on_loopback();

@@ -1,4 +1,5 @@
-//! An operator with an inventory, whose runs use a fake provider and short time limits.
+//! Test fixture that simulates an operator's folder and `mesoform` commands, with a fake provider
+//! and short timeouts.
 
 use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{RunEvent, RunObserver, resolve};
@@ -42,7 +43,7 @@ impl Events {
     }
 }
 
-/// Short limits, for a fake on loopback.
+/// Short timeouts and intervals, for a fake API on loopback.
 fn timing() -> Timing {
     let short = Duration::from_millis(5);
     let retries = Retries { attempts: 4, first: short, longest: short, ..Retries::default() };
@@ -120,7 +121,7 @@ impl Operator {
         std::fs::remove_dir_all(self.folder.path().join(".mesoform")).unwrap();
     }
 
-    /// Changes the state to that of a run that was interrupted this long ago, while it ordered machines.
+    /// Edits `machines.json` as if a run had been interrupted `age` ago while it ordered machines.
     pub fn set_interrupted(&self, age: Duration) {
         let file = self.folder.path().join(".mesoform/cloud/machines.json");
         let mut state: Value = serde_json::from_slice(&std::fs::read(&file).unwrap()).unwrap();

@@ -10,7 +10,8 @@ use std::time::Duration;
 /// Longer than the time in which the provider must list the machines of an interrupted run.
 const LONG_AGO: Duration = Duration::from_secs(120);
 
-/// The run is killed after its request. The provider has accepted it, but describes no machine yet.
+/// The first run is killed after it has sent its order. The provider has accepted the order, but
+/// lists no machine yet.
 #[tokio::test]
 async fn machines_in_the_queue_of_the_provider_are_not_ordered_again() {
     let metal = Metal::on_loopback();
@@ -76,7 +77,7 @@ async fn queued_order_whose_response_was_lost_is_not_repeated() {
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
 }
 
-/// Compatible services may neither create nor list batches. mesoform lists batches only as a
+/// API-compatible providers may neither create nor list batches. mesoform lists batches only as a
 /// precaution against ordering machines twice.
 #[tokio::test]
 async fn machines_are_created_if_the_service_has_no_batches() {
@@ -137,7 +138,8 @@ async fn order_counts_as_a_change_if_the_provider_then_does_not_answer() {
     let metal = Metal::on_loopback();
     let inventory = inventory(&metal.url()).replace("m[1:3]", "m1");
     let operator = Operator::with(&inventory, Metal::TOKEN);
-    // The answers for `find`, and for the three requests of `create` before its order: machines, batches, machines.
+    // Return empty lists to `find`, and to the three requests that `create` sends before its order:
+    // for machines, for batches, and for machines again.
     for _ in 0..4 {
         metal.inject("GET", ApiFault::Error(200, r#"{"devices":[]}"#));
     }
@@ -163,7 +165,7 @@ async fn an_order_with_an_unreadable_response_is_not_repeated() {
     assert_eq!(metal.hostnames(), ["m1", "m2", "m3"]);
 }
 
-/// The interrupted run has ordered the agent, which its provider does not list yet.
+/// The interrupted run has ordered the machine `a1`, which the second account does not list yet.
 #[tokio::test]
 async fn machines_of_an_interrupted_run_may_belong_to_another_account() {
     let (masters, agents) = (Metal::on_loopback(), Metal::on_loopback());
@@ -174,7 +176,8 @@ async fn machines_of_an_interrupted_run_may_belong_to_another_account() {
     assert_eq!(agents.hostnames(), ["a1"]);
     operator.timing.lost_limit = Duration::from_secs(60);
     operator.set_interrupted(Duration::ZERO);
-    // The answers for `find`, and for the first request of `create`. Later answers contain the agent.
+    // Return empty lists to `find`, and to the first request of `create`. Later responses contain
+    // the agent's machine.
     for _ in 0..2 {
         agents.inject("GET", ApiFault::Error(200, r#"{"devices":[]}"#));
     }
@@ -182,7 +185,8 @@ async fn machines_of_an_interrupted_run_may_belong_to_another_account() {
     assert_eq!(agents.hostnames(), ["a1"]);
 }
 
-/// The interrupted run has ordered the agent from the second account, where the order is still queued.
+/// The interrupted run has ordered the machine `a1` from the second account, where the order is
+/// still queued.
 #[tokio::test]
 async fn refusal_in_one_account_does_not_repeat_the_queued_order_of_another() {
     let (masters, agents) = (Metal::on_loopback(), Metal::on_loopback());

@@ -29,7 +29,7 @@ pub fn address_count(found: &FleetMachines) -> usize {
 #[tokio::test]
 async fn missing_machines_are_created_once() {
     let metal = Metal::on_loopback();
-    // This proxy refuses requests and responses that violate the published interface.
+    // Prism is a proxy that refuses requests and responses that violate the OpenAPI specification.
     let prism = Prism::before(&metal.url(), "metal/openapi3.yaml");
     let operator = operator_at(&prism.url());
     let begin = Timestamp::now();
@@ -130,8 +130,8 @@ async fn machines_are_created_despite_temporary_errors() {
     assert!(operator.events.contain("was lost"));
 }
 
-/// For requests that change something, the error says instead that the provider may have carried
-/// them out.
+/// Only read requests get the error "does not answer". For a request that changes something, the
+/// error says that the provider may have carried it out.
 #[tokio::test]
 async fn unanswered_list_request_is_reported_as_unreachable() {
     let metal = Metal::on_loopback();
@@ -155,7 +155,7 @@ async fn requests_without_a_response_time_out() {
     assert!(operator.events.contain("was lost"));
 }
 
-/// Except for the quota, the messages are those that users of Equinix Metal have published.
+/// Except for the quota error, these are real messages that users of Equinix Metal have published.
 #[tokio::test]
 async fn refused_orders_name_a_remedy() {
     let metal = Metal::on_loopback();
@@ -251,7 +251,7 @@ async fn deleting_a_machine_between_two_pages_hides_no_other_machine() {
     assert_eq!(found.missing(), ["m1"]);
 }
 
-/// `prism mock` behaves like this: it answers each request with the same example.
+/// The mock server `prism mock` repeats pages: it answers each request with the same example.
 #[tokio::test]
 async fn pagination_ends_if_the_service_repeats_a_page() {
     let metal = Metal::on_loopback();
@@ -293,7 +293,8 @@ async fn the_cluster_of_the_master_is_adopted() {
     let metal = Metal::on_loopback();
     let operator = operator(&metal);
     let created = operator.create().await.unwrap();
-    // A cluster of the same name has another m1, which is preferred since it runs.
+    // Another cluster with the same name also has a host m1. `find` prefers that machine, since it
+    // is running and ours is off.
     operator.fleet().act(&created, "m1", Action::PowerOff).await.unwrap();
     metal.add("cloud", "another cluster", "m1");
     operator.delete_state();

@@ -15,7 +15,7 @@ const NOSPACE: &str = "NOSPACE";
 struct HealthQuery(Vec<(String, String)>);
 
 impl HealthQuery {
-    /// Whether a local read counts as healthy, even without a leader.
+    /// Whether the voter counts as healthy if a local read succeeds, even without a leader.
     fn serializable(&self) -> bool {
         self.has("serializable", "true")
     }

@@ -1,4 +1,5 @@
-//! The HTTP endpoints that etcd serves on its client port too, for load balancers and monitoring.
+//! The HTTP endpoints that etcd serves on its client port in addition to gRPC, for load balancers
+//! and monitoring.
 
 mod exposition;
 mod health;

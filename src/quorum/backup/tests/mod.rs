@@ -48,7 +48,7 @@ fn open_state(path: &Path) -> State {
     State::open(path, 1 << 20, Arc::new(NoListener)).unwrap()
 }
 
-/// A backup of a state machine with `puts` puts of the same key.
+/// A backup of a state machine in which one key was written `puts` times.
 fn backup(dir: &Path, puts: usize) -> File {
     let state = open_state(&dir.join("source.redb"));
     let commands = (0..puts).map(|at| {
