@@ -45,9 +45,9 @@ pub struct Probe {
     /// The index of the check in the app's definition.
     pub index: usize,
     pub check: Arc<HealthCheck>,
-    /// An address or a name.
+    /// The IP address or host name to send the check to.
     pub host: String,
-    /// `None`: the instance has no such port.
+    /// `None`: the instance does not have the port that the check refers to.
     pub port: Option<u16>,
 }
 
@@ -163,7 +163,7 @@ impl Health {
         self.results.get(&instance.app)?.get(&instance.id).map(|results| &**results)
     }
 
-    /// Whether all checks of a running instance pass. Without checks it is healthy.
+    /// Whether all checks of a running instance pass. An instance without checks is healthy.
     pub fn is_healthy(&self, instance: &Instance) -> bool {
         let healthy = |check: &CheckResult| check.alive == Some(true);
         self.results_of(instance).is_none_or(|checks| checks.iter().all(healthy))
@@ -173,7 +173,8 @@ impl Health {
         &self.results
     }
 
-    /// When the next check is due; `None` also if the maximum number of checks is running.
+    /// When the next check is due. Returns `None` if no check is scheduled, or while the maximum
+    /// number of checks is running.
     pub fn next(&self) -> Option<Duration> {
         self.due.next().filter(|_| self.running < MAX_RUNNING)
     }

@@ -53,7 +53,7 @@ impl Core {
                 self.events.add(now, Event::Health { instance, alive });
             }
         }
-        // Exhausted: `maxConsecutiveFailures` checks in a row have failed.
+        // `must_kill` is set when `maxConsecutiveFailures` checks in a row have failed.
         if let Some(instance) = instance.filter(|i| change.must_kill && i.goal == Goal::Running) {
             let cause = probed.result.as_ref().and_then(|result| result.as_ref().err());
             self.record_unhealthy(&instance, cause.map_or("", String::as_str), now);

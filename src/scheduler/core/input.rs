@@ -1,7 +1,7 @@
 use super::{Command, Offer, ProbeResult, RequestSource};
 use mesoform_mesos::TaskState;
 
-/// An event for the core.
+/// An event for the core (the scheduler's state machine).
 #[derive(Debug)]
 pub enum Input {
     /// A command. The core answers with an `Effect::Reply` that has the same `id`.

@@ -30,8 +30,8 @@ impl Kills {
         self.0.next()
     }
 
-    /// Returns the instances whose kill is due, each with whether it is a retry, and schedules
-    /// their next kills.
+    /// Returns the instances whose kill is due, each with a flag that is true if the kill is a
+    /// retry. Also schedules their next kills.
     fn take_due(&mut self, now: Now) -> Vec<(InstanceId, bool)> {
         let mut taken = Vec::new();
         while let Some((due, id)) = self.0.take_due(now.monotonic) {
@@ -58,7 +58,8 @@ impl Core {
                 continue;
             };
             if is_retry {
-                // The task may have ended, and only its last status was lost.
+                // Also ask the master about the task: it may have ended, and its final status
+                // update may have been lost.
                 self.reconciliation.add(id, now);
             }
             output.add_effect(Effect::Kill(TaskRef::of(&instance)));

@@ -8,8 +8,8 @@ use serde::de::DeserializeOwned;
 use std::sync::Arc;
 use thiserror::Error;
 
-/// A record in the quorum (the key-value store) that cannot be read. The scheduler must not lead
-/// without it, since it could launch tasks twice.
+/// A record in the quorum (the key-value store) that cannot be read. A scheduler must not lead if
+/// it cannot read all records, since it could then launch tasks twice.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("the record {key} in the quorum {cause}")]
 pub struct LoadError {

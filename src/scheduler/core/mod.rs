@@ -1,10 +1,10 @@
 //! The state machine of the scheduler, without IO. It takes inputs, and returns the records to
 //! write and the effects to carry out.
 //!
-//! The engine must commit the records of an [`Output`] before it carries out the effects. That
-//! guarantees that an instance is recorded before it is launched, a status before it is
-//! acknowledged, and a change of an app before it has any effect. If a commit fails, the core is
-//! discarded, and the next leader loads the records.
+//! The engine (the event loop that runs this core) must commit the records of an [`Output`] before
+//! it carries out the effects. That guarantees that an instance is recorded before it is launched,
+//! a status before it is acknowledged, and a change of an app before it has any effect. If a commit
+//! fails, the core is discarded, and the next leader loads the records.
 
 mod apps;
 mod backoffs;
@@ -197,8 +197,8 @@ impl Core {
         // A deployment that advances marks its next apps as dirty.
         while !self.dirty.is_empty() {
             let mut touched = BTreeSet::new();
-            // An app is dirty again after one of its instances was stopped, since it may need a new
-            // one.
+            // An app is dirty again after one of its instances was stopped, since the app may need
+            // a replacement.
             while let Some(app) = self.dirty.pop_first() {
                 self.converge(&app, now, output);
                 touched.insert(app);

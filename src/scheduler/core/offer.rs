@@ -44,7 +44,7 @@ impl Offer {
     }
 }
 
-/// Converts to thousandths, as in Mesos.
+/// Converts a resource amount to thousandths, the precision that Mesos uses.
 pub fn milli(amount: f64) -> i64 {
     (amount * 1000.0).round() as i64
 }

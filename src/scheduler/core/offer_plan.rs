@@ -37,8 +37,8 @@ impl OfferPlan {
         self.shortage(app).is_none()
     }
 
-    /// Reserves the resources of an instance of `app`, and returns its host ports in order. `None`:
-    /// it does not fit.
+    /// Reserves the resources of an instance of `app`, and returns its host ports in order. Returns
+    /// `None` if the instance does not fit.
     pub fn reserve(&mut self, app: &AppDefinition, random: &mut Random) -> Option<Vec<u16>> {
         if !self.fits(app) {
             return None;
@@ -65,7 +65,8 @@ impl OfferPlan {
         self.offer.ports.iter().any(|(first, last)| (*first..=*last).contains(&port))
     }
 
-    /// A random free port, so that clients of an old task do not reach the next one.
+    /// Takes a free port at random, so that a new task rarely reuses the port of an old task and
+    /// gets requests from that task's clients.
     fn take_random_port(&mut self, random: &mut Random) -> Option<u16> {
         let mut index = random.below(self.free_ports());
         for (first, last) in &self.offer.ports {

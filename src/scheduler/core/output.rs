@@ -65,7 +65,8 @@ impl Output {
         self.delete(records::group_key(id));
     }
 
-    /// Returns false without a change if the record would be larger than `max` bytes.
+    /// Stores a version of the root group. Stores nothing and returns false if the record would be
+    /// larger than `max` bytes.
     pub(super) fn put_group_version(&mut self, group: &GroupVersion, max: usize) -> bool {
         let value = records::encode(group);
         let fits = value.len() <= max;

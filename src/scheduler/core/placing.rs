@@ -11,10 +11,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long an offer that does not match is declined. The agent may soon have more free resources.
+/// How long the master must not repeat a declined offer while instances are missing. The time is
+/// short, since the agent may soon have more free resources.
 const MISMATCH_REFUSAL: Duration = Duration::from_secs(5);
-/// How long offers are declined if no instance is missing or the host is drained. A revive call
-/// clears this filter.
+/// How long the master must not repeat a declined offer if no instance can be launched or the host
+/// is drained. A revive call clears this filter.
 const IDLE_REFUSAL: Duration = Duration::from_secs(120);
 
 impl Core {
@@ -35,7 +36,8 @@ impl Core {
         // This call clears earlier requests to revive offers, so it must precede `request_revive`.
         self.subscription.record_declined_offers();
         if offer_plans.iter().any(OfferPlan::is_full) {
-            // The rest of a full offer may suffice for further instances.
+            // A full offer has reached the size limit for its tasks, but its remaining resources
+            // may suffice for further instances.
             self.subscription.request_revive();
         }
         let refuse =

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Interval of the explicit reconciliation of all known tasks, and the longest interval of the
-/// implicit one.
+/// implicit reconciliation.
 const INTERVAL: Duration = Duration::from_secs(300);
 /// Delay before the scheduler asks again about tasks that the master has not reported. It doubles
 /// with each retry.
@@ -71,7 +71,7 @@ impl Reconciliation {
         }
     }
 
-    /// The master has reported a status of `id`, or the instance was removed.
+    /// Call this when the master has reported a status of `id`, or when the instance was removed.
     pub fn stop_asking_about(&mut self, id: &InstanceId) {
         self.unanswered.remove(id);
         if self.unanswered.is_empty() {

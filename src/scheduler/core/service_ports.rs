@@ -78,9 +78,9 @@ impl ServicePorts {
 }
 
 impl Core {
-    /// Assigns a service port to each definition or mapping without one, and adds the app's ports
-    /// to `taken`. An existing app keeps its current ports, unless `taken` contains them. With
-    /// `requirePorts`, the port is a host port and not assigned here.
+    /// Assigns a service port to each port definition or port mapping that has none, and adds the
+    /// app's ports to `taken`. An existing app keeps its current ports, unless `taken` contains
+    /// them. With `requirePorts`, the port is a host port and not assigned here.
     pub(super) fn assign_service_ports(
         &self,
         app: &mut AppDefinition,

@@ -90,8 +90,8 @@ impl Core {
         self.update_health(&changed, update, now);
     }
 
-    /// The health is not written to the key-value store, since the master knows it and reports it
-    /// to a new leader.
+    /// Records the health that the executor reports. The health is not written to the key-value
+    /// store, since the master knows it and reports it to the next leading scheduler.
     fn update_health(&mut self, instance: &Instance, update: &StatusUpdate, now: Now) {
         if let Some(healthy) = update.healthy.filter(|_| instance.is_running()) {
             self.handle_reported_health(instance, healthy, &update.message, now);

@@ -42,7 +42,8 @@ impl Subscription {
 }
 
 impl Core {
-    /// Revives offers as soon as instances are missing, and suppresses them when none are.
+    /// Revives offers as soon as an instance can be launched, and suppresses offers while no
+    /// instance can be launched.
     pub(super) fn update_offer_filters(&mut self, now: Now, output: &mut Output) {
         self.end_delays(now);
         if !self.subscription.is_connected() {

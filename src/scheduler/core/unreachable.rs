@@ -20,10 +20,10 @@ struct UnreachableTimeouts {
 #[derive(Debug)]
 struct UnreachableInstance {
     app: AppId,
-    /// When another instance replaces it; `None`: never, or already done.
+    /// When another instance replaces this one; `None`: never, or already done.
     inactive_at: Option<Duration>,
     is_inactive: bool,
-    /// When it is removed. If it returns after that, it is killed.
+    /// When the instance is removed. If its task returns after that, the scheduler kills the task.
     expunge_at: Option<Duration>,
 }
 

@@ -17,7 +17,8 @@ pub struct QueueItem {
     pub offers: Arc<OfferStats>,
 }
 
-/// A snapshot of the data for the API. It shares its data with the core, so it is cheap to create.
+/// A snapshot of the data for the API. The snapshot shares its data with [`Core`], so it is cheap
+/// to create.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct View {
     pub state: State,

@@ -1,5 +1,5 @@
-//! Combines the core's outputs into few transactions, within the limits of the quorum (the
-//! key-value store).
+//! Combines the outputs of the core (the scheduler's state machine) into few transactions, within
+//! the limits of the quorum (the key-value store).
 
 use crate::core::{Effect, Op, Output};
 use indexmap::IndexMap;
@@ -34,7 +34,7 @@ impl Batch {
         self.ops.is_empty() && self.effects.is_empty() && self.journaled.is_empty()
     }
 
-    /// Replaces an earlier operation on the same key.
+    /// Adds `op`, which replaces an earlier operation on the same key.
     fn add(&mut self, op: Op) {
         if let Op::DeletePrefix { prefix } = &op {
             self.ops.retain(|key, _| !key.starts_with(prefix));

@@ -24,7 +24,7 @@ fn marker_key() -> String {
     format!("{DEPLOYMENTS}~journal")
 }
 
-/// Zero-padded, so that keys sort numerically.
+/// The key of a journal entry. The number is zero-padded, so that keys sort numerically.
 fn entry_key(number: usize) -> String {
     format!("{JOURNAL}{number:06}")
 }

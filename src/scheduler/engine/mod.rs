@@ -1,4 +1,5 @@
-//! Runs the core: receives inputs, commits the records, and then carries out the effects.
+//! The scheduler's event loop. It runs the core (the state machine without IO): it receives inputs,
+//! commits the records, and then carries out the effects.
 
 mod batch;
 pub mod journal;

@@ -25,7 +25,8 @@ pub struct Inbox {
 pub enum StopCause {
     /// The engine was asked to stop.
     Requested,
-    /// A write failed. The core is ahead of the records, so the state must be loaded again.
+    /// A write failed. The core's state in memory has changes that may not be stored, so the state
+    /// must be loaded again.
     WriteFailed(WriteError),
     /// The leadership has expired, so another scheduler may lead.
     Deposed,
@@ -55,8 +56,8 @@ struct Caller {
 }
 
 impl<S: Store> Engine<S> {
-    /// Effects for the master are sent to `calls`, health checks to `probes` (with a capacity of
-    /// `MAX_PROBES`), and the data for the API to `view`.
+    /// The engine sends effects for the master to `calls`, health checks to `probes`, and the data
+    /// for the API to `view`. The channel `probes` must have a capacity of `MAX_PROBES`.
     pub fn new(
         create_core: impl FnOnce(Now) -> Core,
         store: S,
@@ -176,7 +177,7 @@ impl<S: Store> Engine<S> {
         self.store.write(ops).await.map_err(StopCause::WriteFailed)
     }
 
-    /// Passes a call for the master to its connection.
+    /// Passes a call to the task that maintains the connection to the master.
     async fn send_call(&self, effect: Effect) {
         if self.calls.send(effect).await.is_err() {
             tracing::debug!("dropped a call, since the connection to the master has ended");

@@ -44,11 +44,11 @@ struct MasterRecord {
     agents: String,
 }
 
-/// Sends the core's calls to the master.
+/// Sends the calls of the core (the scheduler's state machine) to the master.
 struct CallQueue {
     secrets: SecretFiles,
     inputs: mpsc::Sender<Input>,
-    /// Sends calls for the current subscription. Without one, calls are dropped.
+    /// Sends calls for the current subscription. Without a subscription, calls are dropped.
     caller: watch::Sender<Option<CallSender>>,
     /// Notified when a call has failed. The scheduler then subscribes again, since the master and
     /// the core may no longer have the same state.

@@ -119,7 +119,8 @@ fn network_info(network: &Network, ports: &[AssignedPort<'_>]) -> NetworkInfo {
     }
 }
 
-/// One mapping per protocol; none without a host port or in the host's network.
+/// Returns one port mapping per protocol. Returns no mappings if the port has no host port, or if
+/// the task uses the host's network.
 fn mappings(port: &AssignedPort<'_>) -> Vec<PortMapping> {
     let (Some(host), Some(_)) = (port.host, port.port.mapping) else { return Vec::new() };
     let mapping = |protocol: &&str| PortMapping {

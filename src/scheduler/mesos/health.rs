@@ -3,7 +3,8 @@
 use crate::model::{AppDefinition, AssignedPort, HealthCheck, HealthProtocol, IpProtocol};
 use mesoform_mesos::{CommandInfo, Extra, HealthCheckType, HttpCheck, TcpCheck};
 
-/// The first check of `app` that the executor runs, since Mesos supports one per task.
+/// Converts the first check of `app` that the executor runs. Mesos supports only one health check
+/// per task.
 pub fn health_check(
     app: &AppDefinition,
     ports: &[AssignedPort<'_>],

@@ -1,4 +1,5 @@
-//! The scheduler as a Mesos framework: converts between Mesos' messages and the core's types.
+//! The scheduler as a Mesos framework: converts between Mesos' messages and the types of the core
+//! (the scheduler's state machine).
 
 mod calls;
 mod connection;

@@ -35,7 +35,8 @@ impl SecretFiles {
             let path = path.display();
             format!("{path}: {cause}; each scheduler needs this file, readable by its user")
         };
-        // Checked first, since opening a pipe waits until another process writes to it.
+        // Check the file type before opening the file, since opening a pipe waits until another
+        // process writes to it.
         if !std::fs::metadata(&path).map_err(failed)?.is_file() {
             return Err(format!("{} is not a regular file", path.display()));
         }

@@ -12,8 +12,8 @@ use std::collections::BTreeMap;
 #[serde(rename_all = "camelCase")]
 pub struct VersionInfo {
     pub last_scaling_at: Timestamp,
-    /// The version of the configuration. Instances that were launched from another one are
-    /// outdated.
+    /// The version of the configuration. Instances that were launched from another configuration
+    /// version are outdated.
     pub last_config_change_at: Timestamp,
 }
 
@@ -137,7 +137,8 @@ impl AppDefinition {
         comparable == *other
     }
 
-    /// Matches all agents, since each has the role `*`.
+    /// The default of `acceptedResourceRoles`. It matches all agents, since each agent has the role
+    /// `*`.
     pub fn default_roles() -> Vec<String> {
         vec!["*".to_owned()]
     }

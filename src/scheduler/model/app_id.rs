@@ -45,7 +45,7 @@ impl AppId {
         }
     }
 
-    /// The path in task ids: `shop_web`.
+    /// The form of the path that task ids contain, with underscores instead of slashes: `shop_web`.
     pub fn safe_path(&self) -> String {
         self.parts().collect::<Vec<_>>().join("_")
     }

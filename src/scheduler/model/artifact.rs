@@ -26,7 +26,8 @@ pub struct Artifact {
 }
 
 impl Artifact {
-    /// Reads `fetch`, or the older `uris`, where `extract` is set only for names of archives.
+    /// Reads the field `fetch`, or the older field `uris`. For an element of `uris`, `extract` is
+    /// set only if the name has the extension of an archive.
     pub(super) fn read_all(object: &Object<'_>, problems: &mut Problems) -> Option<Vec<Self>> {
         let uris = object.text_list("uris", problems).filter(|uris| !uris.is_empty());
         let fetch = object.objects("fetch", problems);

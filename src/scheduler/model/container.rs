@@ -60,8 +60,8 @@ pub struct PullConfig {
     pub secret: String,
 }
 
-/// A container in a request. Before Marathon 1.5, its network was one of its fields; since then,
-/// networks are a field of the app.
+/// A container in a request. Before Marathon 1.5, the network was a field of the container; since
+/// then, networks are a field of the app.
 #[derive(Debug, Clone, PartialEq)]
 pub struct RequestedContainer {
     pub container: Container,

@@ -24,7 +24,7 @@ pub struct Target {
     pub app: AppId,
     pub action: Action,
     /// The step in which the app changes, which comes after the steps of its dependencies. Step 0
-    /// starts immediately, and is used for deletions. `order` is its stored name.
+    /// starts immediately, and is used for deletions. The field is stored under the name `order`.
     #[serde(default, rename = "order")]
     pub step_number: u32,
 }
@@ -59,8 +59,9 @@ pub struct Deployment {
     pub originals: Vec<OriginalApp>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<OriginalGroup>,
-    /// The latest step ([`Target::step_number`]) that has started. It never decreases: if an app fails later, the apps that
-    /// depend on it are not changed back. `reached` is its stored name.
+    /// The latest step ([`Target::step_number`]) that has started. It never decreases: if an app
+    /// fails later, the apps that depend on it are not changed back. The field is stored under the
+    /// name `reached`.
     #[serde(default, rename = "reached")]
     pub last_started_step: u32,
 }
@@ -135,8 +136,8 @@ impl Deployment {
         steps
     }
 
-    /// The index of the latest step that has started and not ended. Stopping apps does not delay
-    /// others, so that step is only shown when all others have ended.
+    /// The index of the latest step that has started and not ended. The step that stops apps does
+    /// not delay other steps, so it is only shown when all other steps have ended.
     fn current_step(&self, steps: &[Step<'_>], unfinished: &SharedSet<AppId>) -> usize {
         let is_in_progress = |target: &Target| {
             target.step_number <= self.last_started_step && unfinished.contains_key(&target.app)

@@ -176,8 +176,8 @@ impl GroupChange {
     pub fn read(value: &Value, base: &GroupId) -> Result<Self, Problems> {
         let mut problems = Problems::default();
         let Some(object) = Object::new(value, "", &mut problems) else { return Err(problems) };
-        // A response with the whole group contains its version, too. A client that sends it back does not
-        // ask for an older version.
+        // A `GET` response with the whole group also contains the group's version. A client that
+        // sends such a response back does not want to revert to that version.
         let is_response = ["apps", "groups"].iter().all(|name| object.get(name).is_some());
         let version: Option<Timestamp> =
             object.parsed("version", &mut problems).filter(|_| !is_response);
@@ -295,7 +295,8 @@ fn check_unsupported(object: &Object<'_>, problems: &mut Problems) {
     }
 }
 
-/// Apps in groups are complete: missing fields get Marathon's defaults.
+/// Reads an app in a group. Such an app is a complete definition, not a partial update, so missing
+/// fields get Marathon's defaults.
 fn read_app(
     value: &Value,
     path: &str,

@@ -6,7 +6,8 @@ use super::unknown_fields::warn_unknown;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The protocol of a check. It also decides whether the scheduler or the executor runs it.
+/// The protocol of a check. The protocol also decides whether the scheduler or the executor runs
+/// the check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum HealthProtocol {
@@ -71,7 +72,8 @@ pub struct HealthCheck {
     pub grace_period_seconds: u32,
     pub interval_seconds: u32,
     pub timeout_seconds: u32,
-    /// Time before the first check, if the executor runs it. The scheduler ignores this time, as in Marathon.
+    /// Delay before the first check, for checks that the executor runs. Checks that the scheduler
+    /// runs ignore this delay, as in Marathon.
     pub delay_seconds: u32,
     /// 0: unlimited.
     pub max_consecutive_failures: u32,

@@ -43,8 +43,8 @@ pub struct Instance {
     pub app: AppId,
     /// The app's version that the instance was launched from.
     pub version: Timestamp,
-    /// The version of the app's configuration that the instance was launched from. `config` is its
-    /// stored name.
+    /// The version of the app's configuration that the instance was launched from. The field is
+    /// stored under the name `config`.
     #[serde(rename = "config")]
     pub config_version: Timestamp,
     pub agent_id: String,

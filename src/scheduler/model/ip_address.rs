@@ -4,7 +4,7 @@ use super::network::IpAddress;
 use super::read::Object;
 use super::{Container, ContainerKind, PortMapping, Problems};
 
-/// Reads the field. Its ports are added to `container`, which is created if necessary.
+/// Reads the field `ipAddress`. Its ports are added to `container`, which is created if necessary.
 pub fn read(
     object: &Object<'_>,
     container: &mut Option<Container>,

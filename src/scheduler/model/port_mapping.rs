@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// Marks a mapping that takes its container port from the ports that the image exposes. Definitions
 /// for Marathon 0.6 need this, since they contain no container ports. The mark is a label, so that
-/// clients can read an app and send it back.
+/// it is preserved when a client reads an app and sends it back.
 const EXPOSED_LABEL: &str = "MESOFORM_EXPOSED_PORT";
 
 /// Maps a port of the container.

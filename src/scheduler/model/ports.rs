@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The host port that an instance needs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HostPort {
-    /// None, since the task has its own address.
+    /// No host port, since the task has its own address.
     None,
     Any,
     Fixed(u16),

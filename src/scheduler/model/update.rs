@@ -78,7 +78,8 @@ impl AppUpdate {
         let has_marathon_0_6_container = container.as_ref().is_some_and(is_from_marathon_0_6);
         Self {
             id: read_id(object, group, problems),
-            // A client that sends a response back does not ask for an older version.
+            // A client that sends a `GET` response back does not want to revert to the version in
+            // that response.
             version: object.parsed("version", problems).filter(|_| !is_response(object)),
             cmd: object.string("cmd", problems),
             args: object.text_list("args", problems),

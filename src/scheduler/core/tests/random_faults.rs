@@ -47,11 +47,11 @@ enum Step {
     Wait(u16),
 }
 
-/// Properties that delay an app or end its instances.
+/// Settings of an app that can delay its deployment or cause its instances to be replaced.
 #[derive(Debug, Clone, Copy)]
 struct AppOptions {
     has_health_checks: bool,
-    /// Depends on the first app.
+    /// Whether the app depends on the first app of [`APPS`].
     depends: bool,
     /// Seconds until an unreachable instance is replaced.
     inactive_after: u16,
@@ -205,7 +205,7 @@ fn end_all_faults(simulation: &mut Simulation) {
         simulation.agent_back(agent);
     });
     for _ in 0..30 {
-        // Longer than the maximum delay of a launch after failures, 300 s.
+        // Wait longer than the maximum launch delay after failures, which is 300 s.
         simulation.wait(310.0).send_offers().run_all_tasks();
     }
 }

@@ -1,4 +1,4 @@
-//! The records that the released version has stored.
+//! Checks that the records which the released version of mesoform has stored can still be read.
 
 use crate::core::State;
 use crate::records::{FRAMEWORK, app_key, deployment_key, encode, instance_key, version_key};

@@ -33,7 +33,8 @@ fn without_spare_capacity_old_instances_are_killed_first() {
     simulation.expect_running("/web", 4).expect_deployed().expect_launches(8);
 }
 
-/// Otherwise the upgrade could neither kill an instance nor launch one, and would never end.
+/// Without that extra instance, the upgrade could neither kill an instance nor launch one, and
+/// would never end.
 #[test]
 fn without_over_capacity_one_more_instance_may_run() {
     let strategy = json!({ "minimumHealthCapacity": 1, "maximumOverCapacity": 0 });

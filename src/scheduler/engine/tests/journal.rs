@@ -26,7 +26,7 @@ async fn recover(store: &InMemoryStore) -> bool {
     journal::recover(store, &records).await.unwrap()
 }
 
-/// If the leader fails after any of its writes, the next one sees either the whole change or
+/// If the leader fails after any of its writes, the next leader sees either the whole change or
 /// nothing.
 #[tokio::test]
 async fn a_large_change_is_committed_whole_or_not_at_all() {

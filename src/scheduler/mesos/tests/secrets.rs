@@ -40,7 +40,8 @@ fn a_task_gets_the_values_of_its_secrets() {
     let task = &json["operations"][0]["launch"]["task_infos"][0];
     let variables = task["command"]["environment"]["variables"].as_array().unwrap();
     assert!(variables.contains(&json!({ "name": "PASSWORD", "value": "hunter2" })));
-    // Files contain the unchanged value, including the newline.
+    // A secret volume and the registry configuration get the unchanged value, including the
+    // newline.
     let value = json!({ "type": "VALUE", "value": { "data": "aHVudGVyMgo=" } });
     assert_eq!(task["container"]["volumes"][0]["source"]["secret"], value);
     assert_eq!(task["container"]["mesos"]["image"]["docker"]["config"], value);

@@ -62,7 +62,8 @@ fn expect_same_values(name: &str, posted: &Value, returned: &Value) {
     }
 }
 
-/// Numbers may be strings, and empty values may be missing.
+/// Whether `returned` has the values of `posted`. A posted number may be a string, and an empty
+/// posted value may be missing in `returned`.
 fn is_same(posted: &Value, returned: &Value) -> bool {
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     let number = |value: &Value| text(value).parse::<f64>().ok();

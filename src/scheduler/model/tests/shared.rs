@@ -1,4 +1,4 @@
-//! Definitions from guides and public repositories, in a folder next to the project.
+//! App and group definitions from guides and public repositories, in a folder next to the project.
 
 use std::path::{Path, PathBuf};
 

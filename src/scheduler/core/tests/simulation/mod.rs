@@ -1,5 +1,5 @@
-//! A simulated cluster for the core: a master with agents, the records in the key-value store, a
-//! wall clock and a monotonic clock.
+//! A simulated cluster for the core (the scheduler's state machine): a master with agents, the
+//! records in the key-value store, a wall clock and a monotonic clock.
 
 mod agents;
 mod assertions;
