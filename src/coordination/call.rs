@@ -86,8 +86,9 @@ pub(crate) fn is_overloaded(status: &Status) -> bool {
         && overload_messages.iter().any(|text| status.message().contains(text))
 }
 
-/// Whether an external etcd rejected the request because this member is a learner, or because its users or roles were
-/// changed at the same time. Another attempt can succeed, although the codes of these errors are permanent.
+/// Whether an external etcd rejected the request because the contacted member is a learner, or
+/// because etcd's users or roles changed during the request. Another attempt can succeed, although
+/// the gRPC codes of these errors usually mean a permanent failure.
 pub(crate) fn is_retryable_refusal(status: &Status) -> bool {
     let causes = ["rpc not supported for learner", "revision of auth store is old"];
     causes.iter().any(|text| status.message().contains(text))
@@ -182,9 +183,9 @@ mod tests {
         assert_ne!(pool.endpoint_name(), first_voter, "the client stays at the second voter");
     }
 
-    /// In `list`, the time limit of an attempt is half of the call's. Because of the backoff, the
-    /// second attempt gets slightly less than its full limit. A timeout must still count as a
-    /// failure of the voter.
+    /// `Coordination::list` gives each attempt half of the call's time limit. Because of the
+    /// backoff, the second attempt gets slightly less than its full limit. A timeout must still
+    /// count as a failure of the voter.
     #[tokio::test]
     async fn a_voter_that_hangs_for_most_of_an_attempt_is_replaced() {
         let (pool, attempt_timeout) = (pool(), Duration::from_millis(200));

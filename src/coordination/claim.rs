@@ -18,8 +18,9 @@ pub enum ClaimResult {
     Conflict(Option<Entry>),
 }
 
-/// Writes a key that no other client has changed, see [`crate::Coordination::claim`]. Repeats the request if there is
-/// no response: at most one attempt writes the value, and later ones report it as a conflict.
+/// Writes `key` with compare-and-swap; see [`crate::Coordination::claim`]. Repeats the request if
+/// there is no response: at most one attempt writes the value, and later attempts report that value
+/// as a conflict.
 pub(crate) async fn claim(
     pool: &Pool,
     key: &str,

@@ -70,7 +70,8 @@ impl Coordination {
 
     /// Writes `value` to `key` and deletes `deleted_keys`, in one transaction, if `key` has not changed since
     /// `expected` was read, or does not exist if `expected` is `None`. Otherwise nothing changes. If a response is
-    /// lost, the request is repeated, and the result can be a conflict with the value of this call.
+    /// lost, the request is repeated. The result can then be a conflict with the entry that this
+    /// call itself has written.
     ///
     /// # Errors
     /// The quorum does not answer, or refuses.
@@ -90,7 +91,7 @@ impl Coordination {
     /// `candidate` is the value that [`Self::observe`] returns to other clients while this
     /// candidate leads. `ttl` is the time after which a leader that does not answer loses its
     /// leadership: whole seconds, rounded up, at least one. A leader that cannot reach the quorum
-    /// gives up after two thirds of this time.
+    /// steps down after two thirds of `ttl`.
     ///
     /// # Errors
     /// The quorum refuses this service.
@@ -132,9 +133,10 @@ impl Coordination {
         election::revoke_dead_leaders(&self.pool, election, address).await
     }
 
-    /// Waits for at most 5 s until all candidacies and leaderships that were given up are
-    /// withdrawn. A service that exits without calling this method may leave a candidate behind,
-    /// which is elected and does nothing until its lease expires.
+    /// Waits for at most 5 s until the leases of all dropped candidacies and leaderships are
+    /// revoked. A service that exits without calling this method may leave a candidate's key
+    /// behind. That key can win the election, which blocks the other candidates until its lease
+    /// expires.
     pub async fn wait_until_withdrawn(&self) {
         // `TaskTracker::wait` only returns for a closed tracker. Closing does not prevent new
         // candidacies.

@@ -60,7 +60,8 @@ fn version(text: &str) -> Option<(u32, u32)> {
     Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?))
 }
 
-/// Stores the owner of the keys if there is none yet, and compares it otherwise.
+/// Stores `this_cluster` as the owner of the keys if they have no owner yet. Fails if another
+/// cluster owns them.
 async fn claim_or_check_owner(pool: &Pool, this_cluster: &str) -> Result<()> {
     let request = claim_request(pool.key(OWNER_KEY).into_bytes(), this_cluster);
     let answer = retry(pool, "claim", ATTEMPT_TIMEOUT, |connection| {

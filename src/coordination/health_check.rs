@@ -1,6 +1,6 @@
 //! Regularly checks the voter (the server of the key-value store) in use, and switches to another
-//! one if it does not answer or knows no leader. A voter that hangs, or is partitioned from the
-//! other voters, does not close its connections.
+//! voter if the current one does not answer or knows no leader. The checks are needed since a voter
+//! that hangs, or is partitioned from the other voters, does not close its connections.
 
 use crate::pool::{Pool, VoterConnection};
 use mesoform_etcd::client::MaintenanceClient;

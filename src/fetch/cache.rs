@@ -1,8 +1,9 @@
 //! A cache of downloaded files that several tasks of a host use.
-//! Each task has its own executor process, so the state is in files. `KEY` is the content (the name
-//! is a hash of the URL), `KEY.json` its [`Version`], `KEY.part` an unfinished download. A process
-//! holds the file lock `lock-XX` while it downloads; XX are the first two digits of KEY. A process
-//! that has a removed file open can still read it.
+//! Each task has its own executor process, so the state is in files. KEY stands for the hash of a
+//! URL: the file `KEY` holds the content, `KEY.json` its [`Version`], and `KEY.part` an unfinished
+//! download. A process holds the file lock `lock-XX` while it downloads; XX are the first two
+//! digits of KEY. Eviction may remove a file that another process has open; that process can still
+//! read the file.
 
 use crate::Cause;
 use crate::download::{Downloader, Fetched, Progress, Version};

@@ -91,7 +91,8 @@ impl Downloader {
         Ok(Self { client, limits, has_roots })
     }
 
-    /// Downloads `url` into the empty `file`, unless the server still has the version `cached`.
+    /// Downloads `url` into the empty `file`, unless `cached` is still the server's current
+    /// version.
     pub async fn get(
         &self,
         url: &Url,

@@ -53,7 +53,7 @@ impl Budget {
         &self.limits
     }
 
-    /// Counts an entry of an archive. Call this before creating it.
+    /// Counts an entry of an archive. Call this method before creating the entry.
     pub fn take_entry(&mut self) -> Result<(), Cause> {
         self.entries = self.entries.saturating_add(1);
         let limit = self.limits.unpacked_entries;

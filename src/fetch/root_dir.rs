@@ -57,8 +57,8 @@ impl RelativePath {
 #[derive(Debug)]
 pub struct RootDir {
     root: OwnedFd,
-    /// The last folder that was opened. Archives usually contain the files of a folder one after
-    /// the other.
+    /// The last folder that was opened, cached since archives usually list the files of a folder
+    /// consecutively.
     recent: Option<(Vec<OsString>, OwnedFd)>,
 }
 

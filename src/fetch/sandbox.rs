@@ -34,7 +34,8 @@ impl Owner {
         }
         setfsgid(self.gid);
         setfsuid(self.uid);
-        // These calls return no errors, only the previous ids.
+        // `setfsuid` and `setfsgid` report no errors, but return the previous ids. So call them
+        // again to check that the ids have changed.
         if (setfsuid(self.uid), setfsgid(self.gid)) == (self.uid, self.gid) {
             Ok(())
         } else {
@@ -43,7 +44,7 @@ impl Owner {
     }
 }
 
-/// The sandbox of a task. Dropping it cancels the work in it.
+/// The sandbox of a task. Dropping this value cancels any unpacking that is still running.
 #[derive(Debug)]
 pub struct Sandbox {
     state: Arc<Mutex<(RootDir, Budget)>>,

@@ -77,12 +77,12 @@ pub fn redact(uri: &str) -> String {
     if scheme.eq_ignore_ascii_case("file") {
         return uri.to_owned();
     }
-    // In an invalid URL, the end of the user information is unknown.
+    // Show only the scheme of an invalid URL, since it is unknown where its password ends.
     let Ok(mut url) = Url::parse(uri) else { return format!("{scheme}://…") };
     let has_query = url.query().is_some();
     url.set_query(None);
     url.set_fragment(None);
-    // These fail for URLs that cannot have a user.
+    // These setters fail only for URLs that cannot have a user, so there is nothing to remove.
     let _ = url.set_username("");
     let _ = url.set_password(None);
     format!("{url}{}", if has_query { "?…" } else { "" })

@@ -94,7 +94,8 @@ mod tests {
         std::fs::create_dir(&folder).unwrap();
         assert!(write_durable(&folder, b"x", 0o600).is_err());
         assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1);
-        // `Builder::tempfile_in` would wrap the error to add the temporary path, and so hide its errno.
+        // The error keeps its errno. `Builder::tempfile_in` would hide the errno, since it wraps
+        // the error to add the temporary path.
         let missing = write_atomic(&folder.join("no/file"), b"x", 0o600).unwrap_err();
         assert_eq!(missing.raw_os_error(), Some(2), "{missing}");
     }

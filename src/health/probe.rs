@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 
 /// Longer timeouts are reduced to this one, so that computing the deadline cannot overflow.
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
-/// The default of curl, which Mesos uses for its HTTP checks.
+/// curl's default limit of redirects. Mesos runs curl for its HTTP checks.
 const MAX_REDIRECTS: usize = 50;
 
 /// A health check over the network.

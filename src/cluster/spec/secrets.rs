@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 const SECRETS: &str = "mesoform_secrets";
 /// Size limit in bytes. Schedulers refuse larger secrets.
 const MAX_SIZE: u64 = 256 * 1024;
-/// Limited, since all files are sent in one request to a host.
+/// Maximum number of secrets. There is a limit since all files are sent to a host in one request.
 const MAX_FILES: usize = 1000;
 /// Maximum depth of subfolders.
 const MAX_DEPTH: usize = 8;

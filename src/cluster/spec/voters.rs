@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const MAX_VOTERS: usize = 9;
 
 /// Returns the hosts that do not vote. `hosts` comes from a group that other playbooks use too, so
-/// the number of hosts may be even or too large. The hosts with the lowest `zoo_id` vote, or else
-/// the first ones in the group. So the voters stay the same if other parts of the inventory change.
+/// the number of hosts may be even or too large. The hosts with the lowest `zoo_id` vote; without
+/// `zoo_id`, the first hosts of the group vote. So the voters stay the same if other parts of the
+/// inventory change.
 pub(super) fn non_voters<'a>(hosts: impl Iterator<Item = &'a Host>) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let mut hosts: Vec<&Host> = hosts.filter(|host| names.insert(host.name())).collect();

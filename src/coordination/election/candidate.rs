@@ -38,7 +38,7 @@ pub(crate) enum Effect {
     WatchOwnKey { lease: i64, created: Position },
     /// Find the last candidate whose key was created before `revision`.
     FindPredecessor { revision: i64 },
-    /// Wait until `key` is deleted, from the position `from` on.
+    /// Watch `key` from the position `from` on, until it is deleted.
     WatchPredecessor { key: Vec<u8>, from: Position },
     /// Renew `lease` within `timeout`.
     Renew { lease: i64, timeout: Duration },
@@ -135,7 +135,8 @@ impl Candidate {
         if let Phase::Ended(_) = self.phase {
             return Vec::new();
         }
-        // The response may have arrived in time although it is handled late.
+        // Record a renewal before checking the expiry: its response may have arrived in time,
+        // although it is handled late.
         if let Input::Renewed { sent } = input {
             self.renewed(sent);
         }
@@ -196,7 +197,7 @@ impl Candidate {
         if self.phase != Phase::Waiting {
             return Vec::new();
         }
-        // There may be more earlier candidates, since the previous one may have been waiting too.
+        // The deleted predecessor may not have been the leader, so earlier candidates may remain.
         vec![Effect::FindPredecessor { revision: self.revision }]
     }
 

@@ -29,7 +29,7 @@ const REVOKE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct Candidacy {
     pub(super) pool: Arc<Pool>,
     pub(super) election: String,
-    /// The value of the candidate's key, which others read to find the leader.
+    /// The value of the candidate's key, which other clients read to find the leader.
     pub(super) candidate: Vec<u8>,
     pub(super) ttl: Duration,
 }
@@ -172,7 +172,8 @@ impl Candidacy {
     }
 }
 
-/// The id of the quorum that has created the key. The call is repeated if the voter does not know the id yet.
+/// The id of the quorum that has created the key. Returns `Unavailable` if the voter does not know
+/// the id yet, so that [`Candidacy::perform`] repeats the request.
 fn quorum_id_of(answer: &TxnResponse) -> Result<u64> {
     match answer.header.map_or(0, |header| header.cluster_id) {
         0 => Err(CoordinationError::Unavailable {

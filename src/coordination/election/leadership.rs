@@ -59,8 +59,8 @@ impl Leadership {
     }
 
     /// Whether this leadership is still valid now. After a pause of the whole process, this method
-    /// detects the end of the leadership earlier than [`Self::lost`]. Check it before actions that
-    /// [`Self::write`] does not protect.
+    /// detects the end of the leadership earlier than [`Self::lost`]. Call it before side effects
+    /// other than [`Self::write`], since only writes are fenced by the quorum.
     pub fn is_current(&self) -> bool {
         match &*self.state.borrow() {
             CandidacyState::Leading { until, .. } => Instant::now() < *until,
@@ -137,7 +137,8 @@ impl Leadership {
             failure: Vec::new(),
         };
         let answer = self.send(&request).await.map_err(|error| match error {
-            // If this put is applied later, it changes only the key's mod revision.
+            // An unknown outcome is harmless here: if this put is applied later, it changes only
+            // the key's mod revision.
             WriteError::Unknown { cause } => WriteError::Unavailable { cause },
             other => other,
         })?;
@@ -154,8 +155,8 @@ impl Leadership {
         WriteError::Deposed
     }
 
-    /// The transaction for `ops`, to which the caller adds the comparisons. If they fail, the
-    /// response contains the leader's key.
+    /// The transaction for `ops`, to which the caller adds the comparisons. If a comparison fails,
+    /// the response contains the leader's key.
     fn transaction(&self, ops: Vec<Op>) -> TxnRequest {
         let get = RangeRequest { key: self.key.clone().into(), ..Default::default() };
         TxnRequest {

@@ -1,5 +1,6 @@
-//! Elections that are compatible with etcd's client library. Each candidate has a key with a lease. The candidate
-//! with the lowest create revision leads; each other one waits until the key before its own is deleted.
+//! Elections that are compatible with etcd's client library. Each candidate has a key with a lease.
+//! The candidate whose key has the lowest create revision leads. Every other candidate waits until
+//! the key with the next lower create revision is deleted.
 //!
 //! [`candidate`] makes the decisions without IO, and [`task`] executes them.
 

@@ -17,7 +17,8 @@ const RETRY_DELAY: Ms = 1_000;
 /// Time without faults at the end: enough to expire all leases, to repeat lost messages, and for an election.
 const FAULT_FREE_PERIOD: Ms = 10 * TTL;
 
-/// `incarnation` identifies the candidate of the host: answers to a former candidate are ignored.
+/// An event of the simulation. A host starts a new candidate after each ended candidacy, and
+/// `incarnation` numbers these candidates. Answers to a former candidate are ignored.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Event {
     /// `effects[number]` arrives at the quorum.
@@ -63,7 +64,7 @@ struct SimulatedQuorum {
     base: Instant,
     now: Ms,
     hosts: Vec<SimulatedHost>,
-    /// The next events by time, and by `sequence` at the same time.
+    /// The pending events, ordered by time, then by `sequence`.
     queue: BinaryHeap<Reverse<(Ms, u64, Event)>>,
     sequence: u64,
     /// All requests and responses, which the events name by their index.

@@ -56,7 +56,8 @@ impl Cursor {
             return Step::End(WatchEvent::Compacted { revision });
         }
         if answer.created {
-            // From now on the start is fixed, even if the connection fails before the first event.
+            // Record the start revision, so that no event is missed if the connection fails before
+            // the first event.
             if self.next == 0 {
                 self.next = revision + 1;
             }
@@ -215,7 +216,7 @@ mod tests {
             cursor.handle(response_of(8, 3)),
             Step::End(WatchEvent::Compacted { revision: 3 })
         );
-        // The keys were listed in another quorum.
+        // The watch resumes from a listing in the quorum 7, but the quorum 8 answers.
         let listed = Position { quorum_id: 7, revision: 90 };
         let mut resumed = Cursor::new(b"a".to_vec(), Vec::new(), listed.next());
         assert_eq!(

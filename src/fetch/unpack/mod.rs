@@ -92,7 +92,8 @@ impl Extraction<'_> {
         Ok(())
     }
 
-    /// Counts an entry against the budget, and parses its path. `None` if it is the folder itself.
+    /// Counts an entry against the budget, and parses its path. `None` if the entry is the target
+    /// folder itself, such as `./`.
     fn begin_entry(&mut self, entry: &[u8]) -> Result<Option<RelativePath>, Cause> {
         self.budget.take_entry()?;
         match RelativePath::parse(entry) {

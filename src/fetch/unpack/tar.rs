@@ -31,7 +31,7 @@ pub fn unpack(source: impl Read, target: &mut Extraction<'_>) -> Result<(), Caus
         remaining.set(MAX_HEADERS);
     }
     target.set_modes(modes)?;
-    // Read to the end, where compressed files have their checksums.
+    // Read to the end, so that the decoder verifies the checksum of a compressed archive.
     remaining.set(u64::MAX);
     io::copy(&mut archive.into_inner().take(MAX_PADDING), &mut io::sink())
         .map(drop)

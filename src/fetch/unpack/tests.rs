@@ -141,7 +141,7 @@ fn a_decompressed_file_loses_its_extension() {
         member.write_all(text.as_bytes()).unwrap();
         member.finish().unwrap()
     };
-    // Two members, followed by zeros as on a tape.
+    // Two gzip members, followed by the zero padding of a tape archive.
     let file = [gzip("one "), gzip("two"), vec![0; 100]].concat();
     fixture.unpack_as(&file, &Kind::Gzip { name: "a.conf".into() }).unwrap();
     assert_eq!(fixture.read("a.conf"), "one two");

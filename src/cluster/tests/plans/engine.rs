@@ -72,7 +72,7 @@ fn engine_precedes_agent() {
         unit.unwrap().contains("\nAfter=docker.socket docker.service podman.socket\n"),
         "{unit:?}"
     );
-    // This host runs no containers.
+    // The host `m` has no agent, so it needs no container engine.
     assert!(!plan(&spec, "m").steps.iter().any(is_engine));
 }
 
@@ -220,7 +220,7 @@ fn registry_credentials_are_not_in_plans() {
     assert!(!format!("{spec:?}").contains("YW5u"), "debug output must not contain credentials");
     for (host, file, user) in [
         ("a", "/etc/mesoform/pki/agent-registries.json", "root"),
-        // Masters send it to agents that join.
+        // Masters send the credentials to agents that join.
         ("m", "/etc/mesoform/pki/master-registries.json", "mesoform-master"),
     ] {
         let plan = plan(&spec, host);
@@ -234,7 +234,7 @@ fn registry_credentials_are_not_in_plans() {
         assert_eq!(credentials.collect::<Vec<_>>(), [wanted]);
         assert!(!plan.to_json().unwrap().contains("YW5u"));
     }
-    // Files that are not needed are removed.
+    // Without the variable, the credentials file is removed.
     let path = "/etc/mesoform/pki/agent-registries.json".into();
     let removed = Step::Absent { path, recursive: false };
     assert!(plan(&load("").unwrap(), "a").steps.contains(&removed));
@@ -298,7 +298,7 @@ fn app_secrets_are_readable_by_scheduler_only() {
     assert_eq!(shown, [folders.as_slice(), &files].concat());
     assert!(!wanted.join_part().to_json().unwrap().contains("secrets/"), "only `up` sends secrets");
     assert!(!plan(&spec, "a").to_json().unwrap().contains("mesoform/secrets"));
-    // The folder exists without the variable, so that other tools can add files.
+    // The folder is created even without `mesoform_secrets`, so that other tools can add files.
     assert!(plan(&load("").unwrap(), "m").to_json().unwrap().contains("/etc/mesoform/secrets\""));
     write_secret("open", 0o644);
     let error = load(&vars).unwrap_err().to_string();

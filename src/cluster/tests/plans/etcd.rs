@@ -228,7 +228,7 @@ fn file<'p>(plan: &'p Plan, name: &str) -> Option<&'p str> {
     })
 }
 
-/// `path user mode` of secrets in the plan.
+/// One line `path user mode` for each copy of the etcd client key in the plan.
 fn keys(plan: &Plan) -> Vec<String> {
     let key = |step: &Step| match step {
         Step::Credential { path, ownership, name, .. } if name == "etcd-key" => {
@@ -266,7 +266,7 @@ fn etcd_key_is_per_service_and_not_in_plans() {
         assert!(!json.contains("mesoform-quorum\"") && !json.contains("quorum.yml"), "{json}");
     }
     assert!(!format!("{files:?}").contains("PRIVATE"));
-    // The service restarts for a new client certificate of etcd.
+    // The master restarts if one of its TLS files for etcd changes.
     let inputs = master.steps.iter().find_map(|step| match step {
         Step::Unit { name, inputs, .. } if name == "mesoform-master.service" => Some(inputs),
         _ => None,

@@ -194,7 +194,8 @@ fn every_error_has_a_remedy() {
     }
 }
 
-/// `down` keeps folders. Drop-ins can change mesoform's units.
+/// A folder directly below `/` is allowed, since `down` never removes the operator's folders.
+/// Drop-ins are allowed, since they are the way to change mesoform's units.
 #[test]
 fn top_level_folders_and_drop_ins_are_allowed() {
     let dropin = "/etc/systemd/system/mesoform-agent.service.d";

@@ -157,7 +157,7 @@ fn up_removes_the_download_unit() {
     for keep_data in [KEEP_DATA, DELETE_DATA] {
         let down = removal_plan(&spec, spec.host("10.0.0.1").unwrap(), keep_data);
         down.validate().unwrap();
-        // Only the removal of the unit that joins the cluster comes before.
+        // Only the two steps that remove `mesoform-join.service` come before these steps.
         assert_eq!((at(&down, &fetch), at(&down, &link)), (2, 3));
     }
 }

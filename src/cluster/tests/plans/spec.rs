@@ -45,7 +45,7 @@ fn mesos_playbook_inventory_is_supported() {
 
 /// `mesoform status` looks for the logs of `mesoform push` in the cluster's folder.
 #[test]
-fn hosts_use_the_folder_of_their_cluster() {
+fn resolve_hosts_uses_the_same_state_dir_as_resolve() {
     let folder = |names: &str| {
         let text = format!("[masters]\na\n[agents]\nb\n[web]\nw\n{names}");
         let extra = ExtraVars::default();
@@ -111,7 +111,8 @@ fn address_with_a_port_is_an_error() {
     load("[masters]\na ansible_host=2001:db8::1 ansible_port=2222\n").unwrap();
 }
 
-/// Mesoform can connect to such an address, but the other hosts cannot.
+/// The operator's machine can connect to a link-local address with a zone (`%eth0`), but the other
+/// hosts cannot.
 #[test]
 fn address_with_a_zone_is_for_connections_only() {
     let text = "[masters]\na ansible_host=fe80::1%eth0\n";
@@ -295,8 +296,8 @@ fn settings_without_effect_are_reported_with_errors() {
     ");
 }
 
-/// The first release ignored `[zookeeper]` and `[marathon]`. With `[quorum]` and `[schedulers]`,
-/// the services of its clusters stay on their hosts.
+/// Mesoform's first release ignored `[zookeeper]` and `[marathon]`. The groups `[quorum]` and
+/// `[schedulers]` let an operator keep the services on the hosts that the first release chose.
 #[test]
 fn group_names_of_mesoform_have_priority() {
     let text =
@@ -318,7 +319,7 @@ fn group_names_of_mesoform_have_priority() {
 
 /// The first release ignored `[zookeeper]`, so that group may have any number of hosts.
 #[test]
-fn even_group_of_another_playbook_has_an_odd_number_of_voters() {
+fn zookeeper_group_of_even_size_gives_an_odd_number_of_voters() {
     let voters = |text: &str| {
         let spec = load(text).unwrap();
         let voters = spec.voters();
@@ -341,7 +342,7 @@ fn even_group_of_another_playbook_has_an_odd_number_of_voters() {
     assert!(error.contains("2 voters: q1, q2"), "{error}");
 }
 
-/// Scripts may list their hosts in another order each time.
+/// Inventory scripts may list their hosts in another order each time.
 #[test]
 fn voters_from_a_script_do_not_depend_on_its_order() {
     let voters = |hosts: &str| {

@@ -58,7 +58,8 @@ async fn external_etcd_keeps_keys_below_the_prefix() {
         "{keys:?}"
     );
 
-    // New clients use another member of the etcd. So does the leader, unless its lease has expired meanwhile.
+    // After one etcd member is killed, new clients use another member. The elected client also
+    // switches, unless its lease has expired meanwhile.
     etcd.kill(0);
     with_timeout(async { while leader.write(vec![]).await.is_err() && leader.is_current() {} })
         .await;

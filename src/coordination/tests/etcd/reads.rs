@@ -56,7 +56,8 @@ async fn a_watch_shows_changes_in_order_from_a_revision_on() {
     assert_eq!(with_timeout(past.next()).await.unwrap(), removed);
     let last = with_timeout(past.next()).await.unwrap();
     assert!(matches!(&last, WatchEvent::Put(entry) if entry.value == b"2"), "{last:?}");
-    // The watch starts some time after the call, so it may miss all events but the last.
+    // The watch from `Position::NOW` starts some time after the call of `watch`, so it may miss all
+    // events but the last.
     while with_timeout(now.next()).await.unwrap() != last {}
 }
 
@@ -111,7 +112,7 @@ async fn first_claim_wins() {
     assert!(found.contains(&ClaimResult::Done), "{found:?}");
     assert!(found.contains(&ClaimResult::Conflict(Some(first.clone()))), "{found:?}");
     assert_eq!(one.get("/t/old").await.unwrap(), None);
-    // A repeated claim finds the value of the first one.
+    // Repeating the successful claim reports a conflict with the entry that it has written.
     let value = String::from_utf8(first.value.clone()).unwrap();
     let second = other.claim("/t/a", value, None, Vec::new()).await.unwrap();
     assert_eq!(second, ClaimResult::Conflict(Some(first.clone())));

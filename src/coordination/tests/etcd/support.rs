@@ -73,13 +73,14 @@ impl Etcd {
         Self::start_with(members, Some(Role::Quorum)).await
     }
 
-    /// Like [`Self::start`], with certificates that lack [`Role::Quorum`], like those of an external etcd. Does not
-    /// wait, since clients of the quorum (the bundled key-value store) refuse such servers.
+    /// Like [`Self::start`], with certificates that lack [`Role::Quorum`], like those of an
+    /// external etcd. Does not wait for consensus, since clients of the quorum (the bundled
+    /// key-value store) refuse such servers.
     pub async fn start_without_quorum_role(members: usize) -> Option<Self> {
         Self::start_with(members, Some(Role::Agent)).await
     }
 
-    /// Like [`Self::start`], without TLS. Does not wait.
+    /// Like [`Self::start`], without TLS. Does not wait for consensus.
     pub async fn start_plain(members: usize) -> Option<Self> {
         Self::start_with(members, None).await
     }
