@@ -71,7 +71,8 @@ impl Loader<'_> {
     }
 }
 
-/// Whether a number is a plausible mode only if its digits are read as octal. `0755` in YAML is the number 493.
+/// Whether a number, such as 755, is a plausible mode only if its digits are read as octal. A
+/// correctly written `0755` does not match, since YAML has already converted it to 493.
 fn is_decimal_mode(number: u64) -> bool {
     let digits = number.to_string();
     digits.len() > 2

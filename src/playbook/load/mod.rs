@@ -90,7 +90,8 @@ pub(crate) struct Loader<'a> {
     playbook_dir: PathBuf,
     /// The variables of the `import_playbook` entries that lead to the current playbook.
     import_vars: Vars,
-    /// The modules in `library/` folders by name. The value is the reason why a module cannot run, if any.
+    /// The modules in `library/` folders by name. The value is the reason why the module cannot
+    /// run, or `None` if it can run.
     custom_modules: BTreeMap<String, Option<String>>,
     /// Custom modules that cannot run and that mesoform replaces with its built-in module of the
     /// same name. Many public playbooks contain copies of Ansible's modules.
@@ -107,7 +108,7 @@ pub(crate) struct Loader<'a> {
 pub(crate) struct Builder<'l, 'a> {
     loader: &'l mut Loader<'a>,
     program: Program,
-    /// Number of files that include the current one.
+    /// The include depth of the file that is being read.
     depth: usize,
 }
 

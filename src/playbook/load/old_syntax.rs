@@ -11,7 +11,8 @@ use crate::{Action, Dialect, Loop, SourceLocation, Task};
 use serde_json::{Map, Value};
 use std::sync::Arc;
 
-/// The `with_*` lookups that iterate over values, as opposed to file names, for example.
+/// The `with_*` lookups that iterate over a list or dictionary. Others, such as `with_fileglob`,
+/// take plain strings, so a string there does not indicate a variable without braces.
 const VALUE_LOOKUPS: &[&str] = &[
     "dict",
     "flattened",
@@ -83,7 +84,7 @@ impl Builder<'_, '_> {
             let mut known = module.arguments().iter().copied().flatten();
             known.any(|argument| argument.has_name(name))
         };
-        // All modules that write files have this argument.
+        // The argument `seuser` identifies the modules that write files.
         if !has("seuser") {
             return;
         }

@@ -33,7 +33,8 @@ impl PythonPlugins {
     }
 }
 
-/// The names of a plugin's filters: the strings after `def filters`, a method that returns a dictionary.
+/// The names of a plugin's filters. Takes the quoted words after `def filters` in the Python
+/// source, since that method returns a dictionary of the filters by name.
 fn defined_filters(source: &str) -> impl Iterator<Item = &str> {
     let (_, method) = source.split_once("def filters").unwrap_or_default();
     let is_name = |text: &&str| text.chars().all(|c| c.is_alphanumeric() || c == '_');

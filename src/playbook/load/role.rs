@@ -97,7 +97,8 @@ impl Builder<'_, '_> {
             && parent_always_runs
             && context.when.is_empty()
             && self.loader.options.tags.selects(&context.tags);
-        // If the variables of an equal role are public, other tasks see them already.
+        // `is_public` makes the role's variables visible to tasks outside the role. That is not
+        // needed if an equal role is already public.
         let is_public = is_public
             && (is_included || parent.is_none_or(|parent| parent.is_public))
             && !equal_roles.iter().any(|role| roles[*role].is_public);

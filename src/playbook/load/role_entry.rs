@@ -18,10 +18,10 @@ pub(super) struct RoleEntry {
     pub keywords: Value,
     /// Whether a task `import_role` or `include_role` names the role.
     pub is_included: bool,
-    /// Whether hosts run the role even if they have run an equal one (`allow_duplicates`). With
-    /// `None`, the role's `meta/main.yml` decides.
+    /// Whether a host runs the role even if it has already run the same role with the same
+    /// parameters (`allow_duplicates`). With `None`, the role's `meta/main.yml` decides.
     pub may_repeat: Option<bool>,
-    /// Whether other tasks see the variables of the role.
+    /// Whether tasks outside the role see the role's variables.
     pub is_public: bool,
 }
 
@@ -72,7 +72,8 @@ impl RoleEntry {
     }
 }
 
-/// The files of the role that replace `main`: `tasks_from` and similar keywords.
+/// The names of the role's files to load: `main`, unless `tasks_from` or a similar argument names
+/// another file.
 pub(super) struct RoleFiles {
     pub tasks: String,
     pub handlers: String,

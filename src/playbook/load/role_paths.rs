@@ -5,8 +5,8 @@ use crate::{PlaybookError, SourceLocation};
 use std::path::{Component, Path, PathBuf};
 
 impl Builder<'_, '_> {
-    /// The folder of a role. `parents`: the roles that depend on it or include it, the nearest first. Reports an error if
-    /// there is no such folder.
+    /// Finds the folder of the role `name`, and reports an error if there is none. `parents` are
+    /// the roles that depend on this role or include it, the nearest first.
     pub(super) fn find_role(
         &mut self,
         name: &str,
@@ -15,7 +15,7 @@ impl Builder<'_, '_> {
     ) -> Option<PathBuf> {
         let home = std::env::var("HOME").unwrap_or_default();
         let playbook = self.program.playbook_dir.clone();
-        // The folder that contains the role that depends on this one.
+        // The folder that contains the nearest parent role.
         let parent_roles_dir = parents.first().and_then(|parent| self.program.roles.get(*parent));
         let parent_roles_dir =
             parent_roles_dir.and_then(|role| role.path.parent()).map(PathBuf::from);

@@ -101,7 +101,7 @@ impl Builder<'_, '_> {
             return Action::Template(name);
         }
         let is_builtin = call.name_as_written.starts_with("ansible.builtin.");
-        // The reason is `None` for modules that can run.
+        // `reason` says why a custom module cannot run. It is `None` if the module can run.
         if let Some(reason) = self.loader.custom_modules.get(&name).filter(|_| !is_builtin) {
             if let Some(cause) = reason.clone() {
                 let (location, name) = (call.location.clone(), name.clone());
@@ -351,8 +351,8 @@ pub(super) fn add_module_defaults(
     }
 }
 
-/// Whether a key of `module_defaults` names a group with the module: `group/docker`. Other groups have no modules that
-/// mesoform supports.
+/// Whether a key of `module_defaults` names an action group that contains `module`. Recognises only
+/// `group/docker`, since mesoform supports no modules of other groups.
 fn is_group_of(key: &str, module: &str) -> bool {
     let group = key.strip_prefix("group/").and_then(|group| group.rsplit('.').next());
     group == Some("docker") && module.starts_with("docker_")

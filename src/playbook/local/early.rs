@@ -53,7 +53,7 @@ pub fn render_early(
         ControllerRequest::File { task, kind, name } => {
             local.read_files(*task, *kind, name).unwrap_or_else(Answer::Failed)
         }
-        // The only other request of templates is for the variables of hosts.
+        // The only other request that a template can make is `HostVars`.
         _ => Answer::Failed("it depends on other hosts".to_owned()),
     };
     resolve(layers, &TaskContext::default(), &answer, |scope| scope.render(value))

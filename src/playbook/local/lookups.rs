@@ -132,6 +132,7 @@ fn local_time(second: Option<f64>) -> Value {
 /// The variables that describe a template's source file. `terms`: the path, and the setting
 /// `ansible_managed`, in which `{file}` is replaced later, when the template is rendered.
 fn template_file_vars(terms: &[String]) -> Result<Value> {
+    // In this error, "a text" means the value of `ansible_managed`.
     let [path, managed] = terms else { return Err("a path and a text are needed".to_owned()) };
     let file = fs::metadata(path).map_err(|error| format!("{path}: {error}"))?;
     let time = jiff::Timestamp::from_second(file.mtime()).map_err(|error| error.to_string())?;

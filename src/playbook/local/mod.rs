@@ -82,7 +82,7 @@ impl LocalMachine<'_> {
         };
         // `decrypt: no` copies Vault files encrypted. `local_follow: no` copies symlinks in folders as symlinks.
         let mut files = self.attachments(&path, is_on("decrypt"), is_on("local_follow"))?;
-        // The first attachment is the folder itself.
+        // For a folder, the first attachment is the folder itself. Send only its contents.
         if path.is_dir() {
             files.remove(0);
         }

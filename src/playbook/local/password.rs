@@ -10,11 +10,13 @@ use std::{fs, io};
 
 const LETTERS: &str = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-/// Hosts evaluate the lookup concurrently, and must get the same password from a file.
+/// Serializes access to password files: the threads of several hosts evaluate the lookup
+/// concurrently, and must all get the same password.
 static PASSWORD_FILES: Mutex<()> = Mutex::new(());
 
-/// `path length=12 chars=ascii_letters,digits encrypt=sha512_crypt`: the password in the file, which is created if it is
-/// missing. With `/dev/null`, each call returns a new password.
+/// Returns the password that is stored in a file, and generates the file if it is missing. `term`
+/// looks like `path length=12 chars=ascii_letters,digits encrypt=sha512_crypt`. With the path
+/// `/dev/null`, each call returns a new password.
 pub(super) fn password(term: &str, options: &Map<String, Value>, folder: &Path) -> Result<Value> {
     let (path, all_options) = key_and_options(term, options)?;
     let option = |name: &str| all_options.get(name).filter(|value| !value.is_null()).map(text_of);

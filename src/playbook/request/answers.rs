@@ -26,7 +26,8 @@ struct StoredAnswers {
     /// The variables of all hosts. Not serialized, since a task uses few of them.
     #[serde(skip)]
     all_hosts: Arc<AllHostVars>,
-    /// The current task has changed files that later tasks must read again.
+    /// The current task may have changed files on the controller, so later tasks must read them
+    /// again.
     is_outdated: bool,
 }
 
@@ -74,7 +75,8 @@ impl Answers {
         self.lock().answers.retain(|(request, _)| is_lasting(request));
     }
 
-    /// Removes answers that are valid for only one task, since other hosts may have changed afterwards.
+    /// Removes the answers that are valid for only one task, such as the variables of other hosts,
+    /// which may change before the next task.
     pub fn end_task(&self) {
         self.end_item();
         let mut cache = self.lock();

@@ -88,7 +88,8 @@ pub enum ControllerRequest {
 pub enum RemoteUser {
     /// `connection: local`: the `become` settings, already resolved from the variables of the task's host.
     LocalConnection(Option<Become>),
-    /// `delegate_to`: the task's `become` and `connection` keywords. Variables of the target host override them.
+    /// `delegate_to`: the task's `become` keywords (`elevation`) and its `connection` keyword.
+    /// Variables of the target host override them.
     Delegated { task: usize, elevation: BecomeOptions, connection: Option<String> },
 }
 

@@ -37,7 +37,7 @@ pub struct Barrier {
     /// The conditions of the task that use host-specific variables. A later task with the same
     /// conditions runs only on hosts that ran this task, so it need not wait.
     selection: Vec<Value>,
-    /// The task may have changed files of the operator's machine, which other hosts read.
+    /// The task may have changed files on the operator's machine that tasks of other hosts read.
     pub changes_files: bool,
 }
 
@@ -61,7 +61,8 @@ impl Barrier {
         is_needed.then_some(Self { position, selection, changes_files })
     }
 
-    /// Whether a later task must wait. Tasks of an included file belong to the task that includes it.
+    /// Whether the later task `task` must wait at this barrier. Tasks that the barrier's own task
+    /// has included do not wait.
     pub fn blocks(&self, task: &Task, at: &TaskPosition) -> bool {
         let is_included = at.position.starts_with(&self.position);
         let is_for_same_hosts = !self.selection.is_empty()

@@ -31,8 +31,8 @@ pub struct Limits {
     pub is_stepwise: bool,
     /// All tasks have `any_errors_fatal`. An unreachable host then also stops the other hosts.
     pub any_errors_fatal: bool,
-    /// All hosts stop if more than this share of them has failed, in percent. As in Ansible, hosts that cannot be reached do
-    /// not count.
+    /// All hosts stop if more than this percentage of them has failed. As in Ansible, unreachable
+    /// hosts do not count as failed.
     pub max_fail_percentage: Option<f64>,
 }
 
@@ -237,7 +237,8 @@ impl BatchScheduler {
                 Some(self.next_actions())
             }
             progress => {
-                // A host that waits for others has finished the task, and continues together with them.
+                // If the runner waits for the other hosts, it has finished the `run_once` task, and
+                // continues together with them.
                 let continues = matches!(progress, HostProgress::Waiting(_, Wait::Others));
                 let runner = continues.then_some(&once.runner);
                 once.others
@@ -265,12 +266,13 @@ impl BatchScheduler {
         self.hosts[host] == HostProgress::Ended
     }
 
-    /// Whether failures of some hosts have stopped all hosts: a limit, `any_errors_fatal`, or a failed `run_once` task.
+    /// Whether failures of some hosts have stopped all hosts, through `max_fail_percentage`,
+    /// `any_errors_fatal`, or a failed `run_once` task.
     pub fn is_stopped(&self) -> bool {
         self.has_too_many_failures() || self.is_fatal || self.has_failed_run_once_task
     }
 
-    /// Whether no further batch or play runs: all hosts have failed, or failures of some have stopped all.
+    /// Whether no further batch or play runs: all hosts have failed, or [`Self::is_stopped`].
     pub fn ends_run(&self) -> bool {
         self.is_stopped() || self.hosts.iter().all(|host| *host == HostProgress::Failed)
     }

@@ -22,7 +22,7 @@ pub struct TaskPosition {
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct Cursor {
     frames: Vec<Frame>,
-    /// A task has failed, and no block has rescued it.
+    /// A task has failed, and no block's `rescue` has handled the failure.
     pub is_failed: bool,
     /// The host has failed and runs its notified handlers: `force_handlers`.
     pub is_forcing_handlers: bool,
@@ -184,8 +184,8 @@ impl Cursor {
         self.frames.push(Frame::Handlers { round: 0, index: 0 });
     }
 
-    /// Schedules the notified handlers of a host that has failed. Returns false if they have run
-    /// already.
+    /// Schedules the notified handlers of a host that has failed. Returns false if an earlier call
+    /// has already scheduled them.
     pub fn force_handlers(&mut self) -> bool {
         let is_first = !std::mem::replace(&mut self.is_forcing_handlers, true);
         if is_first {

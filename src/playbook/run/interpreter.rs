@@ -98,7 +98,8 @@ impl Interpreter<'_> {
         }
     }
 
-    /// Whether the task belongs to a role that runs only once, and the host has run an equal role before.
+    /// Whether the task belongs to a role that runs only once, and the host has already run a role
+    /// with the same `identity` (path, parameters and keywords).
     fn has_run_role(&self, task: &Task) -> bool {
         let Segment { program, state, .. } = &self.segment;
         let Some(id) = task.role else { return false };
@@ -124,7 +125,8 @@ impl Interpreter<'_> {
 
     fn run_task(&mut self, task: &Task, at: &TaskPosition) -> Result<(), Stop> {
         let scope = self.scope(task, at);
-        // A variable can name the module. If the name is wrong, the task fails later, unless `when` skips it.
+        // The module's name can be a template. If it renders to an invalid name, the task fails
+        // later, unless `when` skips the task.
         let named =
             stop_if_unanswered(self.with_named_module(task, at, &scope))?.unwrap_or_default();
         let task = named.as_ref().unwrap_or(task);
@@ -158,7 +160,7 @@ impl Interpreter<'_> {
     ) -> Result<(), Stop> {
         let name = task.action.name();
         let concerns_only_this_host = name == "meta" && !super::meta::applies_to_all_hosts(task);
-        // A host that has failed runs its handlers (`force_handlers`) without the others.
+        // A failed host runs its handlers (`force_handlers`) without waiting for other hosts.
         if concerns_only_this_host || self.segment.state.cursor.is_forcing_handlers {
             return Ok(());
         }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 type Result<T> = std::result::Result<T, EvalError>;
 
-/// The list of a loop.
+/// The result of rendering the item list of a loop.
 enum LoopItems {
     Found(Vec<Value>),
     /// The list has undefined variables, but `when` skips the task. Contains the result of the task.
@@ -175,8 +175,8 @@ impl Interpreter<'_> {
 
     /// The items of `with_NAME`.
     fn look_up_items(&self, name: &str, items: &Value, scope: &Arc<Scope>) -> Result<Vec<Value>> {
-        // In old versions, a name without braces is a variable if it exists. Its value is not rendered again, since it may
-        // come from a host.
+        // In old Ansible versions, a name without braces refers to a variable, if that variable
+        // exists. The variable's value is not rendered again, since it may come from a host.
         let one = |item: &Value| match item {
             Value::String(text) if scope.context.dialect == Dialect::Legacy => {
                 legacy_term(text, scope)

@@ -15,7 +15,7 @@ pub(super) fn applies_to_all_hosts(task: &Task) -> bool {
 }
 
 impl Interpreter<'_> {
-    /// Runs a `meta` task. As in Ansible, it has a title and no result.
+    /// Runs a `meta` task. As in Ansible, the output shows the task's title, but no result.
     pub(super) fn run_meta(
         &mut self,
         task: &Task,
@@ -33,7 +33,8 @@ impl Interpreter<'_> {
         self.segment.answers.end_task();
         let should_run = match condition_holds {
             Ok(holds) => holds,
-            // If the condition of `end_host` cannot be evaluated, the host must not continue.
+            // Fail the task instead of skipping it: for `end_host`, for example, the host must not
+            // continue if the condition cannot be evaluated.
             Err(error) => {
                 let (status, result) = (Status::Failed, failed(error.to_string()));
                 let task_result = TaskResult { status, result, has_items: false, is_shown: false };

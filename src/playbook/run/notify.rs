@@ -85,7 +85,8 @@ impl Interpreter<'_> {
         !self.segment.state.notified.is_empty()
     }
 
-    /// The handlers for a notification: one with this name, and all that listen to it.
+    /// The handlers that a notification starts: one handler with this name, and all handlers that
+    /// have the name in `listen`.
     fn handlers(&self, name: &str) -> Vec<usize> {
         let program = &self.segment.program;
         let (named_role, short) = match name.split_once(" : ") {

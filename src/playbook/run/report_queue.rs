@@ -189,13 +189,13 @@ mod tests {
         assert_eq!(names(queue.add("b", begin(1))), "");
         assert_eq!(names(queue.add("a", begin(1))), "ab");
         assert_eq!(names(queue.add("c", begin(1))), "c");
-        // One host runs a task for all.
+        // Only `b` runs the next task, as with `run_once`.
         hosts.iter().for_each(|host| drop(queue.reached(host, Some(&vec![2]))));
         queue.start("b");
         assert_eq!(names(queue.add("b", begin(2))), "b");
     }
 
-    /// The time for a report does not depend on the number of hosts.
+    /// This test would be very slow if adding a report took time linear in the number of hosts.
     #[test]
     fn thousands_of_hosts_are_ordered() {
         let hosts: Vec<String> = (0..5_000).map(|index| format!("h{index}")).collect();

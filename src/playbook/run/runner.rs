@@ -61,7 +61,7 @@ pub trait ModuleRunner {
         Ok(None)
     }
 
-    /// Waits between items or attempts.
+    /// Waits between loop items, or between retries of a task.
     fn pause(&mut self, time: Duration) {
         sleep(time);
     }
@@ -249,7 +249,8 @@ impl<L: HostLink> ModuleRunner for RemoteRunner<L> {
     }
 
     fn pause(&mut self, time: Duration) {
-        // A host that is still running sleeps for the same time. If no result follows, sleep for the remainder here.
+        // If the host is still running the segment, it makes the same pause itself, so waiting for
+        // its next result is enough. If it sends no result, sleep here for the rest of the time.
         let start = Instant::now();
         self.receive();
         if self.next.is_none() && self.connection_error.is_none() {

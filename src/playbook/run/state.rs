@@ -30,15 +30,16 @@ pub struct HostState {
     pub progress: Progress,
     /// The task that all hosts must complete before this host starts a task that may depend on it.
     pub barrier: Option<Barrier>,
-    /// A task with `any_errors_fatal` has failed, and the other hosts do not know it yet.
+    /// A task with `any_errors_fatal` has failed on this host, and the failure has not yet been
+    /// propagated to the other hosts.
     pub fatal_error: Option<FatalError>,
     /// The host has run `meta: end_play`.
     pub has_ended_play: bool,
-    /// Results of the last task, for the other hosts of a `run_once` task.
+    /// The results of the last task. If it has `run_once`, they are copied to the other hosts.
     pub changes: TaskChanges,
 }
 
-/// The failure of a task with `any_errors_fatal`, which all hosts share.
+/// The failure of a task with `any_errors_fatal`. It makes the task fail on all hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FatalError {
     /// The position of the task.

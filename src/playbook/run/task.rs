@@ -90,7 +90,7 @@ impl Interpreter<'_> {
             let value = scope.render(value)?;
             Ok(value.as_f64().or_else(|| text_of(&value).trim().parse().ok()))
         };
-        // Old versions retry only with `until`.
+        // Old Ansible versions ignore `retries` unless the task has `until`.
         let mut retries = number(&task.retries)?;
         if task.until.is_some() {
             retries = retries.or(Some(3.0));

@@ -81,8 +81,8 @@ impl HostVariables<'_> {
     }
 }
 
-/// The dictionaries that several layers set, each with the entries of all of them (`hash_behaviour = merge`). The first
-/// layer has the highest priority.
+/// For each dictionary variable that several layers set, merges the entries from all these layers
+/// (`hash_behaviour = merge`). The first layer has the highest priority.
 fn merged_dictionaries(layers: &[(Vars, bool)]) -> Map<String, Value> {
     let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
     let values = layers.iter().flat_map(|(vars, _)| vars.iter());

@@ -1,9 +1,9 @@
 //! The encodings that `output_encoding` of `template` can name.
 
-/// The characters of Windows-1252 from 0x80 to 0x9f. The others are those of Latin-1.
+/// The characters of Windows-1252 from 0x80 to 0x9f. All other bytes mean the same as in Latin-1.
 const WINDOWS_1252: &str = "€\u{81}‚ƒ„…†‡ˆ‰Š‹Œ\u{8d}Ž\u{8f}\u{90}‘’“”•–—˜™š›œ\u{9d}žŸ";
 
-/// Encodes a string. `encoding` is one of Python's names.
+/// Encodes a string. `encoding` is the name of a Python codec, such as `utf-8`.
 ///
 /// # Errors
 /// The encoding is unknown, or lacks a character of the text.

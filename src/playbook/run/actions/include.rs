@@ -101,7 +101,8 @@ impl Interpreter<'_> {
         };
         let mut rendered = Vec::new();
         for file in files {
-            // The first existing file of a list is used, so other names may have undefined variables.
+            // Only the first existing file of a list is read, so skip the names that cannot be
+            // rendered, for example because of an undefined variable.
             let names = match file {
                 Value::Array(names) => names.clone(),
                 one => vec![one.clone()],

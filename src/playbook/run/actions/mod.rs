@@ -193,7 +193,8 @@ fn variable(var: &Value, scope: &Arc<Scope>) -> Result<(String, Value)> {
             Ok((text.clone(), or_undefined(scope.expression(text))?))
         }
         _ => match or_undefined(scope.render(var))? {
-            // The text may come from a host, so only a plain name is evaluated.
+            // The rendered text may come from an untrusted host, so it is evaluated as an
+            // expression only if it is a plain name or number.
             Value::String(name) if is_name_or_number(&name) => {
                 let value = or_undefined(scope.expression(&name))?;
                 Ok((name, value))

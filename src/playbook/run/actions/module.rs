@@ -1,4 +1,4 @@
-//! Runs the module of a task, on its host or where the task is delegated to.
+//! Runs the module of a task, on the task's own host or on its `delegate_to` host.
 
 use super::{Fields, Result, arguments, is_set, to_bool};
 use crate::run::cursor::TaskPosition;
@@ -157,7 +157,8 @@ impl Interpreter<'_> {
         }
     }
 
-    /// Runs a module on the task's host, or where the task is delegated to.
+    /// Runs a module on the task's own host, on its `delegate_to` host, or on the operator's
+    /// machine.
     pub(super) fn call_module(
         &mut self,
         task: &Task,
@@ -199,10 +200,11 @@ impl Interpreter<'_> {
         Ok(host.filter(|host| *host != self.segment.host))
     }
 
-    /// Whether a single task of a remote host runs on the operator's machine: `connection: local`.
+    /// Whether `connection: local` makes this task run on the operator's machine, although its play
+    /// runs on a remote host.
     ///
     /// # Errors
-    /// The task names a connection to its host, but the play runs on the operator's machine.
+    /// The task sets a remote connection, but the play runs on the operator's machine.
     fn runs_on_operators_machine(&self, task: &Task, scope: &Arc<Scope>) -> Result<bool> {
         let connection = match scope.raw("ansible_connection") {
             Some(_) => Some(text_of(&scope.value("ansible_connection")?)),

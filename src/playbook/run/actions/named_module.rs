@@ -16,8 +16,9 @@ impl Interpreter<'_> {
     /// Renders the module's name, and returns a copy of the task with that module. Returns `None`
     /// if the name is not a template.
     ///
-    /// A module can run on the operator's machine, so hosts must not choose it. The name may depend
-    /// only on variables from the playbook, its files and the inventory, not on facts or results.
+    /// A host must not be able to choose the module, since the module may run on the operator's
+    /// machine. So the name may depend only on variables from the playbook, its files and the
+    /// inventory, not on facts or results.
     pub(in crate::run) fn with_named_module(
         &self,
         task: &Task,

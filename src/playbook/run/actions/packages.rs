@@ -84,7 +84,8 @@ impl Interpreter<'_> {
     }
 }
 
-/// Whether the items of a loop can differ only in the names of their packages.
+/// Whether the task's keywords allow one module call for all items of the loop. The arguments of
+/// the items are compared later.
 fn can_share_call(task: &Task, loop_spec: &Loop, scope: &Scope) -> bool {
     let variable = loop_spec.control.loop_var.as_deref().unwrap_or("item");
     scope.context.dialect == Dialect::Legacy

@@ -10,7 +10,8 @@ use mesoform_modules::{Attachment, text_of};
 use std::sync::Arc;
 
 impl Interpreter<'_> {
-    /// Renders the template. The module receives the text like a file of the operator's machine.
+    /// Renders the template. The module receives the rendered text as an attachment, in the same
+    /// way as `copy` receives its source file.
     pub(super) fn render_template(
         &self,
         at: &TaskPosition,

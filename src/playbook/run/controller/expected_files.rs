@@ -19,7 +19,8 @@ impl Controller<'_> {
     pub fn prefetch_files(&self, host_count: usize) -> Answers {
         let (program, answers) = (self.program(), Answers::default());
         let mut handlers = program.handlers.iter().filter_map(|task| program.tasks.get(*task));
-        // Handlers and lookups can run at any time.
+        // Handlers and lookups can run at any point of the play. If they may change files, prefetch
+        // nothing.
         if handlers.any(|task| files_may_change_during(task)) || runs_commands(&program) {
             return answers;
         }
@@ -63,7 +64,8 @@ fn files_may_change_during(task: &Task) -> bool {
 fn runs_commands(program: &Program) -> bool {
     let is_in = |text: &str, lookup: &str| {
         text.match_indices(lookup).any(|(start, _)| {
-            // A name such as `ansible.builtin.pipe` ends at a quote, or in JSON at the backslash before it.
+            // Match the whole quoted name, also with a prefix as in `ansible.builtin.pipe`. In
+            // JSON, a backslash may precede the closing quote.
             text[..start].ends_with(['\'', '"', '.'])
                 && text[start + lookup.len()..].starts_with(['\'', '"', '\\'])
         })

@@ -55,7 +55,7 @@ impl RunInventory {
     /// one of its variables or its membership in a group is new.
     ///
     /// # Errors
-    /// The host has no name, or a file with its variables or those of a group is invalid.
+    /// The host has no name, or a variables file of the host or of one of its groups is invalid.
     pub fn add_host(&self, args: &Map<String, Value>) -> Result<Value, String> {
         let argument = |names: &[&str]| names.iter().find_map(|name| args.get(*name));
         let name = argument(HOST_NAME).map(text_of);
@@ -71,7 +71,7 @@ impl RunInventory {
         let vars = args.iter().filter(|(name, _)| is_var(name));
         let mut vars: Map<String, Value> =
             vars.map(|(name, value)| (name.clone(), value.clone())).collect();
-        // Ansible also uses the old name of the variable here.
+        // Ansible's `add_host` also sets the old variable `ansible_ssh_port`, not `ansible_port`.
         vars.extend(port.map(|port| ("ansible_ssh_port".to_owned(), Value::from(port))));
         // The values may come from a host, so they are never rendered.
         let values = vars.iter().map(|(name, value)| (name.clone(), unsafe_value(value.clone())));

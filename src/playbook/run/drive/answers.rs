@@ -113,8 +113,8 @@ impl Run<'_> {
         }
     }
 
-    /// The user of a module call on another host, and whether the call runs on this machine. For a delegated task, the
-    /// variables of the target host apply.
+    /// The user of a module call on the host `other`, and whether the call runs on the operator's
+    /// machine. For a delegated task, the variables of the target host apply.
     fn resolve_user(
         &self,
         other: &str,

@@ -39,7 +39,7 @@ pub struct BatchHost {
 pub struct ReportSink<'a> {
     queue: Mutex<(ReportQueue, Recap)>,
     observer: &'a dyn Observer,
-    /// As in Ansible, a run reports equal warnings once.
+    /// The warnings that were already reported. As in Ansible, a run reports each warning once.
     warnings: &'a Mutex<BTreeSet<String>>,
 }
 

@@ -37,7 +37,7 @@ pub(super) struct BatchRun<'a> {
     pub hosts: Vec<BatchHost>,
     pub facts: FactsByHost,
     pub batch_scheduler: BatchScheduler,
-    /// Hosts that had failed when a task cleared their errors. They take part in the next plays.
+    /// The hosts that had failed when `meta: clear_host_errors` ran. They take part in later plays.
     pub cleared: Option<BTreeSet<usize>>,
     /// Whether tasks have added hosts or groups, which the next tasks must see.
     has_new_groups: bool,
@@ -149,9 +149,9 @@ impl<'a> BatchRun<'a> {
         runs
     }
 
-    /// Fails a task on all hosts, after it has failed on one of them. As in Ansible, all hosts
-    /// continue with the same `rescue` or `always`. Hosts that did not run the rescued block
-    /// continue with their next task.
+    /// Fails a task with `any_errors_fatal` on all hosts, after it has failed on one of them. As in
+    /// Ansible, all hosts continue with the same `rescue` or `always`. Hosts that did not run the
+    /// rescued block continue with their next task.
     fn fail_all(&mut self, error: &FatalError) {
         let program = self.controller.program();
         for (number, host) in self.hosts.iter_mut().enumerate() {

@@ -74,6 +74,7 @@ pub struct RunOptions {
     /// Maximum number of hosts that run at the same time. `None`: no limit.
     pub forks: Option<usize>,
     pub force_handlers: bool,
+    /// `--become` and its related options.
     pub elevation: BecomeOptions,
     /// The pattern of `--limit`, with each `@file` replaced by its lines. Each play evaluates it,
     /// since tasks may have added hosts and groups.

@@ -193,7 +193,7 @@ impl Run<'_> {
             let size = size.ok_or_else(|| {
                 format!("{}: serial must be a number or a percentage", play.location)
             })?;
-            // As in Ansible, 0 stands for all hosts, and a percentage for at least one.
+            // As in Ansible, `serial: 0` means all hosts, and a percentage means at least one host.
             sizes.push(if size == 0 { if text.ends_with('%') { 1 } else { count } } else { size });
         }
         Ok(sizes)
@@ -257,7 +257,8 @@ impl Run<'_> {
         let run_inventory = &self.inventory;
         let select = |pattern: &str| select(&run_inventory.current(), pattern).unwrap_or_default();
         let controller = Controller::new(&self.options.load, Arc::clone(program), &select);
-        // Tasks of local hosts may change files of the operator's machine at any time.
+        // Prefetch files only if all hosts are remote. Any task of a host with a local connection
+        // may change files of the operator's machine.
         if batch_hosts.iter().all(|host| !host.common.is_local) {
             let files = controller.prefetch_files(batch_hosts.len());
             batch_hosts.iter_mut().for_each(|host| host.answers = Arc::new(files.clone()));
@@ -354,7 +355,7 @@ impl Run<'_> {
     }
 
     fn limits(&self, play: &Play, program: &Program, count: usize) -> Result<Limits, String> {
-        // A template counts as true, since its value is not known yet.
+        // If `any_errors_fatal` is a template, assume true, since its value is not known yet.
         let is_fatal = |task: &Arc<Task>| {
             let value = task.settings.get("any_errors_fatal");
             value.is_some_and(|value| mesoform_modules::to_bool(value).unwrap_or(true))

@@ -21,12 +21,14 @@ impl ConfirmedTasks {
         state: &mut HostState,
         position: &Position,
     ) -> bool {
-        // After `continue`, an earlier answer still applies to hosts that reach its task later.
+        // After the operator has answered `continue`, the earlier answers still apply to hosts that
+        // reach those tasks later.
         if self.0.is_empty() && !run.asks_before_tasks.load(Ordering::Relaxed) {
             return true;
         }
         let current = state.cursor.current_task(program, &state.notified);
-        // The host may have completed this task already. It then continues only up to the next one, where it waits.
+        // The host may have completed the task at `position` already. Do not ask then: the host
+        // only advances to the next task, and waits there.
         let Some(current) = current.filter(|current| current.position == *position) else {
             return true;
         };
