@@ -21,7 +21,7 @@ use crate::wait::eventually;
 const LIST_WEB_SERVER_TASKS: &str = "for pid in $(pgrep -x busybox); do tr '\\0' '\\n' </proc/$pid/environ; \
     done 2>/dev/null | sed -n 's/^MESOS_TASK_ID=//p' | sort -u";
 
-/// For commands that inspect or prepare a host.
+/// Timeout for commands that inspect or prepare a host.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A host. Clones refer to the same host.
@@ -33,7 +33,7 @@ pub struct Host {
 struct Inner {
     name: String,
     address: Ipv4Addr,
-    /// Name of the machine in systemd-nspawn, unique over all rigs.
+    /// Name of the machine in systemd-nspawn, unique across all concurrent tests.
     machine: String,
     /// Folder with the host's root, console log and process ids.
     dir: PathBuf,
@@ -42,8 +42,8 @@ struct Inner {
     key: PathBuf,
     known_hosts: PathBuf,
     network: Network,
-    /// Set if the host can run containers: the folder for the engine's storage, and its path on the
-    /// host.
+    /// Set if the host can run containers: the folder on this machine for the container engine's
+    /// storage, and the path at which the host mounts that folder.
     containers: OnceLock<(PathBuf, &'static str)>,
     running: Mutex<Option<Processes>>,
 }
@@ -79,7 +79,7 @@ impl Host {
         std::fs::write(folder.join("user-data"), user_data).unwrap();
     }
 
-    /// Makes the host like an image of a cloud provider: without authorized keys and host keys.
+    /// Removes the authorized keys and the host keys, which images of cloud providers also lack.
     pub(crate) fn remove_ssh_keys(&self) {
         for home in ["root", "home/admin", "home/guarded"] {
             let _ = std::fs::remove_dir_all(self.root().join(home).join(".ssh"));
@@ -154,7 +154,7 @@ impl Host {
             .is_some_and(|processes| matches!(processes.nspawn.try_wait(), Ok(None)))
     }
 
-    /// The last lines of the console, for hosts that do not boot.
+    /// The last lines of the console output, to diagnose a host that does not boot.
     pub fn console(&self) -> String {
         let text = std::fs::read(self.inner.dir.join("console")).unwrap_or_default();
         let text = String::from_utf8_lossy(&text).into_owned();

@@ -18,7 +18,7 @@ impl MachineLoad {
     }
 
     /// The share of the time since the start in which a process had to wait, from 0 to 1. It is 1 if the kernel does
-    /// not measure this.
+    /// not provide PSI.
     pub fn busy_fraction(&self) -> f64 {
         let Some((now, before)) = waiting_time().zip(self.waited) else { return 1.0 };
         let waited = now.saturating_sub(before);

@@ -1,5 +1,5 @@
-//! A cluster on one machine, started by an unprivileged user. It runs in the network namespace of a
-//! rig, where its default ports are free.
+//! A cluster on one machine, started by an unprivileged user. The cluster runs in the test's own
+//! network namespace, where the default ports are free.
 
 use std::fs;
 use std::os::unix::fs::chown;
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(240);
 /// An unprivileged user with a home folder and the mesoform binary.
 pub struct User<'a> {
     rig: &'a Rig,
-    /// Unique, so that all processes of this user belong to the story.
+    /// Unique, so that all processes of this user belong to the test.
     uid: u32,
     home: PathBuf,
 }
@@ -36,14 +36,14 @@ impl<'a> User<'a> {
 
     /// A user with the aarch64 binary, which runs by emulation.
     pub fn with_aarch64(rig: &'a Rig) -> Self {
-        // This also installs the emulator.
+        // Creating the aarch64 image also installs the emulator.
         base::aarch64_image();
         Self::with_binary(rig, &binary::for_aarch64())
     }
 
     fn with_binary(rig: &'a Rig, binary: &Path) -> Self {
         let uid = 200_000 + rand::random_range(0..1_000_000);
-        // Other users cannot enter the rig's folder.
+        // Use the temporary folder, since unprivileged users cannot enter the test's folder.
         let home = std::env::temp_dir().join(format!("mesoform-user-{uid}"));
         fs::create_dir(&home).unwrap();
         let user = Self { rig, uid, home };

@@ -1,4 +1,5 @@
-//! The network of a rig: a namespace with a bridge that connects the hosts and the operator.
+//! The network of a rig (the environment of one test): a namespace with a bridge that connects the
+//! hosts. The namespace itself acts as the operator's machine, on which `mesoform` runs.
 
 use std::fs::File;
 use std::io::Read;
@@ -13,9 +14,9 @@ use nix::sched::{CloneFlags, setns};
 use crate::run::{Run, run};
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
-/// The operator's address. Hosts have addresses from .11 on.
+/// The address of the operator's machine. Hosts have addresses from .11 on.
 pub(crate) const OPERATOR: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
-/// Ports of the container registry and the package archive at the operator's address.
+/// Ports of the container registry and the package archive on the operator's machine.
 pub(crate) const REGISTRY_PORT: u16 = 5000;
 pub(crate) const PACKAGES_PORT: u16 = 5080;
 pub(crate) const BRIDGE: &str = "br0";
@@ -62,7 +63,7 @@ impl Network {
         ip(&["-n", &self.name].into_iter().chain(line.split(' ')).collect::<Vec<_>>())
     }
 
-    /// Limits the rate of packets from the operator. Traffic between hosts is not limited.
+    /// Limits the sending rate of the operator's machine. Traffic between hosts is not limited.
     pub fn slow_down(&self, rate: &str) {
         let mut tc = Command::new("tc");
         tc.args(["-n", &self.name, "qdisc", "replace", "dev", BRIDGE, "root", "tbf"]);
@@ -70,7 +71,7 @@ impl Network {
             .expect_success();
     }
 
-    /// Bytes that the operator has sent.
+    /// Bytes that the operator's machine has sent to the hosts.
     pub fn sent(&self) -> u64 {
         let links = self.ip(&format!("-s -j link show {BRIDGE}")).expect_success();
         let links: serde_json::Value = serde_json::from_str(&links.stdout).unwrap();

@@ -226,7 +226,8 @@ fn poll_instance(shared: &Shared, id: &str, address: SocketAddrV4) {
                 instance.last_response = Some(Instant::now());
                 state.outages.answers += 1;
             }
-            // An earlier request may have failed because of a fault before `recorded_since`.
+            // Ignore a request that was sent before `recorded_since`: it may have failed because of
+            // a fault in the previous period.
             Some(_) if sent < state.recorded_since => {}
             Some(cause) => instance.record_failure(id, sent, cause),
         }

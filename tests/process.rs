@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-/// The process that owns a rig.
+/// The test process that owns a rig (the hosts and the network of a test).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Process {
     pub pid: i32,

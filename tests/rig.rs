@@ -97,13 +97,13 @@ impl Rig {
         &self.base
     }
 
-    /// Limits the operator's sending rate, for example to `20mbit`.
+    /// Limits the sending rate of the operator's machine, for example to `20mbit`.
     #[track_caller]
     pub fn slow_uplink(&self, rate: &str) {
         self.network.slow_down(rate);
     }
 
-    /// Bytes that the operator has sent to all hosts.
+    /// Bytes that the operator's machine has sent to all hosts.
     pub fn bytes_sent(&self) -> u64 {
         self.network.sent()
     }
@@ -205,7 +205,7 @@ impl Rig {
         }
     }
 
-    /// Drops all packets from and to the host, including those of the operator.
+    /// Drops all packets from and to the host, including those of the operator's machine.
     pub fn isolate(&self, host: &Host) {
         host.drop_packets(OPERATOR);
         self.others(host).iter().for_each(|other| host.drop_packets(other.address()));
@@ -267,26 +267,26 @@ impl Rig {
         Running::start(&mut self.mesoform_command(arguments))
     }
 
-    /// Sends an HTTP request from the operator's address.
+    /// Sends an HTTP request from the operator's machine.
     #[track_caller]
     pub fn http(&self, request: &Request) -> Answer {
         request.send(self.network.command("curl"))
     }
 
-    /// Another program in the operator's network (etcdctl, curl, nc).
+    /// The command that runs a program such as etcdctl, curl or nc on the operator's machine.
     pub fn program(&self, program: &str) -> Command {
         let mut command = self.network.command(program);
         self.use_own_home(&mut command);
         command
     }
 
-    /// Runs another program in the operator's network and waits for it to exit.
+    /// Runs a program on the operator's machine and waits for it to exit.
     #[track_caller]
     pub fn run(&self, program: &str, arguments: &[&str]) -> Run {
         run(self.program(program).args(arguments), MESOFORM_TIMEOUT)
     }
 
-    /// Runs a closure in the operator's network.
+    /// Runs a closure in the network namespace of the operator's machine.
     pub fn inside<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
         self.network.inside(work)
     }

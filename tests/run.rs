@@ -34,7 +34,7 @@ pub struct Running {
     stderr: Option<Pipe>,
 }
 
-/// Runs a command to completion. Kills it and fails the story after `timeout`.
+/// Runs a command to completion. Kills it and fails the test after `timeout`.
 #[track_caller]
 pub(crate) fn run(command: &mut Command, timeout: Duration) -> Run {
     Running::start(command).wait(timeout)
@@ -82,7 +82,7 @@ impl Running {
         let _ = self.child.kill();
     }
 
-    /// Waits for the command to exit. Kills the process group and fails the story after `timeout`.
+    /// Waits for the command to exit. Kills the process group and fails the test after `timeout`.
     #[track_caller]
     pub fn wait(mut self, timeout: Duration) -> Run {
         let since = Instant::now();

@@ -1,4 +1,4 @@
-//! Servers on the operator's address: container registries, a package archive, and files.
+//! Servers on the operator's machine: container registries, a package archive, and files.
 
 use std::fs;
 use std::net::{SocketAddrV4, TcpStream};
@@ -21,7 +21,7 @@ pub const REGISTRY_USER: &str = "someone:correct horse";
 const REGISTRY_HASH: &str =
     "someone:$2y$05$meso/form.tests.salt.Ob.mM19uzFkeXVcqIg3HNtFwoPWIUfMO\n";
 
-/// A server in the rig's network. Dropping it kills the process.
+/// A server in the test's network. Dropping it kills the process.
 pub struct Server<'a> {
     rig: &'a Rig,
     port: u16,
@@ -81,7 +81,7 @@ impl Rig {
         command.arg("serve").arg(settings).env("REGISTRY_HTTP_ADDR", format!("{OPERATOR}:{port}"));
         command.env("REGISTRY_LOG_LEVEL", "warn").env("REGISTRY_LOG_ACCESSLOG_DISABLED", "true");
         command.env("REGISTRY_STORAGE_FILESYSTEM_ROOTDIRECTORY", containers.images());
-        // Several rigs use the same storage.
+        // The storage is read-only, since concurrent tests share it.
         command.env("REGISTRY_STORAGE_MAINTENANCE_READONLY", "{enabled: true}");
         command
     }

@@ -39,7 +39,7 @@ impl Service<'_> {
         self.property("MainPID").parse().unwrap()
     }
 
-    /// Time at which the service last became ready, on a clock that all hosts of the rig share.
+    /// Time at which the service last became ready, on a clock that all test hosts share.
     #[track_caller]
     pub fn ready_at(&self) -> Option<Duration> {
         self.time("ActiveEnterTimestampMonotonic")

@@ -10,6 +10,6 @@ pub struct Task {
     pub host: String,
     /// Address of the app; port 0 if it has no port on the host.
     pub address: SocketAddrV4,
-    /// When the scheduler staged the task. All hosts of the rig have the same clock.
+    /// When the scheduler staged the task. All test hosts have the same clock.
     pub staged_at: Timestamp,
 }

@@ -7,7 +7,7 @@ const TO_SMALL_DISK: &str = "cd /var/lib/mesoform && systemctl stop mesoform-quo
     mkdir quorum && mount -t tmpfs -o size=SIZE tmpfs quorum && \
     chown --reference=kept quorum && chmod --reference=kept quorum && \
     cp -a kept/. quorum && systemctl start mesoform-quorum";
-/// Fills that file system, except for 8 MiB.
+/// Fills the voter's new file system, except for 8 MiB.
 const FILL: &str = "cd /var/lib/mesoform/quorum && \
     free=$(df --output=avail -k . | tail -1) && head -c $((free - 8192))K /dev/zero > ballast";
 /// Moves the data back. The old copy must not be used: it lacks the votes that the voter has

@@ -1,6 +1,6 @@
 use std::time::{Duration, Instant};
 
-/// Waits until a condition is true, and returns how long this took. Fails the story after `timeout`.
+/// Waits until a condition is true, and returns how long this took. Fails the test after `timeout`.
 #[track_caller]
 pub fn eventually(what: &str, timeout: Duration, mut condition: impl FnMut() -> bool) -> Duration {
     let start = Instant::now();

@@ -14,7 +14,7 @@ use crate::wait::eventually;
 /// An idle machine boots a host in 3 to 5 s. Several hosts may boot at the same time.
 const BOOT_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// Resources of the rig that a new host uses.
+/// The resources that a new host shares with its rig (the hosts and the network of a test).
 pub(crate) struct RigResources<'a> {
     /// The lower layers of the host's overlay file system, topmost first.
     pub layers: &'a [&'a Path],

@@ -9,8 +9,8 @@ use crate::network::{OPERATOR, REGISTRY_PORT};
 pub(crate) const DOCKER_STORAGE: &str = "/var/lib/docker";
 pub(crate) const PODMAN_STORAGE: &str = "/var/lib/containers";
 
-/// Runs before systemd as process 1. nspawn mounts the control groups read-only, so this makes them
-/// writable.
+/// The path of `SCRIPT`, which runs as process 1 before systemd. The script makes the control
+/// groups writable, since nspawn mounts them read-only.
 const INIT: &str = "usr/local/sbin/rig-init";
 const SCRIPT: &str = r#"#!/bin/sh
 while read -r _ mount_point kind _; do
@@ -40,13 +40,13 @@ impl Host {
         fs::write(file, format!("{hosts}{OPERATOR}\t{names}\n")).unwrap();
     }
 
-    /// Settings of an administrator who has already configured Docker.
+    /// Writes Docker's `daemon.json`, as if an administrator had already configured Docker.
     pub(crate) fn with_docker_settings(self) -> Self {
         files::put(&self.root(), "etc/docker/daemon.json", &docker_settings(), 0o644);
         self
     }
 
-    /// Configures apt to use only an unsigned archive on this port of the operator.
+    /// Configures apt to use only an unsigned archive on this port of the operator's machine.
     pub(crate) fn install_from(&self, port: u16) {
         let source = format!("deb [trusted=yes] http://{OPERATOR}:{port} ./\n");
         files::put(&self.root(), "etc/apt/sources.list", &source, 0o644);
@@ -67,8 +67,8 @@ impl Host {
     }
 }
 
-/// The mirror serves all images of docker.io. The rig's registries have no TLS. Only one download
-/// attempt, since the default retries take more than a minute.
+/// The content of `daemon.json`. The mirror serves all images of docker.io. The test's registries
+/// have no TLS. Docker tries each download once, since the default retries take over a minute.
 fn docker_settings() -> String {
     let mirror = format!("http://{OPERATOR}:{REGISTRY_PORT}");
     serde_json::json!({

@@ -28,7 +28,7 @@ impl Host {
         }
     }
 
-    /// Sets the address of an emulated host, whose systemd cannot do this.
+    /// Sets the address of an emulated host, since systemd-networkd does not work under emulation.
     pub(super) fn configure_address(&self) {
         // The image of emulated hosts masks networkd with this symlink.
         let networkd = self.root().join("etc/systemd/system/systemd-networkd.service");
@@ -41,7 +41,7 @@ impl Host {
         }
     }
 
-    /// Returns false if the host has no network interface yet.
+    /// Runs `ip` in the host's network namespace. Returns false if the host has no interface yet.
     fn ip(&self, line: &str) -> bool {
         let Some(init) = self.init() else { return false };
         let mut command = Command::new("nsenter");
@@ -69,8 +69,8 @@ pub(super) fn disconnect(network: &Network, machine: &str) {
     }
 }
 
-/// Name of the host's interface on the rig's side. For long names, nspawn uses a shortened one with
-/// an alias.
+/// The name of the bridge's end of the host's veth pair. nspawn shortens long interface names, and
+/// adds the full name as an alias.
 pub(super) fn interface(network: &Network, machine: &str) -> Option<String> {
     let links = network.ip("-o link show master br0").stdout;
     let full_name = format!("vb-{machine}");

@@ -15,7 +15,7 @@ const INVENTORY: &str =
     "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n\n[mesos_masters:vars]\nmesoform_secrets=secrets\n";
 const SECRET: &str = "open sesame";
 const FILES_PORT: u16 = 8000;
-/// Serves the task id, and `/health` until `/cgi-bin/ill` is requested.
+/// Serves the task id at `/`. Also serves `/health`, until a request to `/cgi-bin/ill` deletes it.
 const WEB: &str = r#"
 mkdir -p www/cgi-bin; cd www
 echo $MESOS_TASK_ID >index.html; echo well >health
@@ -50,7 +50,7 @@ fn apps_are_checked() {
         // The agent checks the port in the container's network.
         ("/bridged", bridged, http("MESOS_HTTP")),
         ("/command", Value::Null, command.clone()),
-        // This file exists only in the container, so the command must run there.
+        // `www/health` exists only in the container, so the check's command must run there.
         ("/inside", container, command),
     ] {
         let definition =

@@ -1,5 +1,5 @@
 //! `mesoform apply` and cloud-init create the same files from the same document. The documents are
-//! examples of cloud-init. `tests/oracles/cloud_config/differences.txt` lists all intended
+//! cloud-init's examples. `tests/oracles/cloud_config/differences.txt` lists all intended
 //! differences with their reasons.
 
 use std::collections::BTreeSet;
@@ -103,7 +103,7 @@ fn create_host(rig: &Rig, name: &str) -> Host {
     put("etc/hostname", "tree\n");
     put("etc/hosts", "127.0.0.1 localhost\n127.0.1.1 tree\n");
     put("etc/cloud/cloud.cfg.d/99-tree.cfg", NO_DEFAULT_MODULES);
-    // Overwrites or removes the files that differ between hosts of the rig.
+    // Overwrites or removes the files that differ between test hosts.
     put("etc/machine-id", "0123456789abcdef0123456789abcdef\n");
     for path in ["root/.ssh", "etc/ssh", "etc/systemd/network"] {
         fs::remove_dir_all(host.root().join(path)).unwrap();

@@ -188,8 +188,8 @@ fn unsuitable_host_is_refused() {
     other_cluster.expect_healthy();
     run(&["up"]).expect_success().expect_output("0 changes");
     run(&["restart", "agent"]).expect_success();
-    // The second operator can create certificates without the CA's key. The first one's `up` then
-    // changes nothing.
+    // The second operator can create certificates without the CA's key. An `up` by the first
+    // operator then changes nothing.
     h1.run("rm /etc/mesoform/pki/agent.crt").expect_success();
     run(&["up"]).expect_success().expect_output("create certificate /etc/mesoform/pki/agent.crt");
     other_cluster.expect_healthy();
@@ -197,7 +197,8 @@ fn unsuitable_host_is_refused() {
     fs::rename(&first_folder, &operator_dir).unwrap();
     run(&["up"]).expect_success().expect_output("0 changes");
 
-    // Only the first operator can renew the CA of a master, and `status` tells the second one so.
+    // Only the first operator can renew a master's intermediate CA. `status` explains this to the
+    // second operator.
     let swap_folders = |current: &str, next: &str| {
         fs::rename(&operator_dir, rig.dir().join(current)).unwrap();
         fs::rename(rig.dir().join(next), &operator_dir).unwrap();
@@ -304,7 +305,8 @@ fn voter_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
     });
 }
 
-/// First, another program uses the new port. Then the scheduler runs with the old port, as after an interrupted `up`.
+/// Changes the scheduler's port. First, `up` refuses the new port, since another program uses it.
+/// Then `status` reports that the scheduler still uses the old port, as after an interrupted `up`.
 fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
     let up_with_new_port = ["up", "-e", "mesoform_scheduler_port=8090"];
     start_server(h1, 8090, "taken", "busybox httpd -f -p 8090 -h /tmp");
@@ -318,7 +320,7 @@ fn new_port_is_checked(h1: &Host, cluster: &Cluster<'_>) {
     h1.run("systemctl stop taken").expect_success();
     cluster.expect_healthy();
 
-    // `status` compares the time of the settings with the start of the service.
+    // `status` compares the modification time of the settings with the start time of the service.
     let scheduler = "/etc/mesoform/scheduler.yml";
     h1.run(&format!("sed -i s/:8080/:8090/ {scheduler} && touch -d '+1 hour' {scheduler}"));
     let run = cluster.status().expect_problem();

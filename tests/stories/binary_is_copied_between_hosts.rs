@@ -1,4 +1,4 @@
-//! The operator has a slow uplink, so hosts copy the binary from each other.
+//! The operator's machine has a slow uplink, so hosts copy the binary from each other.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ fn binary_reaches_hosts_with_download_problems() {
     eventually("the download of the isolated host has failed", TIMEOUT, || {
         !up.is_running() || has_event(&up.stdout(), isolated, "the download from")
     });
-    // The agent of this host has to reach the masters.
+    // Reconnect the isolated host, since its agent has to reach the masters.
     others.for_each(|other| rig.connect(isolated, other));
     let up = up.wait(TIMEOUT).expect_success();
     for host in [bare, isolated, corrupting] {
@@ -85,7 +85,7 @@ fn host_that_serves_the_binary_dies() {
     let Some(rig) = Rig::new("host_that_serves_the_binary_dies") else { return };
     let hosts = &rig.hosts(["h1", "h2", "h3", "h4", "h5", "h6"]);
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:6]\n");
-    // Makes sure that the downloads take a while, whichever host is first.
+    // Slow down all hosts, so that downloads take a while, whichever host serves the binary.
     for host in hosts {
         host.run("tc qdisc replace dev host0 root tbf rate 20mbit burst 64kb latency 100ms")
             .expect_success();

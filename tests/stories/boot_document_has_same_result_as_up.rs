@@ -1,5 +1,5 @@
-//! A host that its boot document (user data) has set up is in the same state as after `up`, which
-//! then changes nothing.
+//! A host that was set up by its boot document (user data) is in the same state as a host that was
+//! set up by `up`. A later `up` changes nothing on that host.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use mesoform_tests::{Host, Rig, eventually};
 use crate::boots_from_user_data::has_joined;
 
 const TIMEOUT: Duration = Duration::from_secs(400);
-/// Succeeds if systemd has started the units that need no other host. The story would not notice if `up` had to start
-/// them, since it ignores [`START_UNIT`] in the changes.
+/// Succeeds if systemd has started the units that need no other host. Without this check, the test
+/// would not notice if `up` had to start them, since it ignores [`START_UNIT`] in the changes.
 const CHECK_UNITS_STARTED: &str = "! systemctl show --property ActiveState mesoform-quorum mesoform-agent | \
     grep -q inactive";
 /// The prefix of the changes that start a unit. Masters and schedulers start after the quorum (the

@@ -174,7 +174,7 @@ pub fn install_certificates(host: &Host, operator_dir: &Path, roles: &[&str], da
 fn run_timer_often(host: &Host) {
     let folder = host.root().join("etc/systemd/system/mesoform-certificates.timer.d");
     fs::create_dir(&folder).unwrap();
-    // The first line resets the times in the original unit file.
+    // The empty `OnActiveSec=` resets the times in the original unit file.
     let timer = "[Timer]\nOnActiveSec=\nOnActiveSec=1\nOnUnitInactiveSec=2\n\
                  RandomizedDelaySec=0\nAccuracySec=100ms\n";
     fs::write(folder.join("often.conf"), timer).unwrap();

@@ -1,5 +1,5 @@
-//! Clients without credentials open many connections to all ports of a cluster. Its own services and other users can
-//! still connect. A part of the story `old_clients`.
+//! Clients without credentials open many connections to all ports of a cluster. The cluster's own
+//! services and other users can still connect. A part of the test `old_clients_with_a_password`.
 
 use mesoform_tests::{Cluster, ConnectionFlood, Host, Rig};
 
@@ -27,7 +27,7 @@ pub fn floods_do_not_block_cluster_services(rig: &Rig, cluster: &Cluster<'_>, ho
         rig.log(service);
     }
     cluster.expect_healthy();
-    // Users with other addresses can still connect.
+    // Clients with another source address than that of the flood can still connect.
     let password = cluster.credentials();
     for (port, path) in [(8080, "/v2/apps"), (5050, "/version"), (5051, "/state")] {
         let url = format!("http://{}:{port}{path}", hosts[0].address());

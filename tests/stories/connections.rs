@@ -116,8 +116,8 @@ fn password_authentication_works() {
     }
 }
 
-/// Connects to the host three times, with itself as the jump host and a jump user without a key. Returns the number
-/// of password prompts. The first password is wrong.
+/// Connects to the host three times. The host is also its own jump host, where the user logs in
+/// without a key. Returns the number of password prompts. The first typed password is wrong.
 fn count_jump_host_prompts(rig: &Rig, host: &Host) -> usize {
     let mut jump = target(rig, host, "guarded");
     (jump.keys, jump.may_ask_for_password) = (Vec::new(), true);
@@ -207,7 +207,7 @@ fn refused_connections_are_retried(rig: &Rig, host: &Host) {
     let (host, before) = (host.clone(), refusals(host));
     let result = run_in_operator_network(rig, move || async move {
         let start = tokio::task::spawn_blocking(move || {
-            // Each attempt connects up to five times.
+            // Each attempt of `Connection::open` tries the TCP connection up to five times.
             eventually("the second attempt has begun", Duration::from_secs(60), || {
                 refusals(&host) > before + 5
             });
@@ -274,7 +274,7 @@ fn large_binary(rig: &Rig) -> PathBuf {
     path
 }
 
-/// Runs a future in the operator's network.
+/// Runs a future in the network namespace of the operator's machine.
 fn run_in_operator_network<T: Send + 'static, F: Future<Output = T>>(
     rig: &Rig,
     work: impl FnOnce() -> F + Send + 'static,

@@ -1,5 +1,5 @@
-//! Container options of apps, checked in the same way on Docker and on Podman. Parts of the stories `apps_are_checked`,
-//! `docker_is_installed` and `podman_runs`.
+//! Container options of apps, checked in the same way on Docker and on Podman. Parts of the tests
+//! `apps_are_checked`, `docker_is_installed` and `podman_runs`.
 
 use std::time::Duration;
 
@@ -40,7 +40,7 @@ pub fn container_options_work(rig: &Rig, cluster: &Cluster<'_>, host: &Host, eng
         }
         cluster.create_app(id, &definition);
     }
-    // The host has this user, and the image does not.
+    // The user `daemon` exists on the host, but not in the image.
     let cmd = "id -un >/out/daemon; exec sleep 10000";
     let daemon = json!({ "cmd": cmd, "user": "daemon", "container": container() });
     cluster.create_app("/daemon", &daemon).expect_running(1);

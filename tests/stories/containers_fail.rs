@@ -19,7 +19,7 @@ fn containers_fail() {
     let [host] = &rig.docker_hosts(["h1"]);
     let cluster = &rig.cluster(INVENTORY);
     cluster.up().expect_success();
-    // An app without a container continues to run throughout the story.
+    // An app without a container continues to run throughout the test.
     let plain = cluster.create_web("/plain", 1);
     let tasks = plain.expect_responding(1);
     let prober = plain.probe(&tasks);
@@ -59,7 +59,7 @@ fn restart_docker(host: &Host, meanwhile: &str) {
     .expect_success();
 }
 
-/// The pull takes half a minute on the slow connection, so that the story sees it in progress.
+/// The pull takes half a minute on the slow connection, so that the test can observe its progress.
 fn the_registry_dies_during_a_pull(
     rig: &Rig,
     cluster: &Cluster<'_>,
@@ -104,7 +104,7 @@ fn create<'a>(cluster: &'a Cluster<'_>, image: &str) -> App<'a> {
 
 fn pulls_fail(rig: &Rig, cluster: &Cluster<'_>, registry: &str) {
     let private = rig.start_private_registry();
-    // A port of the operator without a listener.
+    // A closed port on the operator's machine.
     let closed = format!("{}:5999", rig.operator_address());
     for (id, image, cause) in [
         ("/missing", format!("{registry}/example/missing:v1"), "not found"),
@@ -166,7 +166,7 @@ fn old_images_are_removed(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     eventually("the agent has recorded the pulled image", TIMEOUT, || {
         host.run(&format!("grep -q example/webapp {IMAGES}")).success()
     });
-    // Sets the time of the last use to 1970.
+    // Sets the time of each image's last use to 1970.
     host.run(&format!(
         "systemctl stop mesoform-agent && sed -i -E 's/(\"used_ms\": ?)[0-9]+/\\10/g' {IMAGES} && \
          systemctl start mesoform-agent"

@@ -17,7 +17,7 @@ main(['cloud-init', 'init'])
 /// Disables cloud-init's default actions, which mesoform does not take unless the document asks for them.
 const NO_DEFAULT_MODULES: &str = "users: []\ngrowpart: {mode: 'off'}\nresize_rootfs: false\n";
 
-/// Uses loop devices as disks. The scripts make them look like disks and replace udev. cloud-init
+/// Scripts that make the test's loop devices look like disks, and that replace udev. cloud-init
 /// omits the `p` in names like `nvme0n1p1`, so each partition also gets a symlink without the `p`.
 const STUBS: [(&str, &str); 3] = [
     ("lsblk", "/usr/bin/lsblk \"$@\" | sed 's/\"loop\"/\"disk\"/'"),

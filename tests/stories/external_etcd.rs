@@ -77,7 +77,8 @@ fn external_etcd() {
     etcd.restart(second);
     expect_changes_accepted(&web, 6);
     cluster.expect_healthy();
-    rig.log(&format!("etcd is back; {} answers, all good", prober.expect_all_answered()));
+    rig.log("etcd is back");
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 
     let problem = "the cluster's client certificate for etcd expired on";
     certificate_is_replaced(&cluster, &etcd, &hosts, &etcd.expired_certificate(), problem);

@@ -1,5 +1,5 @@
 //! Random failures of one host at a time, while a user makes changes. Acknowledged changes are
-//! kept, and the cluster recovers. `MESOFORM_SEED` repeats a sequence.
+//! kept, and the cluster recovers. `MESOFORM_SEED` reproduces a sequence of failures.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

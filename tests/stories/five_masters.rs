@@ -1,5 +1,5 @@
 //! With five voters (servers of the key-value store), the cluster survives the loss of two. A part
-//! of the story `first_cluster`.
+//! of the test `first_cluster_of_masters_and_separate_agents`.
 
 use mesoform_tests::{Cluster, Host};
 

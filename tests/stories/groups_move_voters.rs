@@ -1,6 +1,6 @@
 //! The inventory of a running cluster gets the group `[zookeeper]` of another playbook. This group
 //! selects the voters (the servers of the key-value store), so `up` asks for confirmation before it
-//! moves them, also with `--limit`.
+//! moves the voters to other hosts, also with `--limit`.
 
 use mesoform_tests::Rig;
 
@@ -16,7 +16,7 @@ fn groups_move_voters_only_on_request() {
     rig.cluster(ROLES).up().expect_success();
     rig.log("the cluster runs with one voter");
 
-    // Only the new voter's host is selected, and it does not know the current voters.
+    // `--limit` selects only the new voter's host, which does not know the current voters.
     let output = with_group("h3").run(&["up", "--limit", "h3", "--yes"]).expect_refused();
     output.expect_output("none of the current voters (h1) is a voter in the inventory");
     let three = with_group("h1\nh2\nh3");

@@ -20,7 +20,7 @@ fn host_dies() {
     let web = cluster.create_web("/web", 3);
     let before = web.expect_responding(3);
 
-    // The story `leaders_die` covers hosts with the leading master.
+    // Choose a host without the leading master. The test `leaders_die` covers the other case.
     let leading = leading_host(&cluster, &hosts, "leading_master").name();
     let mut others = hosts.iter().filter(|host| leading != host.name());
     let failed = others.find(|host| has_task_on(&before, host.name())).unwrap();
@@ -47,7 +47,8 @@ fn host_dies() {
 
     rig.log("the host boots");
     failed.boot();
-    // Its services start by themselves, and may not run yet.
+    // The host's services may not run yet, but they start by themselves, so `status` must not
+    // suggest `up`.
     cluster.status().expect_no_output("`mesoform up` starts");
     cluster.expect_healthy();
     rig.log("the cluster is healthy");
@@ -61,7 +62,7 @@ fn host_dies() {
     assert!(has_task_on(&more, failed.name()), "{} is not used again: {more:?}", failed.name());
     let ids: BTreeSet<&String> = more.iter().map(|task| &task.id).collect();
     assert_eq!(ids.len(), 9);
-    // The only instance of an app moves, too.
+    // Draining a host also moves the only instance of an app, without downtime.
     let single = cluster.create_app("/single", &App::web_with_check("/single", 1));
     single.expect_healthy(1);
     let host_name = single.expect_running(1)[0].host.clone();

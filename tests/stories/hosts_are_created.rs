@@ -1,8 +1,9 @@
-//! `up` creates the hosts of a cluster at a simulated cloud provider. If it is killed meanwhile, the next `up`
-//! continues with the same hosts. `up` also sets reinstalled hosts up again, and `down --destroy` deletes all of them.
-//! After errors of the provider's API, `up` repeats its requests; if a machine fails, `up --replace-failed` creates
-//! another one. `up` replaces one-time host keys, and refuses a machine that has reported a wrong key. A cluster can also
-//! have existing hosts.
+//! `up` creates the hosts of a cluster at a simulated cloud provider. If `up` is killed meanwhile,
+//! the next `up` continues with the same hosts. `up` also sets reinstalled hosts up again, and
+//! `down --destroy` deletes all created hosts. After errors of the provider's API, `up` repeats its
+//! requests; if a machine fails, `up --replace-failed` creates another one. `up` replaces one-time
+//! host keys, and refuses a machine that has reported a wrong key. A cluster can also contain hosts
+//! that the provider did not create.
 
 use std::time::Duration;
 

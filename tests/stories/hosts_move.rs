@@ -1,9 +1,9 @@
 //! One host gets a new address, another one a new name. `up` updates the cluster without losing
-//! data. A part of the story `two_operators_at_once`.
+//! data. A part of the test `two_operators_at_once`.
 
 use mesoform_tests::{Cluster, Host, Rig};
 
-/// The new address. The host keeps the old one, too, which the operator continues to use.
+/// The new address. The host also keeps its old address, which `mesoform` still uses for SSH.
 const NEW_ADDRESS: &str = "10.77.0.72";
 
 /// The three hosts must have all roles, and the app `/web` must have three instances.

@@ -54,7 +54,7 @@ fn leaders_die() {
         let tasks = web.expect_responding(instances);
         first.iter().for_each(|task| assert!(tasks.contains(task), "{task:?} is not in {tasks:?}"));
     }
-    rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 
     // The leading master's whole host dies.
     let dead = leading_host(&cluster, &hosts, "leading_master");
@@ -102,7 +102,7 @@ fn a_disk_fills_up(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'
     let failures = while_requesting_schedulers(cluster, hosts, || {
         rig.log(&format!("the disk of {}'s voter fills up", full.name()));
         full.fill_small_disk();
-        eventually("status names the disk", TIMEOUT, || {
+        eventually("`mesoform status` reports that the voter accepts no writes", TIMEOUT, || {
             cluster.status().has_output("this voter accepts no writes; the other voters continue")
         });
         let lost = before.iter().find(|task| task.host != full.name()).unwrap();
@@ -164,7 +164,7 @@ fn longest_time_without_change(
 }
 
 /// Waits until there is another leader and the cluster is healthy. A voter that restarts quickly
-/// may lead the quorum again; masters and schedulers always change.
+/// may lead the quorum again, but the leading master and the leading scheduler always change.
 fn wait_for_new_leader(cluster: &Cluster<'_>, dead: &Host, leader: &str) -> Duration {
     let mut last = Value::Null;
     eventually(&format!("another host than {} is {leader}", dead.name()), TIMEOUT, || {

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 const TIMEOUT: Duration = Duration::from_secs(240);
 /// The longest time from an existing base image to a running cluster, on an idle machine.
 const MAX_START: Duration = Duration::from_secs(15);
-/// Added to `MAX_START` in proportion to the time in which the machine's processes wait for a CPU or a disk.
+/// Extra time for a busy test machine. It is multiplied by the fraction of time in which processes
+/// wait for a CPU or a disk, and added to `MAX_START`.
 const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
 const WEB: &str = "mkdir -p www && echo $MESOS_TASK_ID >www/index.html && \
                    exec busybox httpd -f -p $PORT0 -h www";
@@ -87,7 +88,8 @@ fn host_network(rig: &Rig) -> Vec<String> {
     lines.map(str::to_owned).collect()
 }
 
-/// The id in the names of the machines, networks and other objects outside of the folder.
+/// The id that `mesoform vagrant` puts into the names of the machines, networks and other objects
+/// that it creates outside of its folder `vagrant`.
 fn site_id(rig: &Rig) -> String {
     let text = std::fs::read_to_string(rig.dir().join("vagrant/machines.json")).unwrap();
     let options: Value = serde_json::from_str(&text).unwrap();

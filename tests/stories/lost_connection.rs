@@ -69,7 +69,7 @@ fn disconnected_operator_unlocks_hosts() {
     let operator = Pid::from_raw(up.pid());
     kill(operator, Signal::SIGSTOP).unwrap();
     assert!(is_locked(), "the run has ended too early");
-    // Another run is told when the hosts will be unlocked.
+    // A second `up` is refused, and reports when the hosts will be unlocked.
     let second = cluster.up().expect_refused().expect_output("last contact ");
     second.expect_output("if it was aborted, the host is unlocked ");
     rig.isolate(&h1);

@@ -1,5 +1,5 @@
-//! Many clients read a long list of apps. Meanwhile other requests are answered soon, and changes are accepted. A part of
-//! the story `local_cluster`.
+//! Many clients read a long list of apps. Meanwhile the scheduler answers other requests quickly,
+//! and accepts changes. A part of the test `local_cluster`.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
@@ -57,7 +57,7 @@ pub fn many_readers(rig: &Rig) {
 /// each request.
 fn start_readers(rig: &Rig, stopped: &Arc<AtomicBool>) -> Vec<JoinHandle<Vec<Duration>>> {
     let stopped = Arc::clone(stopped);
-    // The new threads stay in the rig's network.
+    // The new threads inherit the test's network namespace.
     rig.inside(move || {
         let reader = |_| {
             let stopped = Arc::clone(&stopped);

@@ -43,7 +43,7 @@ fn master_left_behind() {
         commands_for(&cluster_of(standby), &format!("the master on {leader} leads, but"));
     let others = cluster_of(&remaining.join("\n"));
     let down = run_mesoform(&others, &commands[1]).expect_success();
-    // The output also names a removed host that had no agent.
+    // `down` reports the removal of the host, even though the host had no agent.
     down.expect_output(&format!("{leader} was removed from the cluster"));
     assert_ne!(leading_host(&others, &hosts, "leading_master").name(), leader);
 }

@@ -9,13 +9,14 @@ use mesoform_tests::{Host, Rig};
 const PLAYBOOK: &str =
     concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/playbooks/mesos-2014/playbook.yml");
 
-/// `hosts.sample` with the hosts of the rig.
+/// The playbook's inventory `hosts.sample`, with the test hosts.
 const INVENTORY: &str =
     "[mesos_primaries]\nh1 zoo_id=1 consul_bootstrap=true\n\n[mesos_workers]\nh2\n";
 
-/// Host names of the archives, all served by the operator.
+/// Host names of the archives, which all resolve to the operator's machine.
 const ARCHIVES: &str = "archive.example repos.mesosphere.io get.docker.io";
 
+/// Creates the apt archive and Consul's downloads.
 /// Arguments: the folder, Debian's code name, its version without dots, the architecture.
 const MAKE_ARCHIVE: &str = r#"
 set -eu
@@ -122,8 +123,8 @@ fn make_archive(rig: &Rig, host: &Host) -> PathBuf {
     folder
 }
 
-/// Debian has no Upstart, so this creates `/etc/init` and a unit for Consul. It also adds a default route, whose
-/// address the playbook uses.
+/// Makes the host use the local archive. Also creates `/etc/init` and a unit for Consul, since
+/// Debian has no Upstart, and adds a default route, whose address the playbook uses.
 fn use_archive(rig: &Rig, host: &Host) {
     let address = rig.operator_address();
     let prepare = format!(

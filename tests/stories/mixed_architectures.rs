@@ -19,7 +19,7 @@ fn mixed_architectures() {
     let voters = cluster.etcdctl(&[&arm], &["member", "list"]).expect_success();
     assert_eq!(voters.stdout.matches("started").count(), 3, "{voters}");
 
-    // An app that runs only on aarch64, which its agent reports as an attribute.
+    // An app that runs only on aarch64. Each agent reports its architecture as an attribute.
     let mut web = App::web("/web", 1);
     web["constraints"] = json!([["arch", "CLUSTER", "aarch64"]]);
     cluster.call_api("POST", "/v2/apps", Some(&web.to_string())).expect_status(201);

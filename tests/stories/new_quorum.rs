@@ -1,5 +1,5 @@
-//! Backup and restore of the quorum (the key-value store), and a new quorum from its last server
-//! (voter) after the majority was lost.
+//! Backs up and restores the quorum (the key-value store). Also starts a new quorum from the last
+//! remaining server (voter) after the majority was lost.
 
 use std::time::Duration;
 
@@ -66,7 +66,7 @@ fn backup_and_restore() {
     eventually("tasks without an app are killed", TIMEOUT, || !later.answers(&late[0]));
     web.scale(3).expect_status(200);
     web.expect_responding(3);
-    rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 
     // Restore the backup on empty hosts, with a new CA. `status` suggests these steps before the CA
     // expires.
@@ -97,7 +97,7 @@ fn majority_lost_for_good() {
     let before = web.expect_responding(3);
     let prober = web.probe(&before);
     cluster.etcdctl(&[&hosts[2]], &["put", "kept", "yes"]).expect_success();
-    // The remaining voter has the last write.
+    // Wait until h3, the voter that will remain, has the last write.
     eventually("h3 has the key", TIMEOUT, || {
         let get = ["get", "kept", "--consistency=s", "--print-value-only"];
         cluster.etcdctl(&[&hosts[2]], &get).text() == "yes"
@@ -121,7 +121,8 @@ fn majority_lost_for_good() {
     empty
         .expect_refused()
         .expect_output("h1 has no data of a quorum; voters that may have some: h3");
-    // These voters start only after this check: h3 may send them data until it notices that it has lost its majority.
+    // Start the voters of h1 and h2 only after the check above: h3 may send them data until it
+    // notices that it has lost its majority.
     start_voters(&hosts[..2]);
     // If its data cannot be prepared, the voter continues with the old data.
     let identity = voter_checksums(&hosts[2]).lines().next().map(str::to_owned);
@@ -162,7 +163,7 @@ fn majority_lost_for_good() {
     eventually("two of three voters continue", TIMEOUT, || {
         cluster.etcdctl(&[&hosts[0], &hosts[1]], &["put", "after", "1"]).success()
     });
-    rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 
     start_voters(&hosts[2..]);
     cluster.expect_healthy();
@@ -416,7 +417,7 @@ impl<'h> LockHolder<'h> {
     }
 }
 
-/// Checksums of a voter's files. The first line is for its identity.
+/// Checksums of a voter's files. The first line is for `voter.json`, the voter's identity.
 fn voter_checksums(host: &Host) -> String {
     let output =
         host.run("cd /var/lib/mesoform/quorum && sha256sum voter.json log.redb state.redb");

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use mesoform_tests::{Host, Rig};
 
-/// Runs cloud-init's module for packages with `/document`, as on the distribution in the argument.
+/// Runs cloud-init's module for packages with `/document`. The argument names the distribution.
 const CLOUD_INIT: &str = "
 import logging, sys
 from cloudinit import distros, helpers, util
@@ -24,8 +24,8 @@ const DOCUMENT: &str =
 #[test]
 fn packages_as_cloud_init_does() {
     let Some(rig) = Rig::new("packages_as_cloud_init_does") else { return };
-    // Each tool has its own syntax for versions. The package for apk has no version: cloud-init writes `name-version`
-    // there, too, which apk treats as a name.
+    // Each tool has its own syntax for versions. The package for apk has no version, because
+    // cloud-init would pass `name-version`, which apk treats as a package name.
     for (distro, program, package) in [
         ("fedora", "dnf", "[pastebinit, '1.0']"),
         ("rhel", "yum", "[pastebinit, '1.0']"),

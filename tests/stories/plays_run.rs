@@ -29,7 +29,7 @@ const ROLLING: &str = "\
     - command: touch /tmp/second
 ";
 
-/// Its first task ends when `/tmp/go` exists.
+/// A playbook whose first task blocks until `/tmp/go` exists.
 const BLOCKING_PLAYBOOK: &str = "\
 - hosts: web
   gather_facts: false
@@ -38,7 +38,7 @@ const BLOCKING_PLAYBOOK: &str = "\
     - command: touch /tmp/next
 ";
 
-/// The container serves its environment variables over HTTP.
+/// A playbook that starts a container, which serves its environment variables over HTTP.
 const SITE: &str = "\
 - hosts: web
   gather_facts: false

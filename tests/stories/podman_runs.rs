@@ -54,8 +54,9 @@ fn podman_runs() {
     podman_of_a_user_is_found(&rig, &host, &registry.address());
 }
 
-/// `mesoform up` without an inventory uses the Podman whose API a user has started, with a socket in a temporary
-/// folder. Podman runs as root: the test hosts lack `newuidmap`, which it needs for other users.
+/// `mesoform up` without an inventory finds a Podman API service that a user has started, with its
+/// socket in a temporary folder. The service runs as root, since the test hosts lack `newuidmap`,
+/// which rootless Podman needs.
 fn podman_of_a_user_is_found(rig: &Rig, host: &Host, registry: &str) {
     // Pull the image by hand, since `down` has removed the settings for the registry.
     let image = format!("{registry}/library/debian:12");

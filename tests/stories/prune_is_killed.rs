@@ -35,7 +35,7 @@ fn prune_is_killed() {
     let web = cluster.app("/web");
     let before = web.expect_responding(2);
     for round in 0..ROUNDS {
-        // Later rounds are killed later.
+        // In later rounds, `up` may be killed after more lines.
         let line_number = rng.random_range(0..KILL_WINDOW_LINES * (round + 1));
         let Some(last) = kill_after(&rig, line_number) else {
             rig.log(&format!("round {round}: `up` exited before line {line_number}"));

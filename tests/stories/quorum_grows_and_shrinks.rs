@@ -57,7 +57,7 @@ fn quorum_grows_and_shrinks() {
                 "{output}"
             );
         }
-        // Simulates the state after an interrupted run.
+        // Simulates an interrupted run that has removed the member h2, but not its files.
         let h2 = id_of(&three, &hosts[0], "h2");
         three.etcdctl(&[&hosts[0]], &["member", "remove", &h2]).expect_success();
         let output = three.run(&["up", "--prune", "--check"]).expect_success();
@@ -77,7 +77,7 @@ fn quorum_grows_and_shrinks() {
     three.expect_healthy();
     assert_kept(&three, &hosts[3..], &acknowledged);
     rig.log(&format!("{} writes were acknowledged, and all are there", acknowledged.len()));
-    rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
     remove_master(&rig, &hosts);
 }
 
@@ -143,7 +143,7 @@ pub fn voter_replaced(rig: &Rig, hosts: &[Host; 4]) {
     });
     let other = cluster_with("h1\nh2\nh4");
     assert_kept(&other, &[hosts[0].clone(), hosts[1].clone(), hosts[3].clone()], &acknowledged);
-    rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 }
 
 /// Waits until exactly these voters are members, without learners.

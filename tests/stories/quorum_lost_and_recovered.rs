@@ -74,7 +74,7 @@ fn quorum_lost_and_recovered() {
     }
     let after = web.expect_responding(5);
     assert!(before.iter().all(|task| after.contains(task)), "{before:?} {after:?}");
-    rig.log(&format!("{} answers, all good", prober.expect_all_answered()));
+    rig.log(&format!("the app answered all {} probe requests", prober.expect_all_answered()));
 }
 
 /// The command that `status` suggests. `zookeeper-equivalent` is another name of the quorum.

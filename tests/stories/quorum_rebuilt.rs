@@ -1,6 +1,6 @@
 //! All voters of the quorum (the key-value store) lose their data, and a new quorum starts empty.
 //! Agents refuse the masters that use it and explain why, until the operator accepts the new
-//! quorum. The agents' tasks continue until their framework is removed. A part of the story
+//! quorum. The agents' tasks continue until their framework is removed. A part of the test
 //! `two_operators_at_once`.
 
 use std::time::Duration;
@@ -80,8 +80,9 @@ pub fn quorum_rebuilt(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3], web: 
     rig.log("the app runs again");
 }
 
-/// A part of the story `backup_and_restore`: the backup can be restored at once, or after an empty quorum has started,
-/// whose masters the agents refuse. The app `/web` has two instances.
+/// A part of the test `backup_and_restore`. After all voters have lost their data, the backup can
+/// be restored at once. It can also be restored after an empty quorum has started, whose masters
+/// the agents refuse. The app `/web` must have two instances.
 pub fn lost_data_is_restored(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host], web: &App<'_>) {
     let tasks = web.expect_responding(2);
     let file = rig.dir().join("quorum.backup").display().to_string();

@@ -41,11 +41,11 @@ const ROUTES: &[(u16, &str)] = &[
     (8080, "/mesoform/status"),
 ];
 
-/// Fields of the release that are left out on purpose, since clients fail on them.
+/// Fields of the release that the current version omits on purpose, since clients fail on them.
 const REMOVED_FIELDS: &[&str] = &[
-    // It was always empty, and clients cannot parse an empty `pid`.
+    // This field was always empty, and clients cannot parse an empty `pid`.
     ".frameworks[].pid",
-    // It was always `*`, and the Python client of Marathon rejects unknown fields.
+    // This field was always `*`, and the Python client of Marathon rejects unknown fields.
     ".queue[].role",
 ];
 
@@ -103,7 +103,8 @@ fn release_is_upgraded() {
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     rig.log("the cluster is upgraded");
 
-    // The release does not store the statuses of a task, so only a new task has these fields.
+    // Start a new task. The release does not store the statuses of a task, so after the upgrade
+    // only a new task has the fields of statuses.
     web.scale(4).expect_status(200);
     let scaled = web.expect_responding(4);
     assert!(tasks.iter().all(|task| scaled.contains(task)), "{tasks:?} were replaced: {scaled:?}");
@@ -116,7 +117,7 @@ fn release_is_upgraded() {
         cluster.restart(service).expect_success();
     }
     assert_eq!(web.expect_responding(4), scaled);
-    // The agents end tasks whose executors are still those of the release.
+    // The upgraded agents can stop tasks whose executors still run the release's binary.
     web.scale(1).expect_status(200);
     web.expect_responding(1);
     eventually("the other tasks have ended", TIMEOUT, || {
@@ -143,7 +144,7 @@ fn commands_and_flags_of_the_release_exist() {
     assert!(missing.is_empty(), "the help does not list {missing:#?}");
 }
 
-/// A rig and the path of the release's binary; `None` if the story is skipped.
+/// A rig and the path of the release's binary; `None` if the test is skipped.
 fn rig_and_release(story: &str) -> Option<(Rig, String)> {
     let Ok(binary) = std::env::var("MESOFORM_RELEASE_BIN") else {
         assert!(std::env::var_os("MESOFORM_LONG").is_none(), "MESOFORM_RELEASE_BIN is not set");
@@ -176,7 +177,7 @@ fn get(cluster: &Cluster<'_>, path: &str) -> Value {
     json.unwrap()
 }
 
-/// The keys of the story, with their values and revisions.
+/// The keys below `story/`, with their values and revisions.
 fn read_keys(cluster: &Cluster<'_>, hosts: &[Host; 3]) -> Value {
     let args = ["get", "--prefix", "story/", "--write-out", "json"];
     let got = cluster.etcdctl(&hosts.each_ref(), &args).expect_success();

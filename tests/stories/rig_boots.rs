@@ -1,4 +1,5 @@
-//! Tests of the rig: booting, connections, power failures, pauses and network failures.
+//! Tests of the rig (the hosts and the network of an end-to-end test): booting, connections, power
+//! failures, pauses and network failures.
 
 use std::time::{Duration, Instant};
 
@@ -57,7 +58,7 @@ fn rig_boots() {
     eventually("h2 responds again", TIMEOUT, || h2.ssh("root", "true").success());
 }
 
-/// Images and packages come from the operator's address, without internet access.
+/// Images and packages come from the operator's machine, without internet access.
 #[test]
 fn hosts_run_containers() {
     let Some(rig) = Rig::new("hosts_run_containers") else { return };
@@ -95,7 +96,7 @@ fn rig_removes_everything() {
     assert!(!host.has_power());
 }
 
-/// The next test removes the rig of a killed one.
+/// If a test process is killed, the next test removes its rig.
 #[test]
 fn killed_rig_is_removed_by_next() {
     let Some(rig) = Rig::new("killed_rig_is_removed_by_next") else { return };

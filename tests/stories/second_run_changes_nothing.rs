@@ -1,4 +1,4 @@
-//! `up` on a running cluster changes nothing. A part of the story `first_cluster`.
+//! `up` on a running cluster changes nothing. A part of the test `first_cluster`.
 
 use mesoform_tests::{App, Cluster, FileListing, Host, Rig};
 

@@ -1,4 +1,4 @@
-//! Restarts every service by its alternative name, without affecting tasks. A part of the story
+//! Restarts every service by its alternative name, without affecting tasks. A part of the test
 //! `certificates_renew_themselves`.
 
 use mesoform_tests::{App, Cluster, Task};

@@ -18,8 +18,8 @@ const REINSTALL: &str = "systemctl stop mesoform-agent && systemctl stop 'mesofo
     rm -rf /etc/mesoform /opt/mesoform /var/lib/mesoform /run/mesoform* && \
     find /etc/systemd/system -name 'mesoform-*' -delete && systemctl daemon-reload";
 
-/// Makes the clock of a host look wrong until an NTP client starts there. Test hosts share the clock of the machine, so
-/// only `date` shows another time, and the client corrects only `date`.
+/// Makes the clock of a host look wrong until an NTP client starts there. Test hosts share the
+/// clock of the machine, so the script installs a fake `date`, which the fake NTP client removes.
 const WRONG_CLOCK: &str = "set -e
 cat >/usr/local/bin/date <<'END'
 #!/bin/sh
@@ -37,7 +37,7 @@ WantedBy=multi-user.target
 END
 systemctl daemon-reload";
 
-/// Other stories run the commands that mesoform suggests for these problems: lost and competing
+/// Other tests run the commands that mesoform suggests for these problems: lost and competing
 /// quorums, certificates, full disks, an external etcd, unlisted services, drained hosts, and
 /// unknown host keys.
 #[test]
@@ -145,8 +145,7 @@ fn remove_follower<'h>(cluster: &Cluster<'_>, hosts: &'h [Host]) -> &'h Host {
     follower
 }
 
-/// Runs the first command that `status` suggests, then the first one of the next `status`, until
-/// `is_healthy` is true.
+/// Repeatedly runs `status` and the first command that it suggests, until `is_healthy` is true.
 #[track_caller]
 pub fn run_suggested_commands(
     cluster: &Cluster<'_>,
@@ -232,7 +231,7 @@ pub fn expect_logs(hosts: &[Host], status: &Run) {
     for (name, command) in suggestions(status, "") {
         let host = hosts.iter().find(|host| Some(host.name()) == name.as_deref());
         if let (Some(host), true) = (host, command.starts_with("journalctl")) {
-            // The last line is enough for the output of a failed story.
+            // The last line is enough for the output of a failed test.
             let last = host.run(&format!("{command} | tail -n 1")).expect_success();
             assert!(!last.text().is_empty() && !last.has_output("No entries"), "{last}");
         }

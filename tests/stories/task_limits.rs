@@ -1,4 +1,4 @@
-//! Limits of tasks, checked in the same way for plain processes and for containers. Parts of the stories
+//! Limits of tasks, checked in the same way for plain processes and containers. Parts of the tests
 //! `apps_are_checked`, `containers_fail`, `podman_runs` and `tasks_are_confined`.
 
 use mesoform_tests::{App, Cluster, Host, Rig};
@@ -62,7 +62,8 @@ fn cpu_time_is_limited(rig: &Rig, cluster: &Cluster<'_>, host: &Host, container:
     app.remove();
 }
 
-/// Runs a command in the control group of the task whose command line matches `pattern`, which must not match itself.
+/// Runs a command in the cgroup folder of the task whose command line matches `pattern`. The
+/// pattern must not match its own text, or `pgrep` would find the shell that runs it.
 /// `controller` selects the hierarchy on cgroup v1.
 fn run_in_cgroup(host: &Host, controller: &str, pattern: &str, command: &str) -> Option<String> {
     let run = host.run(&format!(

@@ -33,7 +33,8 @@ exec busybox httpd -f -p $PORT0 -h www"#;
 #[test]
 fn tasks_are_confined() {
     let Some(rig) = Rig::with_binary("tasks_are_confined") else { return };
-    // Needs `container_host`: on the rig's other hosts, cgroups are read-only, so systemd cannot limit tasks.
+    // Needs `container_host`: on other test hosts, cgroups are read-only, so systemd cannot limit
+    // tasks.
     let h1 = &rig.container_host("h1");
     h1.boot();
     let cluster = &rig.cluster(INVENTORY);
@@ -48,7 +49,7 @@ fn tasks_are_confined() {
         default_user,
         format!("user: mesoform-task \nsandbox: mesoform-task:750 \n{hidden}sudo: \nwrote: . \n")
     );
-    // An app can select another user. This one may use sudo on the host, but not in a task.
+    // An app can select another user. `admin` may use sudo on the host, but not in a task.
     let admin = accessible_resources(&rig, cluster, "/admin", json!({ "user": "admin" }));
     assert_eq!(admin, format!("user: admin \nsandbox: admin:750 \n{hidden}sudo: \nwrote: . \n"));
     let root = accessible_resources(&rig, cluster, "/root", json!({ "user": "root" }));
@@ -107,7 +108,7 @@ fn check_unit_exposure(host: &Host) {
     }
 }
 
-/// Commands can have volumes without an image.
+/// Uses apps without a container image, which can also have volumes.
 fn volumes_do_not_lead_to_hidden_files(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     host.run(
         "install -d -m 777 /srv/given && echo given >/srv/given/word && ln -s /etc/mesoform /home/admin/settings",
@@ -122,7 +123,7 @@ fn volumes_do_not_lead_to_hidden_files(rig: &Rig, cluster: &Cluster<'_>, host: &
                >www/index.html 2>/dev/null; exec busybox httpd -f -p $PORT0 -h www";
     let output = served_page(rig, cluster, "/volumes", cmd, container("/srv/given"));
     assert_eq!(output, "given\nread-only\nmine\n");
-    // Home folders are hidden from the agent, so it cannot see that this is a symlink.
+    // Home folders are hidden from the agent, so it cannot see that the path is a symlink.
     create(cluster, "/link", cmd, container("/home/admin/settings"))
         .expect_failure("must not access /etc/mesoform");
     for id in ["/volumes", "/link"] {

@@ -79,7 +79,8 @@ fn two_operators_at_once() {
     hosts_move(&rig, &cluster, hosts);
 }
 
-/// A third operator gets credentials, although the CA of the first master cannot be used.
+/// An operator without the cluster's folder gets credentials from another master if the
+/// intermediate CA of the first master cannot be used.
 fn any_master_gives_credentials(rig: &Rig, cluster: &Cluster<'_>, first_master: &Host) {
     let (folder, kept) = (cluster.operator_dir(), rig.dir().join("kept"));
     fs::rename(&folder, &kept).unwrap();

@@ -1,5 +1,6 @@
-//! Progress of `up` in a terminal, as a part of the story `first_cluster`. With `MESOFORM_RECORDING=FOLDER`, saves
-//! the recording for `tests/picture.py`, which draws the picture in the README.
+//! Checks the progress output of `up` in a terminal, as a part of the test `first_cluster`. With
+//! `MESOFORM_RECORDING=FOLDER`, saves the recording for `tests/picture.py`, which draws the picture
+//! in the README.
 
 use mesoform_tests::{Cluster, Rig, Run};
 

@@ -1,4 +1,4 @@
-//! Common helpers of stories about failures of hosts and of the quorum (the key-value store, whose
+//! Common helpers of tests about failures of hosts and of the quorum (the key-value store, whose
 //! servers are the voters).
 
 use std::time::Duration;
@@ -49,7 +49,7 @@ impl PowerFailure {
     }
 
     /// Checks how long the scheduler took to replace the host's tasks. `tasks` are all running tasks. Measures until
-    /// they were staged, since their startup and the story's requests are slow on a busy machine.
+    /// the tasks were staged, since their startup and the test's requests are slow under load.
     #[track_caller]
     pub fn expect_replaced_in_time(&self, rig: &Rig, tasks: &[Task]) {
         let last = tasks.iter().map(|task| task.staged_at).max().expect("tasks");
