@@ -70,7 +70,8 @@ fn install_panic_hook() {
     }));
 }
 
-/// The error for a panic of this thread, if it is opening a database.
+/// Converts a panic to an error for the database that this thread is opening. `None` if the thread
+/// is not opening a database.
 fn damage_error(panic: &dyn Display) -> Option<QuorumError> {
     let path = OPENING.try_with(|path| path.borrow().clone()).ok()??;
     Some(QuorumError::Database { path, cause: format!("it is damaged ({panic})") })
@@ -117,7 +118,7 @@ fn shrink(path: &Path, database: &mut Database) -> std::result::Result<(), Strin
     Ok(())
 }
 
-/// Stores `owner` in a new database, or checks that the database belongs to it.
+/// Stores `owner` in a new database, or checks that an existing database belongs to `owner`.
 ///
 /// # Errors
 /// The database belongs to another voter, or cannot be read or written.

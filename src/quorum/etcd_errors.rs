@@ -1,4 +1,5 @@
-//! Error messages of etcd that several modules use. Clients compare them, so they stay as etcd writes them.
+//! Error messages of etcd that several modules use. Clients compare the texts, so they must match
+//! etcd's exactly.
 
 use crate::mvcc::InvalidRequest;
 use tonic::Status;
@@ -12,7 +13,7 @@ pub const STOPPED: &str = "etcdserver: server stopped";
 
 /// Replaces tonic's error for a request that it cannot decode by etcd's.
 pub fn reword_decode_error(status: Status) -> Status {
-    // Only transactions can be nested.
+    // Only transactions can be nested, so only a transaction can exceed the recursion limit.
     if status.message().ends_with("recursion limit reached") {
         return InvalidRequest::TooManyOps.into();
     }

@@ -9,7 +9,7 @@ use std::path::Path;
 /// Renames a file, and replaces the file at `to`. A power cut can undo this until [`sync_folder`] returns.
 ///
 /// # Errors
-/// The file system refuses it.
+/// The file system returns an error.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     #[cfg(test)]
     if let Some(result) = simulation::rename(from, to) {
@@ -33,7 +33,7 @@ pub fn sync_folder(path: &Path) -> io::Result<()> {
 /// Removes a file if it exists.
 ///
 /// # Errors
-/// The file system refuses it.
+/// The file system returns an error.
 pub fn remove(path: &Path) -> io::Result<()> {
     #[cfg(test)]
     if let Some(result) = simulation::remove(path) {

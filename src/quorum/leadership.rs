@@ -14,7 +14,7 @@ const LEADER_LOST_AFTER: Duration = Duration::from_secs(3);
 /// How often to check for changes that Raft does not report, such as a missing response.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The leader according to this voter.
+/// Which voter leads, as far as this voter knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Leader {
     /// This voter leads, and a majority has confirmed it recently.

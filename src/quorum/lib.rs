@@ -69,8 +69,8 @@ use std::path::PathBuf;
 /// loss of its data; etcd's documentation recommends the same number.
 pub const REVISION_BUMP: i64 = 1_000_000_000;
 
-/// Prepares the data of a new quorum from `backup`. Its only member will be the voter that `settings` describe, which
-/// may be running. [`activate_staged_data`] then replaces that voter's data.
+/// Prepares the data of a new quorum from `backup`. The quorum's only member will be the voter that
+/// `settings` describe. That voter may be running. [`activate_staged_data`] then replaces its data.
 ///
 /// # Errors
 /// The backup is unusable, or the disk fails.

@@ -47,7 +47,8 @@ pub struct PeerService {
 
 impl PeerService {
     /// Checks the envelope (the common header) of a message: the message must be for this voter,
-    /// and the sender's version must be compatible. Another voter may have had this address before.
+    /// and the sender's version must be compatible. A message can be meant for another voter that
+    /// had this address before.
     fn check_envelope(&self, envelope: Option<Envelope>) -> Result<(), Status> {
         let envelope =
             envelope.ok_or_else(|| Status::invalid_argument("the message has no `envelope`"))?;
@@ -88,8 +89,8 @@ impl PeerService {
         self.members.peers.leadership.record_leader_contact();
         let mut response = self.raft.append_entries(request).await.map_err(unavailable)?;
         if !has_space && matches!(response, AppendEntriesResponse::Success) {
-            // None of the entries was stored: report that the log matches up to the entry before
-            // them, or an error if there is none.
+            // None of the entries was stored. Report that the log matches up to `previous`, the
+            // entry before them. If there is no such entry, return an error.
             let disk_full = || Status::unavailable("not enough disk space for these entries");
             let previous = previous.ok_or_else(disk_full)?;
             sleep(FULL_DISK_PAUSE).await;

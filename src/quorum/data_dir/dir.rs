@@ -94,7 +94,8 @@ impl DataDir {
         self.record.format
     }
 
-    /// Stores, durably, that a version must support the format level `format` to read the data.
+    /// Stores, durably, that only versions of mesoform that support the format level `format` can
+    /// read the data.
     ///
     /// # Errors
     /// `voter.json` cannot be written.
@@ -105,7 +106,8 @@ impl DataDir {
         self.write(Record { format, ..self.record.clone() })
     }
 
-    /// Stores, durably, that both databases exist. From then on the directory is refused if one is missing.
+    /// Stores, durably, that both databases exist. From then on [`Self::open`] fails if a database
+    /// is missing.
     ///
     /// # Errors
     /// `voter.json` cannot be written.
@@ -146,7 +148,8 @@ fn starts_with_zeros(file: &Path) -> io::Result<bool> {
     }
 }
 
-/// A voter that has lost its log or state must not vote again under the same id.
+/// Fails if a database was lost. A voter that has lost its log or state must not vote again under
+/// the same id.
 fn refuse_missing_databases(path: &Path, record: &Record) -> Result<()> {
     let missing = [LOG, STATE].map(|name| path.join(name)).into_iter().find(|file| !file.exists());
     match missing {

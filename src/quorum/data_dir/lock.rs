@@ -13,7 +13,7 @@ pub(super) const LOCK: &str = "lock";
 /// Locks a data directory for this process.
 ///
 /// # Errors
-/// Another process has locked it, or the lock file cannot be written.
+/// Another process has locked the directory, or the lock file cannot be written.
 pub fn lock(path: &Path) -> Result<Flock<File>> {
     lock_file(path, LOCK)
 }

@@ -7,9 +7,9 @@
 //! | `lock` | locked by the process that uses the directory |
 //! | `.staging-…` | new data that a command is preparing; the next such command removes leftovers |
 //! | `.staged` | complete new data that wait to be activated |
-//! | `.begun` | activated data; the next process that locks the directory moves them into place |
+//! | `.begun` | staged data during activation; the next lock holder moves them into place |
 //! | `.replaced-…` | the data that were replaced; an operator may remove them |
-//! | `.workshop` | locked by the command that prepares new data |
+//! | `.workshop` | the staging lock file, held by the command that prepares new data |
 
 mod dir;
 mod lock;
@@ -38,7 +38,7 @@ pub fn cluster_id<'i>(cluster: &str, ids: impl Iterator<Item = &'i u64>) -> u64 
     ids.for_each(|id| hash.update(id.to_be_bytes()));
     let digest = hash.finalize();
     let first = digest.iter().take(8).fold(0, |id: u64, byte| id << 8 | u64::from(*byte));
-    // 0 means "none" in messages.
+    // Avoid 0, which means "no cluster" in messages between voters.
     first.max(1)
 }
 

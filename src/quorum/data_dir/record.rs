@@ -22,7 +22,7 @@ pub(super) struct Record {
     /// The id of the Raft cluster that this voter has joined or discovered; 0: none.
     #[serde(default)]
     pub(super) cluster_id: u64,
-    /// Whether both databases were created. If one is missing later, it was lost.
+    /// Whether both databases were created. If so, a missing database means lost data.
     #[serde(default)]
     pub(super) databases: bool,
     /// SHA-256 of the other fields, since a flipped bit could turn an id into another valid id.
@@ -40,7 +40,7 @@ impl Record {
         Self {
             format,
             cluster: cluster.to_owned(),
-            // 0 means "none" in messages.
+            // Avoid 0, which means "no voter" in messages between voters.
             node_id: rand::random::<u64>().max(1),
             cluster_id: 0,
             databases: false,

@@ -8,7 +8,7 @@ use std::io::{self, Read};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
-/// The lock file. Its name must not change, since older versions lock the same file.
+/// The staging lock file. Its name must not change, since older versions lock the same file.
 const LOCK: &str = ".workshop";
 const PREFIX: &str = ".staging-";
 
@@ -109,7 +109,7 @@ fn staging_error(data: &Path) -> impl Fn(io::Error) -> QuorumError + use<> {
     move |error| QuorumError::Staging { path: path.clone(), cause: error.to_string() }
 }
 
-/// Removes the folders of processes that were killed.
+/// Removes the staging folders that killed processes have left behind.
 fn remove_leftovers(data: &Path) -> io::Result<()> {
     for entry in fs::read_dir(data)? {
         let entry = entry?;

@@ -17,7 +17,7 @@ const ACTIVATED: &str = ".begun";
 /// A subfolder of the staged data, which holds the old data until the swap is complete.
 pub(super) const REPLACED: &str = "replaced";
 
-/// Makes the staged data the voter's data. Returns the folder with the data that they replace.
+/// Makes the staged data the voter's data. Returns the folder that holds the old data.
 ///
 /// # Errors
 /// The voter is running, no data are staged, the voter has joined a cluster and `overwrite` is not set, or the
@@ -137,7 +137,7 @@ fn move_if_exists(from: &Path, to: &Path) -> io::Result<()> {
 
 fn sync(folder: &Path) -> io::Result<()> {
     match File::open(folder) {
-        // An interrupted attempt has already moved the folder with the old data.
+        // The folder with the old data is missing if an interrupted attempt has already moved it.
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         result => result?.sync_all(),
     }

@@ -28,7 +28,7 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap()
 }
 
-/// The hidden files, except for the lock of [`Staging`].
+/// The hidden files, except for `.workshop`, the lock file of [`Staging`].
 fn hidden_files(data: &Path) -> Vec<String> {
     let names = fs::read_dir(data).unwrap().map(|e| e.unwrap().file_name().into_string().unwrap());
     names.filter(|name| name.starts_with('.') && name != ".workshop").collect()

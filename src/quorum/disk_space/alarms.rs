@@ -14,8 +14,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// How long another voter's disk report is valid. Reports must expire: once that voter is down, the
-/// voters with space may not be a majority.
+/// How long another voter's disk report is valid. Reports must expire, so that a voter that is down
+/// does not count towards the majority of voters with disk space.
 const REPORT_LIFETIME: Duration = Duration::from_secs(2);
 
 /// Tracks the members whose disks are nearly full, and decides which commands may be proposed. The
@@ -91,12 +91,12 @@ impl Alarms {
         self.state().disk.would_defragmentation_help(Instant::now())
     }
 
-    /// The limit for data received from other voters: half of the reserve stays free.
+    /// The free-space check for data received from other voters: half of the reserve stays free.
     pub fn headroom(&self) -> Headroom {
         self.state().disk.headroom()
     }
 
-    /// The limit for a defragmented copy of the state machine.
+    /// The free-space check for writing a defragmented copy of the state machine.
     pub fn headroom_to_defragment(&self) -> Headroom {
         self.state().disk.headroom_to_defragment(Instant::now())
     }
@@ -173,7 +173,7 @@ impl Alarms {
         voters.is_some_and(|voters| majority_has_space(&voters, state.own_id, own, &others))
     }
 
-    /// Whether the disk of the member `id` is not known to be nearly full.
+    /// False only if this voter knows that the disk of the member `id` is nearly full.
     pub fn may_have_space(&self, id: u64) -> bool {
         let (mut state, now) = (self.state(), Instant::now());
         let full = state.full_disks(now);
@@ -242,7 +242,7 @@ impl AlarmState {
         let own = self.disk.space(now);
         let has_space = |member: &MemberSpace| member.space == DiskSpace::Plenty;
         let is_empty = |full: &FullDisks| *full == FullDisks::default();
-        // The usual case, which is checked for each write.
+        // Fast path for the usual case that no disk is full, since this runs for each write.
         if own == DiskSpace::Plenty
             && self.others.values().all(|(_, member)| has_space(member))
             && self.decision(now).is_none_or(is_empty)

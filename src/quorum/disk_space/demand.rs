@@ -6,7 +6,7 @@ use mesoform_etcd::pb::{RequestOp, TxnRequest};
 /// How a command affects disk usage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SpaceDemand {
-    /// Takes space until its data are deleted.
+    /// The command takes space until the data that it writes are deleted.
     NeedsSpace,
     /// Takes a little space. Most of these commands delete keys, whose space a later compaction frees.
     NeedsLittle,

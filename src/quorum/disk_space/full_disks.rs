@@ -13,8 +13,8 @@ pub struct MemberSpace {
 /// The members whose disks are nearly full, by the effect on writes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FullDisks {
-    /// All voters refuse writes because of these members: without them there is no majority with
-    /// disk space, or replication to them cannot be paused.
+    /// All voters refuse writes because of these members: the remaining voters with disk space are
+    /// not a majority, or replication to these members cannot be paused.
     pub blocking_writes: BTreeMap<u64, DiskSpace>,
     /// The other voters are a majority, so these members get no entries until their disks have
     /// space.

@@ -59,8 +59,8 @@ impl Headroom {
         self.check_free(needed, 0)
     }
 
-    /// Like [`Self::check`], but for writes to the state machine's file, whose unused bytes count
-    /// too.
+    /// Like [`Self::check`], but for writes to the state machine's file, whose unused bytes also
+    /// count as free.
     ///
     /// # Errors
     /// The disk has too little space.

@@ -94,7 +94,7 @@ impl OwnDisk {
         self.space(now) != DiskSpace::Plenty && self.reusable.bytes() >= self.reserve
     }
 
-    /// The limit for data received from other voters: half of the reserve stays free.
+    /// The free-space check for data received from other voters: half of the reserve stays free.
     pub fn headroom(&self) -> Headroom {
         self.headroom_above(self.reserve / 2)
     }
@@ -105,7 +105,8 @@ impl OwnDisk {
     pub fn headroom_to_defragment(&mut self, now: Instant) -> Headroom {
         let reserved = match self.space(now) {
             DiskSpace::Plenty if self.reusable.bytes() < self.reserve => self.reserve,
-            // With so many reusable pages, writes are accepted while half of the reserve is really free.
+            // The reusable pages count as free space here, so writes are accepted as long as half
+            // of the reserve is free on the disk itself.
             DiskSpace::Plenty => self.reserve / 2,
             DiskSpace::Scarce | DiskSpace::Critical => self.reserve / 4,
         };

@@ -4,8 +4,8 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Bytes that stay free on the disk: for writes in progress when the reserve is reached, and for a
-/// compaction.
+/// Bytes that a voter keeps free on its disk. They are needed to finish the writes in progress when
+/// the disk fills up, and to run a compaction.
 const RESERVE: u64 = 64 * 1024 * 1024;
 /// A small disk reserves a sixth of its size, but at least this much, since the databases can write
 /// that much at once.

@@ -15,16 +15,17 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 const MAX_ATTEMPTS: usize = 6;
 /// Pause between two attempts.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
-/// Delay before the successor starts the election, so that the other voters have given up the old leader by then.
+/// Delay before the successor starts the election, so that the other voters have time to notice
+/// the leader's death and to promise their votes.
 const ELECTION_DELAY: Duration = Duration::from_millis(25);
 
 /// Replaces a leader whose process has died, without waiting for the election timeout.
 ///
 /// The host of a dead process refuses connections to its port. A timeout, a network failure or a
-/// dead host prove nothing, and are left to the usual election. All voters choose the successor by
-/// the same rule and promise it their votes, so that the election need not wait until the old
-/// leader's lease in Raft expires. The successor still needs a log that is recent enough to
-/// win.
+/// dead host do not prove that the leader has died, so the usual election handles these cases. All
+/// voters choose the successor by the same rule and promise it their votes, so that the election
+/// need not wait until the old leader's lease in Raft expires. The successor still needs a log that
+/// is recent enough to win.
 pub struct Failover {
     pub peers: Peers,
     pub stop_token: CancellationToken,
@@ -33,8 +34,8 @@ pub struct Failover {
     pub host: String,
 }
 
-/// Starts the [`Failover`] when it is dropped, which happens when the stream of entries from a
-/// leader ends.
+/// A guard that starts the [`Failover`] on drop. The guard is dropped when the stream of entries
+/// from a leader ends.
 pub struct FailoverOnDrop(pub Option<Failover>);
 
 impl Drop for FailoverOnDrop {

@@ -39,8 +39,8 @@ pub struct LeaderTransfer {
 
 impl LeaderTransfer {
     /// Transfers the leadership to the voter `requested`, or to the one with the longest log,
-    /// preferably one with disk space. New proposals wait meanwhile. After an error this voter
-    /// still leads, or an election decides.
+    /// preferably one with disk space. New proposals wait meanwhile. After an error, either this
+    /// voter still leads, or an ordinary election chooses the leader.
     ///
     /// # Errors
     /// See [`TransferError`].
@@ -89,7 +89,7 @@ impl LeaderTransfer {
             }
         }
         promises.join_all().await;
-        // From here on this voter does not lead.
+        // Promising its own vote to the successor makes this voter step down.
         if let Err(cause) = support_candidate(&self.peers.raft, self.peers.own_id, vote).await {
             tracing::warn!(cause, "this voter could not vote for its successor");
         }

@@ -30,9 +30,9 @@ pub struct LeaseExpiry {
 #[derive(Debug, Clone, Copy)]
 struct Lease {
     ttl: Duration,
-    /// When the lease expires. After that: when its revocation is proposed again.
+    /// When the lease expires. Once `expired` is set: when to propose the revocation again.
     expires_at: Instant,
-    /// Whether its revocation was proposed.
+    /// Whether the lease has expired and its revocation was proposed.
     expired: bool,
 }
 

@@ -144,7 +144,7 @@ impl Leases {
             // leader has restarted its TTL.
             return RenewResponse { not_leader: true, ..Default::default() };
         }
-        // Zeros if there is no such lease.
+        // For an unknown lease, the response has zero for both times.
         let (remaining, granted) = expiry.remaining(lease, now).unwrap_or_default();
         RenewResponse {
             not_leader: false,

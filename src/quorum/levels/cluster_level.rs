@@ -44,8 +44,8 @@ impl ClusterLevel {
         Self(Arc::new(Inner { own, ..Inner::default() }))
     }
 
-    /// Sets the function `store`, which is then called before this voter writes data of a higher
-    /// level.
+    /// Sets the function that stores a level on disk. [`Self::prepare_for`] calls it before this
+    /// voter writes data of a higher level.
     ///
     /// # Errors
     /// See [`Self::prepare_for`].
@@ -128,7 +128,7 @@ impl ClusterLevel {
         self.others().insert(id, known);
     }
 
-    /// Called when a member does not answer: it may restart with another version.
+    /// Called when a member does not answer, since the member may restart with another version.
     pub fn forget_levels(&self, id: u64) {
         self.others().remove(&id);
     }
@@ -168,7 +168,7 @@ impl ClusterLevel {
     /// Checks that a voter that supports the levels `theirs` can be in the cluster.
     ///
     /// # Errors
-    /// The range does not contain the cluster's level.
+    /// `theirs` does not contain the cluster's level.
     pub fn check_member(&self, who: &str, theirs: LevelRange) -> Result<()> {
         let level = self.level();
         if theirs.contains(level) {

@@ -9,7 +9,7 @@
 //!
 //! | level | change |
 //! |---|---|
-//! | 1 | the first one |
+//! | 1 | the initial format |
 //! | 2 | batches in the log have a checksum (`commands::batch_encoding`) |
 //! | 3 | a transaction that writes handles a negative revision like etcd (`mvcc::txn`) |
 //!
@@ -44,7 +44,7 @@ pub use range::{LevelRange, next_level};
 pub const OLDEST: u32 = 1;
 /// The newest level that this version supports.
 pub const NEWEST: u32 = 3;
-/// The level of data and messages that do not name one.
+/// The level of data and messages that have no level field.
 pub const FIRST: u32 = 1;
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ pub struct Cache {
 }
 
 impl Cache {
-    /// Adds an entry. If it does not follow the newest one, the cache is cleared first.
+    /// Adds an entry. Clears the cache first if the entry does not follow the newest cached entry.
     pub fn push(&mut self, entry: Entry) {
         let follows =
             self.entries.back().is_none_or(|last| last.log_id.index + 1 == entry.log_id.index);
@@ -25,7 +25,8 @@ impl Cache {
         self.entries.push_back(entry);
     }
 
-    /// Removes the oldest entries above the limits. All entries must be on disk.
+    /// Removes the oldest entries until the cache is within its limits. Call this only when all
+    /// entries are on disk.
     pub fn trim(&mut self) {
         while self.entries.len() > MAX_ENTRIES || self.bytes > MAX_BYTES {
             let Some(entry) = self.entries.pop_front() else { return };

@@ -58,7 +58,7 @@ fn indices(database: &Database) -> std::result::Result<Vec<u64>, redb::Error> {
     log.iter()?.map(|row| Ok(row?.0.value())).collect()
 }
 
-/// The last gap in sorted `indices` that should start with `first`.
+/// The last range of missing numbers in `indices`, which are sorted and should start at `first`.
 fn last_gap(first: u64, indices: impl IntoIterator<Item = u64>) -> Option<RangeInclusive<u64>> {
     let (mut expected, mut gap) = (first, None);
     for index in indices {

@@ -1,9 +1,10 @@
 //! Early acknowledgement: a leader sends its entries to the followers while it still flushes them itself.
 //!
 //! openraft 0.9 sends an entry only after the leader's own log has acknowledged it. A write would then take
-//! two flushes, one after the other. So this log acknowledges entries at once if its voter has written them
-//! as the current leader. This halves the latency of writes, but openraft may count an entry as committed
-//! although the leader could still lose it. Three rules keep this safe:
+//! two flushes, one after the other. So this log acknowledges entries before their flush if this
+//! voter has created them as the current leader. This halves the latency of writes, but openraft
+//! may count an entry as committed although the leader could still lose it. Three rules keep this
+//! safe:
 //!
 //! - The leader neither applies such an entry nor tells other voters that it is committed before it has
 //!   flushed the entry: `save_committed`, and `append_entries` in `peer::network`, wait for
@@ -35,7 +36,8 @@ impl LogStore {
         self.early_ack_node_id = Some(own_id);
     }
 
-    /// Whether this voter has written all `entries` as the current leader.
+    /// Whether this voter has created all `entries` as the current leader, and none of them is a
+    /// membership change.
     pub(super) fn may_acknowledge_early(&self, entries: &[Entry]) -> bool {
         let Some(own_id) = self.early_ack_node_id else { return false };
         let vote = self.shared().vote;

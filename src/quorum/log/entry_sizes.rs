@@ -10,7 +10,8 @@ pub struct EntrySizes {
 }
 
 impl EntrySizes {
-    /// Adds the entry `index`. If it does not follow the newest one, all others are removed.
+    /// Adds the entry `index`. If `index` does not follow the newest entry, first forgets all other
+    /// entries.
     pub fn push(&mut self, index: u64, bytes: usize) {
         if self.first + self.bytes.len() as u64 != index {
             *self = Self { first: index, ..Self::default() };

@@ -4,8 +4,8 @@
 //! A leader sends its entries to the other voters during the flush (see [`early_ack`]). The newest entries
 //! are also in memory, so that they are not read from the disk to be applied and sent.
 //!
-//! If the log is larger than a limit, its oldest entries are purged ([`LogSizeLimit`]). If it is twice as
-//! large, requests of clients wait ([`LogBackpressure`]).
+//! If the log is larger than a limit, its oldest entries are purged ([`LogSizeLimit`]). If the
+//! log reaches twice that limit, requests of clients wait ([`LogBackpressure`]).
 
 mod backpressure;
 mod cache;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// How long to wait for Raft to make a snapshot or to purge the log before it is asked again.
+/// How long to wait for Raft to make a snapshot or to purge the log before repeating the request.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
 type Metrics = RaftMetrics<u64, Member>;
@@ -48,7 +48,7 @@ impl LogSizeLimit {
 
     async fn make_snapshot(&self, metrics: &mut watch::Receiver<Metrics>) -> Option<()> {
         let last = metrics.borrow().snapshot;
-        // Raft makes no second snapshot of the same entry.
+        // Wait for a newer applied entry, since Raft makes no second snapshot at the same entry.
         wait_for(metrics, |metrics| metrics.last_applied > last).await?;
         self.raft.trigger().snapshot().await.ok()?;
         wait_for(metrics, |metrics| metrics.snapshot > last).await

@@ -24,8 +24,8 @@ pub(super) const VOTE: &str = "vote";
 pub(super) const PURGED: &str = "purged";
 pub(super) const COMMITTED: &str = "committed";
 
-/// Maximum number of queued operations. Far more than needed: Raft waits for each write except for a
-/// leader's own entries, whose number the proposer limits.
+/// Maximum number of queued operations. The queue stays far shorter: Raft waits for each write
+/// except for a leader's own entries, and the proposer limits the number of those entries.
 const QUEUE_CAPACITY: usize = 1024;
 
 /// The Raft log. Clones share the same log.
@@ -127,7 +127,7 @@ impl LogStore {
         self.watermark = Some(watermark);
     }
 
-    /// Stores `owner` in a new log, or checks that the log belongs to it.
+    /// Stores `owner` in a new log, or checks that an existing log belongs to `owner`.
     ///
     /// # Errors
     /// The log belongs to another voter.

@@ -31,7 +31,8 @@ fn entries(indices: std::ops::Range<u64>) -> Vec<Entry> {
         .collect()
 }
 
-/// Connects the log to a fake state machine. Returns the sender of its progress, and the token that makes it fail.
+/// Connects the log to a fake state machine. Returns a sender that sets the state machine's
+/// progress, and a token whose cancellation simulates a failure of the state machine.
 fn attach_fake_state_machine(log: &mut LogStore) -> (watch::Sender<Progress>, CancellationToken) {
     let (state, progress) = watch::channel(Progress::default());
     let state_failed = CancellationToken::new();
@@ -120,7 +121,8 @@ async fn append_after_a_snapshot_waits_until_it_is_installed() {
     let mut appending_log = log.clone();
     let append_task =
         tokio::spawn(async move { appending_log.blocking_append(entries(21..24)).await });
-    // Starts the append. If it did not wait, its entries would be written before the vote.
+    // Let the append start. If the append did not wait for the snapshot, its entries would be
+    // written before the vote below.
     tokio::task::yield_now().await;
     log.save_vote(&Vote::new(3, 7)).await.unwrap();
     assert!(!append_task.is_finished());

@@ -18,7 +18,8 @@ impl AppliedWatermark {
         self.progress.borrow().applied >= Some(id)
     }
 
-    /// Waits until the state machine has applied the entry. Returns false if it fails before that.
+    /// Waits until the state machine has applied the entry. Returns false if the state machine
+    /// fails first.
     pub async fn wait(&self, id: LogId) -> bool {
         let mut progress = self.progress.clone();
         tokio::select! {

@@ -25,8 +25,8 @@ pub fn run(mut log_writer: LogWriter, ops: &Receiver<LogOp>) {
     }
 }
 
-/// Writes batches of operations. After an error it refuses all later ones, since the content of the disk is
-/// then unknown until a restart.
+/// Writes batches of operations. After an error the writer refuses all later operations, since the
+/// content of the disk is then unknown until a restart.
 pub struct LogWriter {
     database: Arc<Database>,
     error: Option<String>,

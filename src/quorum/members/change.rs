@@ -84,7 +84,8 @@ impl MembershipManager {
         let membership = self.peers.leadership.metrics().membership_config;
         let removal = check_removal(&membership, id, &self.alive_members())?;
         if id == self.peers.own_id {
-            // This voter leads until the others have committed the change.
+            // The leader removes itself. It keeps leading until the other voters have committed the
+            // change.
             return self.change(ChangeMembers::RemoveVoters(BTreeSet::from([id]))).await;
         }
         if removal == Removal::OfVoter {

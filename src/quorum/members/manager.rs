@@ -103,8 +103,8 @@ impl MembershipManager {
         match step {
             JoinStep::UpToDate | JoinStep::AwaitPromotion => Ok(()),
             JoinStep::AddLearner => {
-                // There is no need to wait: the node repeats its request until it has received the
-                // log.
+                // Do not wait for the learner to catch up: the node repeats its join request until
+                // it has received the log.
                 let wait_for_log = false;
                 let add_learner = self.peers.raft.add_learner(id, member, wait_for_log);
                 change_result(tokio::time::timeout(CHANGE_TIMEOUT, add_learner).await)

@@ -52,7 +52,8 @@ fn set(ids: impl IntoIterator<Item = u64>) -> BTreeSet<u64> {
     ids.into_iter().collect()
 }
 
-/// A membership with the members 1, 2, … of these names, of which the first `voters` vote.
+/// A membership whose members have the ids 1, 2, … and these names. The first `voters` members are
+/// voters, and the others are learners.
 fn named_members(names: &[&str], voters: u64) -> Membership {
     let node =
         |(id, name): (u64, &&str)| (id, Member { name: (*name).to_owned(), ..Member::default() });

@@ -118,7 +118,7 @@ impl<'t> Writer<'t> {
         (!events.is_empty()).then_some(Change::Revision { revision: self.tables.revision, events })
     }
 
-    /// Stores the revision. Must be called before the commit.
+    /// Stores the current revision in the table `meta`. Must be called before the commit.
     ///
     /// # Errors
     /// The storage failed.

@@ -83,7 +83,8 @@ fn check_key(key: &Bytes) -> Result<(), InvalidRequest> {
     (!key.is_empty()).then_some(()).ok_or(InvalidRequest::EmptyKey)
 }
 
-/// Nested transactions share the budget `max_ops` with the outer one.
+/// Checks each operation, the number of operations, and the nesting depth. Nested transactions
+/// share the budget `max_ops` with the outer transaction.
 fn check_operations(
     request: &TxnRequest,
     max_ops: usize,
@@ -127,8 +128,8 @@ fn check_changed_keys(ops: &[RequestOp]) -> Result<ChangedKeys, InvalidRequest> 
     let mut changed = ChangedKeys::default();
     for op in ops {
         if let Some(Request::RequestDeleteRange(delete)) = &op.request {
-            // Like etcd, this check ignores deletions of all keys from `key` on. Clients may rely
-            // on that.
+            // Like etcd, this check ignores open-ended deletions (`range_end` is `\0`). Clients may
+            // rely on that.
             if delete.range_end.as_ref() != [0] {
                 changed.deletes.push(Interval::new(&delete.key, &delete.range_end));
             }

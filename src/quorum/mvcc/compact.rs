@@ -87,7 +87,8 @@ fn find_obsolete(tables: &WriteTables<'_>, upto: i64) -> Result<Vec<ObsoleteEven
             });
             continue;
         }
-        // The last compaction has removed the predecessors of events at its own revision.
+        // For events at the revision `since`, the last compaction has already removed the
+        // predecessors.
         if revision > since {
             obsolete.extend(predecessor(tables, &key, revision)?);
         }

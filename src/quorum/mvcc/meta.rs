@@ -17,7 +17,8 @@ pub const SNAPSHOT: &str = "snapshot";
 
 /// The revision of an empty store, like in etcd.
 const FIRST_REVISION: i64 = 1;
-/// Below 0, since etcd allows a compaction at revision 0.
+/// The compacted revision before the first compaction. It is below 0, since etcd allows a
+/// compaction at revision 0.
 const NEVER_COMPACTED: i64 = -1;
 
 type MetaTable<'t> = Table<'t, &'static str, ByteSlice>;

@@ -82,7 +82,8 @@ impl From<prost::DecodeError> for MvccError {
 }
 
 impl MvccError {
-    /// The error for a batch that a version that supports the format levels `known` cannot decode.
+    /// The error for a batch that cannot be decoded. `known` are the format levels that this
+    /// version of mesoform supports.
     pub fn undecodable(error: BatchError, known: LevelRange) -> Self {
         match error {
             BatchError::Newer(level) => LevelError::VersionTooOld { level, known }.into(),

@@ -14,7 +14,7 @@ pub fn normalize_compares(request: &mut TxnRequest) {
 }
 
 fn normalize(compare: &mut Compare) {
-    // Comparisons with a key's version, which is 0 if the key does not exist.
+    // The replacements compare the key's version, which is 0 if the key does not exist.
     const ALWAYS: (CompareResult, i64) = (CompareResult::Greater, -1);
     const NEVER: (CompareResult, i64) = (CompareResult::Less, 0);
     const IF_EXISTS: (CompareResult, i64) = (CompareResult::Greater, 0);

@@ -34,7 +34,7 @@ pub fn reads_if_read_only(request: &TxnRequest) -> Option<Vec<&RangeRequest>> {
 /// Answers a transaction that only reads (see [`reads_if_read_only`]).
 ///
 /// # Errors
-/// It reads a compacted or future revision, or the storage failed.
+/// The transaction reads a compacted or future revision, or the storage failed.
 pub fn read_txn(tables: &impl Tables, request: &TxnRequest) -> Result<TxnResponse> {
     let branch = choose_branch(tables, request)?;
     check_ranges(&branch, &|revision| check_revision(tables, revision))?;

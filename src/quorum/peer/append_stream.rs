@@ -10,8 +10,8 @@ use tonic::{Status, Streaming};
 /// the previous one was answered or has timed out.
 const QUEUE_CAPACITY: usize = 4;
 
-/// One gRPC stream that carries all appends to a voter. This saves the headers of a call per append. If
-/// the stream ends, the caller must open another one.
+/// One gRPC stream that carries all appends to a voter. This avoids the overhead of a separate call
+/// for each append. If the stream ends, the caller must open a new stream.
 pub struct AppendStream {
     requests: mpsc::Sender<AppendRequest>,
     pending: PendingAppends,
@@ -78,7 +78,7 @@ struct Inner {
     end: Option<Status>,
 }
 
-/// An append that waits for a response. Dropping it removes it from the pending appends.
+/// An append that waits for a response. On drop, it is removed from [`PendingAppends`].
 struct PendingAppend {
     number: u64,
     response: oneshot::Receiver<AppendResponse>,

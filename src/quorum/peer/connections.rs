@@ -18,10 +18,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const KEEP_ALIVE: Duration = Duration::from_secs(2);
 const STREAM_WINDOW: u32 = 2 * 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
-/// Far above the size of any message (see `MESSAGE_BYTES` in `log::storage`).
+/// The size limit for requests. Far above the size of any append (see `MESSAGE_BYTES` in
+/// `log::storage`).
 pub const MAX_MESSAGE_BYTES: usize = 32 * 1024 * 1024;
-/// Larger than [`MAX_MESSAGE_BYTES`], since the response to a forwarded transaction contains all
-/// the keys that the transaction reads.
+/// The size limit for responses. Larger than [`MAX_MESSAGE_BYTES`], since the response to a
+/// forwarded transaction contains all the keys that the transaction reads.
 const MAX_RESPONSE_BYTES: usize = 512 * 1024 * 1024;
 
 #[cfg(not(test))]
@@ -45,7 +46,7 @@ enum ConnectionUse {
     Bulk,
 }
 
-/// The last failure of each address that has not been reached since.
+/// The time of the last failure, by address. A successful connection removes the address.
 type FailureTimes = Arc<Mutex<HashMap<String, Instant>>>;
 
 enum Dialler {
@@ -131,7 +132,7 @@ impl Connections {
             #[cfg(test)]
             Dialler::Simulated(dial) => return Ok(dial.to(address)),
         };
-        // The connector adds TLS; with `http` tonic does not add its own.
+        // Use the scheme `http`, so that tonic does not add TLS. The connector below adds it.
         let endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|e| Status::invalid_argument(format!("`{address}`: {e}")))?
             .http2_keep_alive_interval(KEEP_ALIVE)

@@ -5,8 +5,8 @@ use mesoform_settings::{QuorumSettings, Voter};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The voters' addresses, the cluster's id, and its level: the version of its messages and data (see
-/// [`crate::levels`]).
+/// The voters' addresses, the cluster's id, and the cluster's level: the version of its messages
+/// and data (see [`crate::levels`]).
 #[derive(Clone)]
 pub struct MemberDirectory {
     voters: Arc<[Voter]>,

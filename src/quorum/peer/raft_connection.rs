@@ -32,7 +32,8 @@ pub struct Connection {
     pub(super) alarms: Alarms,
     pub(super) connections: Arc<Connections>,
     pub(super) directory: MemberDirectory,
-    /// Why the voter refuses messages, so that each reason is logged once. `None` after it has accepted one.
+    /// The last logged reason why the voter refuses messages, kept so that each reason is logged
+    /// once. `None` after the voter has accepted a message.
     pub(super) logged_refusal: Option<String>,
     pub(super) log: LogStore,
     pub(super) higher_votes: mpsc::Sender<Vote>,
@@ -131,7 +132,8 @@ impl Connection {
             Some(inflight) => inflight,
             None => self.start_inflight(&rpc)?,
         };
-        // openraft may drop this future at any time and ask again.
+        // Keep the transfer in `self`, since openraft may drop this future at any time and send the
+        // same request again.
         let inflight = self.inflight.insert(inflight);
         if let Ok(response) = timeout(max_wait, &mut inflight.response).await {
             let (address, success) = (inflight.address.clone(), inflight.response_to(&rpc));

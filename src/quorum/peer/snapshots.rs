@@ -86,7 +86,7 @@ fn write_chunks(
         is_connected
     })?;
     if is_connected {
-        // If this fails, the call has ended with an error.
+        // Ignore a failure to send: the gRPC call has then ended, and reports its own error.
         send_chunk(chunks, SnapshotChunk { done: true, ..Default::default() });
     }
     Ok(())

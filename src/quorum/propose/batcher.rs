@@ -64,15 +64,15 @@ async fn wait_for_batch(
 ) {
     while queue.len() < MIN_BATCH_COMMANDS {
         tokio::select! {
-            // The caller holds the other permit.
+            // The caller holds one permit. If all other permits are free, no batch is in flight.
             _ = in_flight.acquire_many(MAX_BATCHES_IN_FLIGHT as u32 - 1) => return,
             () = batch_ready.notified() => {}
         }
     }
 }
 
-/// Combines waiting proposals into a batch. Also returns the first proposal that does not fit. It begins the
-/// next batch.
+/// Combines waiting proposals into a batch. Also returns the first proposal that does not fit,
+/// which begins the next batch.
 fn gather(
     first: QueuedProposal,
     queue: &mut mpsc::Receiver<QueuedProposal>,

@@ -53,7 +53,7 @@ pub struct CommittedBatch {
 
 type ProposeResult = Result<CommittedBatch, ProposeError>;
 
-/// Accepts commands on any voter.
+/// Proposes commands from any voter: directly if the voter leads, and otherwise through the leader.
 #[derive(Clone)]
 pub struct Proposer {
     queue: mpsc::Sender<QueuedProposal>,

@@ -22,8 +22,8 @@ pub async fn support_candidate(raft: &Raft, own_id: u64, vote: Vote) -> Result<(
 }
 
 /// Makes this voter ignore all lower votes, and stop waiting for its current leader. This is always safe: a
-/// voter does the same when it learns of a later term. Whether it then grants its vote still depends on the
-/// candidate's log.
+/// voter does the same when it learns of a later term. Whether this voter then grants its vote
+/// still depends on the candidate's log.
 ///
 /// openraft 0.9 has no function for this. But it records the vote of every message from a leader, and an
 /// empty snapshot changes nothing else.

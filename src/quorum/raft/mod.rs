@@ -5,7 +5,7 @@
 //! | code | behaviour of openraft 0.9 that it relies on |
 //! |---|---|
 //! | [`support_candidate`] | an empty snapshot with a higher vote changes only the vote |
-//! | [`follow_higher_votes`] | a higher vote in a response can end Raft, so it is reported separately |
+//! | [`follow_higher_votes`] | a higher vote in a response can stop Raft, so a task handles it |
 //! | [`uncommit_vote`] | a leader that restarts with a committed vote keeps leading without an election |
 //! | [`election_timeouts`] | a voter refuses votes for the maximum timeout after it has heard from its leader |
 //! | `log::early_ack` | the leader replicates entries only after its own log has acknowledged them |

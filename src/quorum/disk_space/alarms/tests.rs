@@ -8,8 +8,8 @@ const MIB: u64 = 1024 * 1024;
 /// The `can_pause` argument of [`Alarms::connect_raft`].
 const CAN_PAUSE: bool = true;
 
-/// Returns the alarms of voter 1, and a handle that sets its free bytes. It is the only voter, and
-/// keeps a reserve of 16 MiB free.
+/// Returns the alarms of voter 1, and a handle that sets the free bytes of its disk. Voter 1 is the
+/// only voter, and keeps a reserve of 16 MiB free.
 fn alarms_with_free_space(free: u64) -> (Alarms, Arc<AtomicU64>) {
     let (alarms, free, _) = alarms_with_reusable_space(free);
     (alarms, free)
@@ -80,7 +80,7 @@ fn reusable_pages_count_as_space_capped_by_free_disk_space() {
         assert_eq!(allowed_commands(&alarms), [may_propose, true, true]);
         assert!(!alarms.would_defragmentation_help());
     }
-    // Half of the reserve must really be free.
+    // However many bytes are reusable, puts need half of the reserve free on the disk itself.
     reusable.store(1000 * MIB, Ordering::Relaxed);
     free.store(7 * MIB, Ordering::Relaxed);
     expire_measurement(&alarms);

@@ -1,4 +1,5 @@
-//! Tests of the store. [`Store`] wraps it in functions such as `store.put("a", "1")`, which return strings.
+//! Tests of the multi-version store. The helper [`Store`] has methods such as
+//! `store.put("a", "1")`, which take and return strings.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
 

@@ -158,7 +158,8 @@ fn replay(store: &Store, model: &Model) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// The number of revisions that listeners have received. Checks that each comes once, in order.
+/// The number of revisions that listeners have received. Checks that each revision arrives once,
+/// in order.
 fn notified_revisions(store: &Store) -> i64 {
     let mut last = 1;
     for change in &store.changes {
