@@ -88,7 +88,15 @@ impl Module for AptKey {
                 let to_binary = |key: Vec<u8>| dearmored(&key).unwrap_or(key);
                 (path, [to_binary(existing), to_binary(key)].concat())
             }
-            Some(path) => (path, key),
+            // A keyring in text format can hold several blocks.
+            Some(path) => {
+                let mut content = system.read(&path)?.unwrap_or_default();
+                if content.last().is_some_and(|last| *last != b'\n') {
+                    content.push(b'\n');
+                }
+                content.extend(key);
+                (path, content)
+            }
             None => (PathBuf::from(FOLDER).join(name), key),
         };
         system.make_folders(path.parent().unwrap_or(Path::new("/")), &Attributes::default())?;
@@ -280,6 +288,23 @@ mod tests {
         ] {
             assert_eq!(key_server_url(server), url);
         }
+    }
+
+    #[test]
+    fn a_keyring_in_text_format_keeps_its_other_keys() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("keys.asc");
+        for last_byte in [200, 201] {
+            let key = STANDARD.encode([0xc6, 9, 4, 0, 0, 0, 1, 1, 0, 8, last_byte]);
+            let data = format!(
+                "-----BEGIN PGP PUBLIC KEY BLOCK-----\n\n{key}\n-----END PGP PUBLIC KEY BLOCK-----"
+            );
+            let raw_arguments = json!({ "data": data, "keyring": path });
+            let arguments =
+                Arguments::new(&AptKey, raw_arguments.as_object().cloned().unwrap(), "/").unwrap();
+            assert!(AptKey.run(&arguments, &mut System::new().unwrap()).unwrap().changed);
+        }
+        assert_eq!(fingerprints(&std::fs::read(path).unwrap()).len(), 2);
     }
 
     #[test]

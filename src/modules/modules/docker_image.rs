@@ -272,10 +272,17 @@ impl Module for DockerLogin {
     fn run(&self, arguments: &Arguments, system: &mut System) -> Result<Outcome> {
         let registry = arguments.value("registry_url");
         let path = arguments.required_path("config_path")?;
-        let stored = system.read(&path)?;
-        let stored =
-            stored.and_then(|bytes| serde_json::from_slice::<Map<String, Value>>(&bytes).ok());
-        let mut config = stored.unwrap_or_default();
+        let mut config: Map<String, Value> = match system.read(&path)? {
+            Some(bytes) if !bytes.trim_ascii().is_empty() => {
+                serde_json::from_slice(&bytes).map_err(|error| {
+                    let (path, line) = (path.display(), error.line());
+                    ModuleError::new(format!(
+                        "{path}:{line}: the file is not a JSON object; correct or remove it"
+                    ))
+                })?
+            }
+            _ => Map::new(),
+        };
         if let Some(helper) = config.get("credsStore").map(text_of) {
             let message = format!(
                 "{} uses the credential helper {helper}, which this module cannot call; use \

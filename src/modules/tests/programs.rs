@@ -193,3 +193,11 @@ fn assemble_returns_the_path_of_its_backup() {
     let (result, _) = run("assemble", &[("part", "new\n"), ("all", "old\n")], arguments);
     assert!(result["backup_file"].as_str().unwrap().ends_with('~'), "{result:?}");
 }
+
+#[test]
+fn docker_login_refuses_a_damaged_configuration() {
+    let logout = json!({ "config_path": "DIR/config.json", "state": "absent" });
+    let (result, _) = run("docker_login", &[("config.json", "{\n\"auths\": ")], logout);
+    let message = result["msg"].as_str().unwrap();
+    assert!(message.contains("config.json:2: the file is not a JSON object"), "{result:?}");
+}
