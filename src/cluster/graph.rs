@@ -55,7 +55,7 @@ pub enum GraphError {
 ///
 /// # Errors
 /// A dependency that does not exist, or a cycle.
-pub fn waves(units: &[UnitDependencies]) -> Result<Vec<Vec<String>>, GraphError> {
+pub fn start_order(units: &[UnitDependencies]) -> Result<Vec<Vec<String>>, GraphError> {
     let by_name: BTreeMap<_, _> = units.iter().map(|u| (u.name.as_str(), u)).collect();
     for unit in units {
         if let Some(need) = unit.needs.iter().find(|n| !by_name.contains_key(n.as_str())) {
@@ -105,20 +105,20 @@ mod tests {
 
     #[test]
     fn services_start_after_dependencies() {
-        let waves = waves(&service_dependencies()).unwrap();
+        let waves = start_order(&service_dependencies()).unwrap();
         assert_eq!(waves, [vec!["quorum"], vec!["master"], vec!["scheduler", "agent"]]);
     }
 
     #[test]
     fn dependency_cycle_is_reported() {
         let units = [unit("a", &["b"]), unit("b", &["c"]), unit("c", &["b"]), unit("d", &[])];
-        let error = waves(&units).unwrap_err();
+        let error = start_order(&units).unwrap_err();
         assert_eq!(error, GraphError::Cycle(vec!["b".into(), "c".into(), "b".into()]));
     }
 
     #[test]
     fn unknown_dependency_is_reported() {
-        let error = waves(&[unit("a", &["z"])]).unwrap_err();
+        let error = start_order(&[unit("a", &["z"])]).unwrap_err();
         assert_eq!(error, GraphError::Unknown { unit: "a".into(), need: "z".into() });
     }
 }

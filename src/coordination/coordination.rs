@@ -1,5 +1,5 @@
 use crate::call::CALL_TIMEOUT;
-use crate::claim::{ClaimResult, claim};
+use crate::compare_and_swap::{CasResult, compare_and_swap};
 use crate::list::{list, range};
 use crate::pool::Pool;
 use crate::watch::watch;
@@ -75,14 +75,14 @@ impl Coordination {
     ///
     /// # Errors
     /// The quorum does not answer, or refuses.
-    pub async fn claim(
+    pub async fn compare_and_swap(
         &self,
         key: &str,
         value: String,
         expected: Option<&Entry>,
         deleted_keys: Vec<String>,
-    ) -> Result<ClaimResult> {
-        claim(&self.pool, key, value, expected, deleted_keys).await
+    ) -> Result<CasResult> {
+        compare_and_swap(&self.pool, key, value, expected, deleted_keys).await
     }
 
     /// Becomes a candidate in `election` and waits until this candidate is elected. Keeps waiting
@@ -94,7 +94,8 @@ impl Coordination {
     /// steps down after two thirds of `ttl`.
     ///
     /// # Errors
-    /// The quorum refuses this service.
+    /// The quorum rejects a request, for example because the caller may not access the
+    /// election's keys.
     pub async fn campaign(
         &self,
         election: &str,

@@ -6,7 +6,7 @@
 //! that a former leader cannot write any more.
 
 mod call;
-mod claim;
+mod compare_and_swap;
 mod coordination;
 mod election;
 mod endpoint;
@@ -24,7 +24,7 @@ mod watch;
 mod write_error;
 
 pub use call::describe_status;
-pub use claim::ClaimResult;
+pub use compare_and_swap::CasResult;
 pub use coordination::Coordination;
 pub use election::Leadership;
 pub use endpoint::{dial, dial_etcd};

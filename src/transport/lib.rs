@@ -8,6 +8,7 @@
 //! ([`Connection::session`]).
 
 mod auth;
+mod auth_restriction;
 mod binary;
 mod channel;
 mod connection;
@@ -17,7 +18,6 @@ mod file_line;
 mod host_messages;
 mod known_hosts;
 mod local;
-mod obstacle;
 mod one_line;
 mod resolve;
 mod root_shell;

@@ -114,6 +114,7 @@ impl RootShell {
 
     /// Replaces the shell by a command, which must come from [`encode_newlines`], and returns the command's channel.
     pub async fn into_command(mut self, command: &str) -> Result<Channel> {
+        // The request `become` makes the shell `exec` the command. It does not change the user.
         self.send(&format!("become\n{command}\n")).await?;
         let exit_watcher = self.output.get_ref().exit_watcher.clone();
         let stdout = ChannelReader { inner: Box::new(self.output), exit_watcher };

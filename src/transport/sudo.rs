@@ -7,8 +7,8 @@
 //! attempts could lock the account.
 
 use crate::TransportError;
+use crate::auth_restriction::AuthRestriction;
 use crate::exit::Exit;
-use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 use crate::shell::quote;
 use mesoform_secret::Secret;

@@ -21,7 +21,7 @@ pub struct Prism {
 
 impl Prism {
     /// Listens on loopback. `document` is the path of the OpenAPI document in the folder `MESOFORM_SPECS`.
-    pub fn before(fake: &str, document: &str) -> Self {
+    pub fn on_loopback(fake: &str, document: &str) -> Self {
         let Some(program) = program() else { return Self::direct(fake) };
         let port = Port::reserve();
         let address = port.address();

@@ -100,7 +100,7 @@ fn change_that_loses_quorum_is_refused(cluster: &Cluster<'_>, hosts: &[Host]) {
     };
     let before: Vec<String> = settings();
     let refused = cluster.run(&["up", "-e", "mesoform_heartbeat_ms=120"]).expect_unreachable();
-    refused.expect_output("would end consensus").expect_output("nothing was changed");
+    refused.expect_output("majority would be lost").expect_output("nothing was changed");
     assert_eq!(settings(), before);
 }
 

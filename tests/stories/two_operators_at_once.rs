@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use mesoform_tests::{Cluster, Host, Rig, Run, eventually};
 
-use crate::hosts_move::hosts_move;
+use crate::host_address_and_name_change::host_address_and_name_change;
 use crate::quorum_rebuilt::quorum_rebuilt;
 
 const LOCK_TIMEOUT: Duration = Duration::from_secs(120);
@@ -76,7 +76,7 @@ fn two_operators_at_once() {
     h1.run("test ! -e /var/lib/mesoform/lock").expect_success();
 
     quorum_rebuilt(&rig, &cluster, hosts, &web);
-    hosts_move(&rig, &cluster, hosts);
+    host_address_and_name_change(&rig, &cluster, hosts);
 }
 
 /// An operator without the cluster's folder gets credentials from another master if the

@@ -17,7 +17,7 @@ pub(super) fn units(
     accounts: Accounts,
 ) -> Result<Vec<Step>, HostPlanError> {
     let extras = &host_context.host.extras;
-    let waves = graph::waves(&extras.unit_dependencies(&host_context.host.services))?;
+    let waves = graph::start_order(&extras.unit_dependencies(&host_context.host.services))?;
     let mut steps = Vec::new();
     for name in waves.into_iter().flatten() {
         steps.extend(needs_drop_in(extras, host_context.host, &name));

@@ -6,7 +6,7 @@ mod change;
 mod next;
 mod quorum_state;
 
-pub use crate::roster::{MemberList, RaftMember};
+pub use crate::member_list::{MemberList, RaftMember};
 pub use change::{MembershipChange, membership_changes, voters_outside_inventory};
 pub use next::{MemberStep, NextStep, next_step, no_common_voter};
 pub use quorum_state::{QuorumState, RunningServer};

@@ -13,7 +13,7 @@ use std::time::Duration;
 /// Starts all enabled units, and restarts those whose input files (settings, binary, unit file)
 /// have changed.
 pub(super) async fn start_in_waves(run: &mut Run) -> Result<(), RunError> {
-    let waves = graph::waves(&graph::service_dependencies())
+    let waves = graph::start_order(&graph::service_dependencies())
         .map_err(|e| RunError::Refused(e.to_string()))?;
     for wave in waves {
         let services: Vec<Service> = wave.iter().filter_map(|name| name.parse().ok()).collect();
@@ -81,8 +81,7 @@ async fn start_in_parallel(
 }
 
 /// Refuses the restart of a voter (a server of the key-value store) if some voters are unreachable
-/// and the rest are a bare majority. In the message, "end consensus" means losing the Raft
-/// majority, and both numbers count voters.
+/// and the rest are a bare majority.
 fn check_majority_without_one(run: &Run) -> Result<(), RunError> {
     let voters = run.hosts.iter().filter(|host| host.spec.runs(Service::Quorum));
     let unreachable = voters.filter(|host| host.failure.is_some()).count();
@@ -91,8 +90,8 @@ fn check_majority_without_one(run: &Run) -> Result<(), RunError> {
         return Ok(());
     }
     Err(RunError::Unreachable(format!(
-        "the restart of another voter would end consensus, since {unreachable} of {} cannot be \
-         reached; repair those first",
+        "the majority would be lost if another voter restarted, since {unreachable} of {} voters \
+         cannot be reached; repair those first",
         run.spec.voters().len()
     )))
 }
@@ -198,7 +197,7 @@ mod tests {
             assert_eq!(result.is_ok(), allowed, "{result:?}");
             if let Err(error) = result {
                 assert!(matches!(error, RunError::Unreachable(_)), "{error:?}");
-                assert!(error.to_string().contains("would end consensus"), "{error}");
+                assert!(error.to_string().contains("majority would be lost"), "{error}");
             }
             // Starting a stopped voter does not reduce the number of votes.
             run.hosts[0].observed.units.clear();

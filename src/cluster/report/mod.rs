@@ -13,7 +13,7 @@ pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
 pub use renewal::RenewalView;
 
-use crate::roster::RaftMember;
+use crate::member_list::RaftMember;
 use crate::{RunError, Service};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

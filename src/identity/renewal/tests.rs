@@ -55,7 +55,7 @@ fn certificate(role: Role, now: Timestamp, days: i64) -> CertInfo {
 fn renewed_certificate_has_same_names_and_new_lifetime() {
     let fixture = Fixture::new();
     for role in Role::RENEWABLE {
-        // Masters approve requests in the last 32 days.
+        // Masters approve a renewal if the certificate expires within 32 days.
         for days in [1, 15, 30, 31, 32] {
             let presented = certificate(role, fixture.now, days);
             let approved = fixture.approve_renewal(&presented).unwrap();

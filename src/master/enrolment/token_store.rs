@@ -1,5 +1,5 @@
 use jiff::Timestamp;
-use mesoform_coordination::{ClaimResult, Coordination, Entry, Result};
+use mesoform_coordination::{CasResult, Coordination, Entry, Result};
 use mesoform_identity::{JoinRefusal, TokenUse, VerifiedJoin};
 use std::future::Future;
 use thiserror::Error;
@@ -38,13 +38,13 @@ trait ClaimStore: Sync {
     async fn get(&self, key: &str) -> Result<Option<Entry>>;
 
     /// Writes `value` if the key still has the value `expected`, and deletes the keys `expired`.
-    async fn claim(
+    async fn compare_and_swap(
         &self,
         key: &str,
         value: String,
         expected: Option<&Entry>,
         expired: Vec<String>,
-    ) -> Result<ClaimResult>;
+    ) -> Result<CasResult>;
 }
 
 /// Checks the current record of the host, and replaces it only if it has not changed. So if two
@@ -72,10 +72,11 @@ async fn mark_used(
             }
         }
         let expired = expired.iter().filter(|other| **other != key).cloned().collect();
-        let claimed = store.claim(&key, new_record.clone(), current.as_ref(), expired).await;
+        let claimed =
+            store.compare_and_swap(&key, new_record.clone(), current.as_ref(), expired).await;
         match claimed.map_err(|e| unknown(&e))? {
-            ClaimResult::Done => return Ok(()),
-            ClaimResult::Conflict(changed) => current = changed,
+            CasResult::Done => return Ok(()),
+            CasResult::Conflict(changed) => current = changed,
         }
     }
     Err(unknown(&"concurrent join requests use the same host name"))
@@ -94,14 +95,14 @@ impl ClaimStore for Coordination {
         self.get(key).await
     }
 
-    async fn claim(
+    async fn compare_and_swap(
         &self,
         key: &str,
         value: String,
         expected: Option<&Entry>,
         expired: Vec<String>,
-    ) -> Result<ClaimResult> {
-        self.claim(key, value, expected, expired).await
+    ) -> Result<CasResult> {
+        self.compare_and_swap(key, value, expected, expired).await
     }
 }
 

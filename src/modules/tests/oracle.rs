@@ -193,7 +193,7 @@ fn results_match_the_recorded_results_of_ansible() {
 /// compares Ansible's results with `answers.json`. With `MESOFORM_RECORD_ANSWERS`, it writes them
 /// to that file.
 #[test]
-fn ansible_gives_these_answers() {
+fn recorded_results_match_ansible() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();
     if !records && std::env::var_os("MESOFORM_LONG").is_none() {
         return;

@@ -87,15 +87,15 @@ impl RunResults {
         let mut wrong = Vec::new();
         for (name, expected) in &expected.results {
             for (key, expected) in expected.as_object().into_iter().flatten() {
-                let here = &self.results[name][key];
-                if here != expected {
-                    wrong.push(format!("{name}: {key}\n  ansible {expected}\n  here    {here}"));
+                let actual = &self.results[name][key];
+                if actual != expected {
+                    wrong.push(format!("{name}: {key}\n  ansible {expected}\n  actual  {actual}"));
                 }
             }
         }
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-        let lines = |answers: &Self| -> String {
-            answers
+        let lines = |results: &Self| -> String {
+            results
                 .lines
                 .iter()
                 .map(|(task, host, status)| format!("{host}: {task}: {status}\n"))
@@ -107,15 +107,18 @@ impl RunResults {
 }
 
 /// Asserts that the texts are equal. The failure message lists the lines that only one text has.
-fn assert_same_lines(expected: &str, here: &str) {
+fn assert_same_lines(expected: &str, actual: &str) {
     let only = |one: &str, other: &str| -> String {
         one.lines()
             .filter(|line| !other.lines().any(|o| o == *line))
             .map(|l| format!("\n  {l}"))
             .collect()
     };
-    let (missing, more) = (only(expected, here), only(here, expected));
-    assert!(expected == here, "only in Ansible:{missing}\nonly here:{more}\nall here:\n{here}");
+    let (missing, more) = (only(expected, actual), only(actual, expected));
+    assert!(
+        expected == actual,
+        "only in Ansible:{missing}\nonly in the actual output:{more}\ncomplete actual output:\n{actual}"
+    );
 }
 
 fn recorded_results_path() -> PathBuf {
@@ -135,7 +138,7 @@ fn plays_do_the_same_as_in_ansible() {
 /// Checks that Ansible still gives the results recorded in `answers.json`. Ansible takes a minute,
 /// so this test needs `MESOFORM_LONG`. With `MESOFORM_RECORD_ANSWERS`, it rewrites that file.
 #[test]
-fn ansible_gives_these_answers() {
+fn recorded_results_match_ansible() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();
     if !records && !is_long_run() {
         return;
@@ -144,11 +147,11 @@ fn ansible_gives_these_answers() {
     let out = tempfile::tempdir().unwrap();
     let site = site(out.path());
     let hosts: String = PLAYS.iter().map(|(name, _)| format!("{name}\n")).collect();
-    let answers = RunResults::new(ansible.run(&site, &hosts, &[]).lines, out.path());
+    let results = RunResults::new(ansible.run(&site, &hosts, &[]).lines, out.path());
     if records {
-        let text = serde_json::to_string_pretty(&answers).unwrap();
+        let text = serde_json::to_string_pretty(&results).unwrap();
         return std::fs::write(recorded_results_path(), text + "\n").unwrap();
     }
     let known = std::fs::read_to_string(recorded_results_path()).unwrap();
-    answers.assert_matches(&serde_json::from_str(&known).unwrap());
+    results.assert_matches(&serde_json::from_str(&known).unwrap());
 }

@@ -210,7 +210,7 @@ impl<S: Store> Engine<S> {
             let failure = match failure {
                 CommandError::NotCommitted(cause) if partly_committed.contains(&id) => {
                     CommandError::Unknown(format!(
-                        "a part of it was written before an error: {cause}"
+                        "the command's changes were only partly committed: {cause}"
                     ))
                 }
                 other => other,

@@ -11,8 +11,8 @@ use super::Auth;
 use super::agent::{Agent, AgentSigner, Probe};
 use super::identities::{Identity, Signer, files_without_private_key, identities_to_offer};
 use super::keys::{FileSigner, KeyFile, Keys, Private, unlock};
+use crate::auth_restriction::AuthRestriction;
 use crate::host_messages::HostMessages;
-use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 use crate::shell::shell_word;
 use crate::target::Target;
@@ -164,7 +164,7 @@ impl<H: Handler> Login<'_, H> {
         match answer {
             Ok(answer) => self.record_auth_result(answer),
             Err(error) => {
-                self.tried.push(format!("(it cannot sign: {error})"));
+                self.tried.push(format!("(signing with this key failed: {error})"));
                 false
             }
         }

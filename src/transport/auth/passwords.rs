@@ -8,7 +8,7 @@ use russh::client::{AuthResult, Handler, KeyboardInteractiveAuthResponse, Prompt
 
 use super::Prompt;
 use super::login::{Login, LoginResult, RESPONSE_TIMEOUT, with_timeout};
-use crate::obstacle::AuthRestriction;
+use crate::auth_restriction::AuthRestriction;
 use crate::one_line::one_line;
 
 /// How often the operator may type a password, as in OpenSSH (`NumberOfPasswordPrompts`).

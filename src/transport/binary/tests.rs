@@ -1,4 +1,4 @@
-//! Tests of `bootstrap.sh` on hosts with few tools.
+//! Tests of `bootstrap.sh` on hosts with few tools. Its status lines start with `mesoform-carry`.
 
 use std::fs::Permissions;
 use std::io::{BufRead, BufReader, Write};

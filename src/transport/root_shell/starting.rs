@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::time::timeout;
 
+use crate::auth_restriction::AuthRestriction;
 use crate::channel::{ChannelEnd, ChannelReader};
 use crate::exit::Exit;
-use crate::obstacle::AuthRestriction;
 use crate::one_line::one_line;
 use crate::sudo::{self, BecomeMethod, SudoUser};
 use crate::{Result, TransportError};

@@ -83,7 +83,7 @@ pub(super) fn read(
     }
     if let Some(var) = host.non_null_var(NEEDS) {
         extras.needs = reader.needs(var, &extras.units);
-        let waves = graph::waves(&extras.unit_dependencies(services));
+        let waves = graph::start_order(&extras.unit_dependencies(services));
         if let Err(GraphError::Cycle(cycle)) = waves {
             let cause = format!("{NEEDS} contains a cycle: {}", cycle.join(" -> "));
             spec_errors.add(&var.origin, cause, "remove one of these dependencies");

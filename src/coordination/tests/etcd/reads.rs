@@ -1,5 +1,5 @@
 use crate::support::{Etcd, MINUTE, become_leader, put, value_of, with_timeout};
-use mesoform_coordination::{ClaimResult, Op, Position, WatchEvent, WriteError};
+use mesoform_coordination::{CasResult, Op, Position, WatchEvent, WriteError};
 use mesoform_identity::Role;
 use tokio_stream::StreamExt;
 
@@ -102,28 +102,31 @@ async fn first_claim_wins() {
     let Some(etcd) = Etcd::start(1).await else { return };
     let (one, other) = (etcd.client(Role::Master), etcd.client(Role::Master));
     let deleted_keys = || vec!["/t/old".to_owned()];
-    assert_eq!(one.claim("/t/old", "0".into(), None, Vec::new()).await.unwrap(), ClaimResult::Done);
+    assert_eq!(
+        one.compare_and_swap("/t/old", "0".into(), None, Vec::new()).await.unwrap(),
+        CasResult::Done
+    );
     let both = tokio::join!(
-        one.claim("/t/a", "1".into(), None, deleted_keys()),
-        other.claim("/t/a", "2".into(), None, deleted_keys()),
+        one.compare_and_swap("/t/a", "1".into(), None, deleted_keys()),
+        other.compare_and_swap("/t/a", "2".into(), None, deleted_keys()),
     );
     let found = [both.0.unwrap(), both.1.unwrap()];
     let first = one.get("/t/a").await.unwrap().unwrap();
-    assert!(found.contains(&ClaimResult::Done), "{found:?}");
-    assert!(found.contains(&ClaimResult::Conflict(Some(first.clone()))), "{found:?}");
+    assert!(found.contains(&CasResult::Done), "{found:?}");
+    assert!(found.contains(&CasResult::Conflict(Some(first.clone()))), "{found:?}");
     assert_eq!(one.get("/t/old").await.unwrap(), None);
-    // Repeating the successful claim reports a conflict with the entry that it has written.
+    // Repeating the successful write reports a conflict with the entry that it has written.
     let value = String::from_utf8(first.value.clone()).unwrap();
-    let second = other.claim("/t/a", value, None, Vec::new()).await.unwrap();
-    assert_eq!(second, ClaimResult::Conflict(Some(first.clone())));
+    let second = other.compare_and_swap("/t/a", value, None, Vec::new()).await.unwrap();
+    assert_eq!(second, CasResult::Conflict(Some(first.clone())));
 
     // Only one of two clients with the same old entry can replace it.
     let both = tokio::join!(
-        one.claim("/t/a", "3".into(), Some(&first), Vec::new()),
-        other.claim("/t/a", "4".into(), Some(&first), Vec::new()),
+        one.compare_and_swap("/t/a", "3".into(), Some(&first), Vec::new()),
+        other.compare_and_swap("/t/a", "4".into(), Some(&first), Vec::new()),
     );
     let found = [both.0.unwrap(), both.1.unwrap()];
     let second = one.get("/t/a").await.unwrap().unwrap();
-    assert!(found.contains(&ClaimResult::Done), "{found:?}");
-    assert!(found.contains(&ClaimResult::Conflict(Some(second))), "{found:?}");
+    assert!(found.contains(&CasResult::Done), "{found:?}");
+    assert!(found.contains(&CasResult::Conflict(Some(second))), "{found:?}");
 }

@@ -17,22 +17,22 @@ impl ClaimStore for InMemoryStore {
         Ok(None)
     }
 
-    async fn claim(
+    async fn compare_and_swap(
         &self,
         key: &str,
         value: String,
         expected: Option<&Entry>,
         _: Vec<String>,
-    ) -> Result<ClaimResult> {
+    ) -> Result<CasResult> {
         let mut entry = self.entry.lock().unwrap();
         if entry.as_ref() != expected {
-            return Ok(ClaimResult::Conflict(entry.clone()));
+            return Ok(CasResult::Conflict(entry.clone()));
         }
         let revision = entry.as_ref().map_or(0, |entry| entry.mod_revision) + 1;
         let (create_revision, mod_revision) = (1, revision);
         *entry =
             Some(Entry { key: key.to_owned(), value: value.into(), create_revision, mod_revision });
-        Ok(ClaimResult::Done)
+        Ok(CasResult::Done)
     }
 }
 

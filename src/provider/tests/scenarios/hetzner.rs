@@ -23,7 +23,7 @@ fn operator_at(url: &str) -> Operator {
 async fn servers_are_created_once_changed_and_deleted() {
     let hetzner = Hetzner::on_loopback();
     // Prism is a proxy that refuses requests and responses that violate the OpenAPI specification.
-    let prism = Prism::before(&hetzner.url(), "hetzner/hcloud.json");
+    let prism = Prism::on_loopback(&hetzner.url(), "hetzner/hcloud.json");
     let operator = operator_at(&prism.url());
     let fleet = operator.fleet();
     let estimates = fleet.estimates(&["m1"]).await.unwrap();
@@ -81,7 +81,7 @@ async fn servers_are_created_despite_temporary_errors() {
 #[tokio::test]
 async fn servers_in_the_queue_of_the_provider_are_not_ordered_again() {
     let hetzner = Hetzner::on_loopback();
-    let prism = Prism::before(&hetzner.url(), "hetzner/hcloud.json");
+    let prism = Prism::on_loopback(&hetzner.url(), "hetzner/hcloud.json");
     let operator = operator_at(&prism.url());
     hetzner.hold_orders();
     tokio::select! {
@@ -151,7 +151,7 @@ async fn only_named_keys_of_the_project_can_log_in() {
 #[tokio::test]
 async fn actions_that_fail_later_are_reported() {
     let hetzner = Hetzner::on_loopback();
-    let prism = Prism::before(&hetzner.url(), "hetzner/hcloud.json");
+    let prism = Prism::on_loopback(&hetzner.url(), "hetzner/hcloud.json");
     let operator = operator_at(&prism.url());
     hetzner.fail_next_action();
     let error = operator.create().await.unwrap_err().to_string();

@@ -15,7 +15,7 @@ const LONG_AGO: Duration = Duration::from_secs(120);
 #[tokio::test]
 async fn machines_in_the_queue_of_the_provider_are_not_ordered_again() {
     let metal = Metal::on_loopback();
-    let prism = Prism::before(&metal.url(), "metal/openapi3.yaml");
+    let prism = Prism::on_loopback(&metal.url(), "metal/openapi3.yaml");
     let operator = operator_at(&prism.url());
     metal.hold_orders();
     tokio::select! {

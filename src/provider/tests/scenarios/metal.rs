@@ -30,7 +30,7 @@ pub fn address_count(found: &FleetMachines) -> usize {
 async fn missing_machines_are_created_once() {
     let metal = Metal::on_loopback();
     // Prism is a proxy that refuses requests and responses that violate the OpenAPI specification.
-    let prism = Prism::before(&metal.url(), "metal/openapi3.yaml");
+    let prism = Prism::on_loopback(&metal.url(), "metal/openapi3.yaml");
     let operator = operator_at(&prism.url());
     let begin = Timestamp::now();
     let found = operator.create().await.unwrap();
@@ -69,7 +69,7 @@ async fn each_host_may_have_its_own_system_and_termination_time() {
 #[tokio::test]
 async fn machines_are_changed_deleted_and_replaced() {
     let metal = Metal::on_loopback();
-    let prism = Prism::before(&metal.url(), "metal/openapi3.yaml");
+    let prism = Prism::on_loopback(&metal.url(), "metal/openapi3.yaml");
     let operator = operator_at(&prism.url());
     let found = operator.create().await.unwrap();
     let fleet = operator.fleet();
@@ -88,7 +88,7 @@ async fn machines_are_changed_deleted_and_replaced() {
 #[tokio::test]
 async fn machines_are_ordered_as_estimated() {
     let metal = Metal::on_loopback();
-    let prism = Prism::before(&metal.url(), "metal/openapi3.yaml");
+    let prism = Prism::on_loopback(&metal.url(), "metal/openapi3.yaml");
     let inventory = inventory(&prism.url())
         .replace(
             "[agents]\nm[1:3]\n",

@@ -29,7 +29,8 @@ fn joining_documents_fit_all_limits() {
     }
 }
 
-/// If the server sends the settings, the document has space for the operator's files.
+/// If the host downloads its settings when it joins, the user data omits them and has space for
+/// the operator's files.
 #[test]
 fn documents_without_settings_are_smaller() {
     const FREE_SPACE: usize = 1024;

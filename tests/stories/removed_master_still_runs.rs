@@ -7,8 +7,8 @@ use crate::suggested_commands::{commands_for, run_mesoform};
 use crate::voters::leading_host;
 
 #[test]
-fn master_left_behind() {
-    let Some(rig) = Rig::with_binary("master_left_behind") else { return };
+fn removed_master_still_runs() {
+    let Some(rig) = Rig::with_binary("removed_master_still_runs") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3", "h4"]);
     let cluster_of = |hosts: &str| rig.cluster(&format!("[mesos_masters]\n{hosts}\n"));
     let all = cluster_of("h1\nh2\nh3");

@@ -26,8 +26,8 @@ runcmd:
 "#;
 
 #[test]
-fn pushes_a_document() {
-    let Some(rig) = Rig::new("pushes_a_document") else { return };
+fn cloud_config_is_applied_over_ssh() {
+    let Some(rig) = Rig::new("cloud_config_is_applied_over_ssh") else { return };
     let [h1, h2] = rig.hosts(["h1", "h2"]);
     // The hosts need not belong to a cluster.
     rig.write_inventory("[web]\nh1\nh2 ansible_user=admin\n");

@@ -8,8 +8,8 @@ use mesoform_tests::{Request, Rig, Run, eventually};
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
-fn rig_boots() {
-    let Some(rig) = Rig::new("rig_boots") else { return };
+fn test_machines_boot() {
+    let Some(rig) = Rig::new("test_machines_boot") else { return };
     let started = Instant::now();
     let [h1, h2, h3] = rig.hosts(["h1", "h2", "h3"]);
     println!("three hosts answer after {:.1} s", started.elapsed().as_secs_f32());
@@ -101,7 +101,7 @@ fn rig_removes_everything() {
 fn killed_rig_is_removed_by_next() {
     let Some(rig) = Rig::new("killed_rig_is_removed_by_next") else { return };
     let mut test = std::process::Command::new(std::env::current_exe().unwrap());
-    test.args(["--exact", "rig_boots::is_killed", "--ignored", "--nocapture"]);
+    test.args(["--exact", "test_machines_boot::is_killed", "--ignored", "--nocapture"]);
     let mut child = test.stdout(std::process::Stdio::piped()).spawn().unwrap();
     let mut lines = std::io::BufRead::lines(std::io::BufReader::new(child.stdout.take().unwrap()));
     let line =

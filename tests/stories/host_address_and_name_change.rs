@@ -7,7 +7,7 @@ use mesoform_tests::{Cluster, Host, Rig};
 const NEW_ADDRESS: &str = "10.77.0.72";
 
 /// The three hosts must have all roles, and the app `/web` must have three instances.
-pub fn hosts_move(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
+pub fn host_address_and_name_change(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
     let voters: Vec<&Host> = hosts.iter().collect();
     cluster.etcdctl(&voters, &["put", "story", "kept"]).expect_success();
 

@@ -7,9 +7,9 @@ use mesoform_etcd::pb::request_op::Request;
 use mesoform_etcd::pb::response_op::Response;
 use mesoform_etcd::pb::{RangeRequest, RequestOp, TxnRequest};
 
-/// The result of [`crate::Coordination::claim`].
+/// The result of [`crate::Coordination::compare_and_swap`].
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ClaimResult {
+pub enum CasResult {
     /// The value was written.
     Done,
     /// The key does not have the expected mod revision. Contains its current entry, if there is
@@ -18,16 +18,16 @@ pub enum ClaimResult {
     Conflict(Option<Entry>),
 }
 
-/// Writes `key` with compare-and-swap; see [`crate::Coordination::claim`]. Repeats the request if
+/// Writes `key` with compare-and-swap; see [`crate::Coordination::compare_and_swap`]. Repeats the request if
 /// there is no response: at most one attempt writes the value, and later attempts report that value
 /// as a conflict.
-pub(crate) async fn claim(
+pub(crate) async fn compare_and_swap(
     pool: &Pool,
     key: &str,
     value: String,
     expected: Option<&Entry>,
     deleted_keys: Vec<String>,
-) -> Result<ClaimResult> {
+) -> Result<CasResult> {
     let add_prefix = |key: &str| pool.key(key);
     let ops = [Op::put(key, value)].into_iter().chain(deleted_keys.into_iter().map(Op::delete));
     let get = RangeRequest { key: pool.key(key).into(), ..Default::default() };
@@ -45,11 +45,11 @@ pub(crate) async fn claim(
     })
     .await?;
     if answer.succeeded {
-        return Ok(ClaimResult::Done);
+        return Ok(CasResult::Done);
     }
     let found = answer.responses.into_iter().find_map(|op| match op.response {
         Some(Response::ResponseRange(range)) => range.kvs.into_iter().next(),
         _ => None,
     });
-    Ok(ClaimResult::Conflict(found.map(|kv| Entry::from(kv).without_prefix(pool.prefix()))))
+    Ok(CasResult::Conflict(found.map(|kv| Entry::from(kv).without_prefix(pool.prefix()))))
 }

@@ -9,8 +9,10 @@ use crate::quorum_grows_and_shrinks::expect_voters;
 const ROLES: &str = "[masters]\nh1\n\n[agents]\nh1\nh2\nh3\n";
 
 #[test]
-fn groups_move_voters_only_on_request() {
-    let Some(rig) = Rig::with_binary("groups_move_voters_only_on_request") else { return };
+fn voters_follow_inventory_groups_only_on_request() {
+    let Some(rig) = Rig::with_binary("voters_follow_inventory_groups_only_on_request") else {
+        return;
+    };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
     let with_group = |voters: &str| rig.cluster(&format!("{ROLES}\n[zookeeper]\n{voters}\n"));
     rig.cluster(ROLES).up().expect_success();
