@@ -273,14 +273,13 @@ impl Module for DockerLogin {
         let registry = arguments.value("registry_url");
         let path = arguments.required_path("config_path")?;
         let mut config: Map<String, Value> = match system.read(&path)? {
-            Some(bytes) if !bytes.trim_ascii().is_empty() => {
-                serde_json::from_slice(&bytes).map_err(|error| {
+            Some(bytes) if !bytes.trim_ascii().is_empty() => serde_json::from_slice(&bytes)
+                .map_err(|error| {
                     let (path, line) = (path.display(), error.line());
                     ModuleError::new(format!(
                         "{path}:{line}: the file is not a JSON object; correct or remove it"
                     ))
-                })?
-            }
+                })?,
             _ => Map::new(),
         };
         if let Some(helper) = config.get("credsStore").map(text_of) {
