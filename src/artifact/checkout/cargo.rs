@@ -27,9 +27,9 @@ impl Profile {
 
 /// Separator in `CARGO_ENCODED_RUSTFLAGS`.
 const SEPARATOR: &str = "\u{1f}";
-/// Unwind tables would be 7 % of a published binary, which does not need them: a panic aborts the
-/// process, and the binary has no symbols for backtraces.
-const NO_UNWIND_TABLES: &str = "-Cforce-unwind-tables=no";
+/// The linker script for published binaries. The path is relative to the checkout, so that the flags
+/// do not depend on its folder.
+const LINKER_SCRIPT: &str = ".cargo/discard-unwind-tables.ld";
 
 impl Checkout {
     /// Builds the binaries for `targets`. If something has to be compiled, `on_event` receives the
@@ -58,7 +58,7 @@ impl Checkout {
             ArtifactError::Build { targets, command, root, cause }
         };
         let rustc_flags = match profile {
-            Profile::Dist => [self.remap_path_flags(), vec![NO_UNWIND_TABLES.to_owned()]].concat(),
+            Profile::Dist => [self.remap_path_flags(), self.linker_script_flags(linker)].concat(),
             // With other flags, cargo would rebuild everything that `cargo build --release` has built.
             Profile::Release => Vec::new(),
         };
@@ -111,6 +111,12 @@ impl Checkout {
             command.env("SOURCE_DATE_EPOCH", "0");
         }
         command
+    }
+
+    /// Flags for [`LINKER_SCRIPT`]. Empty for Zig, and for a checkout of a version without the script.
+    fn linker_script_flags(&self, linker: Linker) -> Vec<String> {
+        let is_usable = linker == Linker::BuiltIn && self.root.join(LINKER_SCRIPT).exists();
+        is_usable.then(|| format!("-Clink-arg=--script={LINKER_SCRIPT}")).into_iter().collect()
     }
 
     /// Flags that replace local paths in panic messages. rustc applies the last flag that matches a
@@ -192,6 +198,24 @@ mod tests {
         fs::write(folder.join("Cargo.lock"), format!("version = 4\n\n[[package]]\n{package}"))
             .unwrap();
         Some((checkout, target))
+    }
+
+    #[tokio::test]
+    async fn releases_have_no_unwind_tables() {
+        let folder = tempfile::tempdir().unwrap();
+        let Some((checkout, target)) = checkout(folder.path(), "fn main() {}\n") else { return };
+        let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        fs::create_dir_all(folder.path().join(".cargo")).unwrap();
+        for file in [".cargo/config.toml", LINKER_SCRIPT] {
+            fs::copy(repository.join(file), folder.path().join(file)).unwrap();
+        }
+        checkout.build(&[target], Profile::Dist, Linker::BuiltIn, "", &|_| {}).await.unwrap();
+        let path = checkout.binary_path(target, Profile::Dist);
+        assert!(std::process::Command::new(&path).status().unwrap().success());
+        let binary = fs::read(path).unwrap();
+        let sections = object::File::parse(&*binary).unwrap();
+        assert!(object::Object::section_by_name(&sections, ".text").is_some());
+        assert!(object::Object::section_by_name(&sections, ".eh_frame").is_none());
     }
 
     #[tokio::test]
