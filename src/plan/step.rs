@@ -44,8 +44,8 @@ pub enum Step {
     File { path: PathBuf, ownership: Ownership, content: String },
     /// A symbolic link, replaced atomically.
     Link { path: PathBuf, target: PathBuf },
-    /// An executable (mode 0755, owned by root). It is uploaded separately; the host verifies its
-    /// hash.
+    /// An executable (mode 0755, owned by root). It is uploaded separately, and the host verifies
+    /// its hash when it arrives.
     Binary { path: PathBuf, sha256: String, size: u64 },
     /// `<dir>/<role>.key` (mode 0600, generated on the host) and `<dir>/<role>.crt` (mode 0644,
     /// signed on the operator's machine). The plan must contain a `File` step for `<dir>/ca.crt`.

@@ -13,7 +13,8 @@ const LOGIN_DISABLED: &str = "no-port-forwarding,no-agent-forwarding,no-X11-forw
 struct Ssh {
     keys: Vec<String>,
     accounts: RequestedAccounts,
-    /// The `authorized_keys` options for root's keys; `None` if root may log in.
+    /// The `authorized_keys` options that keep root from logging in with its keys (`disable_root`).
+    /// `None` if root may log in.
     options: Option<String>,
 }
 

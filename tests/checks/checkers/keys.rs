@@ -134,7 +134,8 @@ fn project(
     Some(Operation { called: call.sent_at, returned, action: action? })
 }
 
-/// Whether `key` existed when it was deleted. `deleted` has a count for each deletion in `changes`.
+/// Whether the deletion of `key` removed a key. `deleted` has the number of removed keys for each
+/// deletion in `changes`.
 fn was_deleted(changes: &[Change], deleted: &[i64], key: &str) -> Option<bool> {
     let deletions = changes.iter().filter(|change| matches!(change, Change::Delete { .. }));
     let mut counted = deletions.zip(deleted);
