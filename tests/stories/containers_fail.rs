@@ -10,6 +10,7 @@ use crate::task_limits::memory_runs_out;
 const INVENTORY: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n";
 const TIMEOUT: Duration = Duration::from_secs(120);
 const STORAGE: &str = "/var/lib/docker";
+const TASKS: &str = "/var/lib/mesoform/agent/tasks";
 const IMAGES: &str = "/var/lib/mesoform/agent/images.json";
 
 #[test]
@@ -163,8 +164,10 @@ fn old_images_are_removed(rig: &Rig, cluster: &Cluster<'_>, host: &Host) {
     host.run("docker pull -q debian:12").expect_success();
     cluster.create_web_in_containers("/web", 1).expect_responding(1);
     host.run("systemctl restart mesoform-agent").expect_success();
-    eventually("the agent has recorded the pulled image", TIMEOUT, || {
-        host.run(&format!("grep -q example/webapp {IMAGES}")).success()
+    // At its start, the agent moves the tasks' records of their pulls to its list of images.
+    eventually("the agent has listed all pulled images", TIMEOUT, || {
+        let records = host.run(&format!("find {TASKS} -maxdepth 2 -name pulled.json"));
+        records.success() && records.text().is_empty()
     });
     // Sets the time of each image's last use to 1970.
     host.run(&format!(
