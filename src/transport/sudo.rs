@@ -153,6 +153,11 @@ pub(crate) fn asks_again(stderr: &str, prompt: &str) -> bool {
     stderr.matches(prompt).count() > 1 || again.iter().any(|words| stderr.contains(words))
 }
 
+/// Whether `env`, which starts sudo in the command line of [`wrap`], has not found sudo.
+fn reports_missing_sudo(line: &str) -> bool {
+    line.starts_with("env: ") && line.contains("sudo")
+}
+
 /// Returns an error if sudo itself failed. This is recognised by sudo's messages, which are in
 /// English because of `LC_ALL=C`.
 pub(crate) fn sudo_error(
@@ -166,7 +171,7 @@ pub(crate) fn sudo_error(
     }
     let (host, user) = (host.to_owned(), sudo_user.user.clone());
     match exit {
-        Exit::Code(127) if stderr.contains("sudo") => {
+        Exit::Code(127) if stderr.lines().any(reports_missing_sudo) => {
             Some(TransportError::SudoMissing { host, user })
         }
         Exit::Code(1) => {

@@ -45,6 +45,8 @@ fn sudo_messages_are_distinguished_from_output() {
     let missing =
         sudo_error("h", &without_password(), &Exit::Code(127), "env: 'sudo': No such file\n");
     assert!(matches!(missing, Some(TransportError::SudoMissing { .. })), "{missing:?}");
+    let other_program = "sh: 1: sudoreplay: not found\n";
+    assert!(sudo_error("h", &without_password(), &Exit::Code(127), other_program).is_none());
     assert!(sudo_error("h", &without_password(), &one, "grep: no such file\n").is_none());
     assert!(sudo_error("h", &without_password(), &Exit::Code(0), "").is_none());
 }
