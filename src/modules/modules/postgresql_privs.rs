@@ -137,6 +137,8 @@ impl ObjectPrivileges {
             kind.as_str(),
             "default_privs" | "function" | "procedure" | "sequence" | "table" | "type"
         );
+        let names_schemas =
+            objects.as_deref().is_some_and(|name| name.eq_ignore_ascii_case("schemas"));
         let schema = match non_empty("schema") {
             Some(_) if !has_schema => {
                 let message = format!("Argument \"schema\" is not allowed for type \"{kind}\".");
@@ -145,9 +147,7 @@ impl ObjectPrivileges {
             // Ansible's placeholder for no schema.
             Some(schema) if schema == "not-specified" => None,
             // Default privileges for new schemas do not belong to a schema.
-            _ if objects.as_deref().is_some_and(|name| name.eq_ignore_ascii_case("schemas")) => {
-                None
-            }
+            _ if kind == "default_privs" && names_schemas => None,
             other => other.or_else(|| has_schema.then(|| "public".to_owned())),
         };
         let objects = match objects {
@@ -303,6 +303,10 @@ mod tests {
                     r#"GRANT SELECT, INSERT ON TABLE "public"."a", "public"."b""c" TO "amy", PUBLIC"#,
                     r#"REVOKE GRANT OPTION FOR SELECT, INSERT ON TABLE "public"."a", "public"."b""c" FROM "amy", PUBLIC"#,
                 ],
+            ),
+            (
+                json!({ "objs": "schemas", "schema": "docs", "privs": "SELECT" }),
+                vec![r#"GRANT SELECT ON TABLE "docs"."schemas" TO "amy", PUBLIC"#],
             ),
             (
                 json!({ "type": "database", "privs": "ALL", "state": "absent" }),
