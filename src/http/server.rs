@@ -4,6 +4,7 @@ use crate::threads::ApiThreads;
 use crate::wire_protocol::{Tls, WireProtocol};
 use crate::{ConnectionBudget, Credentials, HttpError, Limits, accept_loop};
 use axum::Router;
+use futures::future::BoxFuture;
 use mesoform_identity::{ClientCertificates, Identity, Role};
 use mesoform_settings::{HttpSettings, Scheme};
 use std::net::SocketAddr;
@@ -113,7 +114,12 @@ impl HttpServer {
     /// aborts requests that are still open after [`Limits::drain_timeout`]. Every request carries a
     /// [`crate::Caller`] and axum's `ConnectInfo<SocketAddr>`. An error on one connection
     /// ends only that connection.
-    pub async fn serve(self, router: Router, shutdown: CancellationToken) {
+    pub fn serve(self, router: Router, shutdown: CancellationToken) -> BoxFuture<'static, ()> {
+        // Without the box, each calling crate would compile its own copy of hyper's server.
+        Box::pin(self.run(router, shutdown))
+    }
+
+    async fn run(self, router: Router, shutdown: CancellationToken) {
         let limits = self.limits.within(ConnectionBudget::of_this_process());
         tracing::trace!(address = %self.addr, ?router, "serving");
         let context = ServerContext::new(self.protocol, self.policy, router, limits, shutdown);
