@@ -18,7 +18,7 @@ pub fn observe(host: &Host, query: &StateQuery) -> Result<HostState> {
     let accounts = Accounts::read(&host.tree)?;
     let mut observed = HostState::default();
     for (path, sha256) in &query.binaries {
-        host.tree.remember_own_sha256(path, sha256);
+        host.tree.cache_sha256_if_current_exe(path, sha256);
     }
     for (path, detail) in &query.paths {
         let Some(entry) = host.tree.entry(path)? else { continue };
@@ -65,6 +65,7 @@ fn path_state(
     Ok(PathState { kind: entry.kind, user, group, mode: entry.mode, sha256, target, text })
 }
 
+/// The hash of the files that the unit reads, as recorded when it was last started.
 fn inputs_at_last_start(tree: &RootFs, unit: &str) -> Result<Option<String>> {
     let text = tree.text(&inputs_file(unit), MAX_TEXT)?;
     Ok(text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))

@@ -77,7 +77,7 @@ fn busy_message(lock: &Lock, now_ms: i64, has_active_job: bool) -> String {
     // Rounded up.
     let seconds_left = lock.free_within_ms(now_ms).saturating_add(999) / 1000;
     let unlock_time = match has_active_job {
-        true => format!("after its job on this host has ended, and at most {seconds_left} s later"),
+        true => format!("at most {seconds_left} s after the changes in progress have ended"),
         false => format!("in at most {seconds_left} s"),
     };
     format!(

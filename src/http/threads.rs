@@ -9,9 +9,9 @@ const MAX_THREADS: usize = 8;
 /// so Tokio's default of 61 would delay a short request by many milliseconds.
 const EVENT_INTERVAL: u32 = 8;
 
-/// A runtime with threads that serve only one HTTP server. The kernel divides the processors among
-/// all threads, so the service can renew leases, hold elections and run health checks under any
-/// number of requests. The runtime is `None` only during `drop`.
+/// A runtime with threads that serve only one HTTP server. Lease renewals, elections and health
+/// checks run on the main runtime of the process, so HTTP requests cannot starve them.
+/// The runtime is `None` only during `drop`.
 #[derive(Debug)]
 pub(crate) struct ApiThreads(Option<Runtime>);
 

@@ -52,14 +52,15 @@ pub enum Outcome {
         step: Option<usize>,
         failure: Failure,
     },
-    /// The job was killed, or the host went down. The next run makes the remaining changes.
+    /// The process that applies the changes was killed, or the host went down. The next run makes the
+    /// remaining changes.
     Interrupted {
         changed: usize,
     },
 }
 
 /// Progress that a host reports during a run. The `serde` names are part of the session protocol
-/// and of stored journals.
+/// and of the event logs that hosts store for each run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "kebab-case")]
 pub enum Event {

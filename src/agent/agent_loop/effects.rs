@@ -39,7 +39,7 @@ impl AgentLoop {
             }
             Effect::Report(report) => self.send(Outgoing::Report(report)),
             Effect::Pong(pong) => self.send(Outgoing::Pong(pong)),
-            Effect::RejectMessage { leader, newest_leader } => {
+            Effect::RejectMessage { sender: leader, newest_leader } => {
                 tracing::warn!(
                     %leader, %newest_leader,
                     "rejected a message from a former master or from another quorum"

@@ -39,10 +39,10 @@ pub enum Effect {
     },
     Report(Report),
     Pong(Pong),
-    /// Close the connection to `leader`, a master that does not lead any more or that was elected
-    /// in another quorum (the key-value store).
+    /// Reject a message and close its connection: `sender` is a former leading master, or was
+    /// elected in the key-value store of another cluster.
     RejectMessage {
-        leader: FencingToken,
+        sender: FencingToken,
         newest_leader: FencingToken,
     },
     /// A message of an unknown type, which is ignored.

@@ -12,7 +12,7 @@ impl Core {
     pub(super) fn handle_message(&mut self, message: MasterMessage, now: Now) -> Vec<Effect> {
         let leader = message.fence();
         if let Some(newest_leader) = self.newest_leader.filter(|newest| !newest.admits(leader)) {
-            return vec![Effect::RejectMessage { leader, newest_leader }];
+            return vec![Effect::RejectMessage { sender: leader, newest_leader }];
         }
         let mut effects = Vec::new();
         if self.newest_leader.replace(leader) != Some(leader) {

@@ -55,9 +55,9 @@ async fn fetch(task: &TaskFile, progress: &(dyn Fn(String) + Sync)) -> Result<()
     fetched.map_err(|error| format!("cannot fetch {error}"))
 }
 
-/// The user and group that fetch and own the files; `None`: those of the executor. The user of a container may only
-/// exist in its image. Then `nobody` fetches the files, and the runtime later gives the sandbox to the container's
-/// user.
+/// The user and group that fetch and own the files; `None`: those of the executor. If the user of a container does
+/// not exist on the host, `nobody` fetches the files, and the runtime later makes the container's user the owner of
+/// the sandbox.
 fn owner(task: &TaskFile) -> Result<Option<(u32, u32)>, String> {
     let Some(name) = &task.user else { return Ok(None) };
     match Account::find(name) {

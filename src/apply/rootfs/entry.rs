@@ -78,7 +78,7 @@ impl RootFs {
     /// Makes [`Self::sha256`] return `sha256` without reading the file, if `path` is the executable of this process.
     /// The executable's hash was verified when it was installed, and Linux does not allow writes to
     /// a running executable.
-    pub fn remember_own_sha256(&self, path: &Path, sha256: &str) {
+    pub fn cache_sha256_if_current_exe(&self, path: &Path, sha256: &str) {
         if self.open_for_reading(path).is_ok_and(|file| is_own_executable(&file)) {
             self.own_sha256.get_or_init(|| sha256.to_owned());
         }

@@ -34,7 +34,7 @@ pub struct RootFs {
     /// Whether this is the file system of this machine. Under any other root folder, symlinks are
     /// never followed, since they could lead out of that folder.
     is_system_root: bool,
-    /// The hash of this process's executable, taken from a plan by [`Self::remember_own_sha256`].
+    /// The hash of this process's executable, taken from a plan by [`Self::cache_sha256_if_current_exe`].
     own_sha256: OnceLock<String>,
     #[cfg(test)]
     pub fault: Option<Fault>,

@@ -85,12 +85,12 @@ fn only_the_running_executable_is_not_hashed() {
     let executable = std::env::current_exe().unwrap();
     let tree = RootFs::in_folder(executable.parent().unwrap()).unwrap();
     let path = Path::new("/").join(executable.file_name().unwrap());
-    tree.remember_own_sha256(&path, "stated");
+    tree.cache_sha256_if_current_exe(&path, "stated");
     assert_eq!(tree.sha256(&path).unwrap(), "stated");
 
     let folder = tempfile::tempdir().unwrap();
     fs::write(folder.path().join("other"), "content").unwrap();
     let tree = RootFs::in_folder(folder.path()).unwrap();
-    tree.remember_own_sha256(Path::new("/other"), "stated");
+    tree.cache_sha256_if_current_exe(Path::new("/other"), "stated");
     assert_eq!(tree.sha256(Path::new("/other")).unwrap(), mesoform_plan::sha256_hex("content"));
 }

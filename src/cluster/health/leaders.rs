@@ -4,7 +4,8 @@ use super::{Health, HealthProblem, Views};
 use crate::report::Leader;
 use crate::{ClusterSpec, Service};
 
-const WAIT_THEN_CHECK_QUORUM: &str = "wait some seconds; if the problem remains, check the quorum";
+const WAIT_THEN_CHECK_QUORUM: &str =
+    "wait a few seconds; if the problem remains, check the service mesoform-quorum";
 
 /// A host that answered, and the leader that it knows.
 pub(super) type KnownLeader<'a> = (&'a str, Option<&'a Leader>);

@@ -26,7 +26,7 @@ pub struct HostConnection {
 /// Connects to all hosts of a run, and locks them. Returns an error for each host that failed; the
 /// others can continue.
 pub async fn connect_hosts(run: &mut Run) -> Vec<(String, Result<HostConnection, RunError>)> {
-    let mut run_error = push::inspect_each(run).await.err();
+    let mut run_error = push::inspect_despite_errors(run).await.err();
     if run_error.is_none() {
         // Errors are recorded in each host's `failure`, and returned per host below.
         drop(push::open_sessions(run).await);

@@ -24,16 +24,16 @@ pub async fn push(run: &mut Run, document: &DocumentRequest) -> Result<RunSummar
 }
 
 async fn apply_and_unlock(run: &mut Run, document: &DocumentRequest) -> Result<(), RunError> {
-    // Selects the message for an interruption. A dry run only uploads the binary, so it uses the
-    // message of the upload phase, whose name in JSON events is "carry".
-    let interruption = if document.check { "carry" } else { "document" };
+    // The phase whose message is printed if the operator interrupts the run. A dry run changes
+    // nothing except for the upload of the binary, whose phase is named "carry".
+    let phase_name = if document.check { "carry" } else { "document" };
     let work = async |run: &mut Run| {
         let applied = apply_document(run, document).await;
         apply::unlock(run).await;
         applied
     };
     run.phase("apply", "Apply the document", async |run: &mut Run| {
-        run.describe_interruptions_as(interruption, work).await
+        run.describe_interruptions_as(phase_name, work).await
     })
     .await
 }
@@ -42,16 +42,16 @@ async fn apply_and_unlock(run: &mut Run, document: &DocumentRequest) -> Result<(
 pub(super) async fn inspect(run: &mut Run) -> Result<(), RunError> {
     plan_local_binary(run).await;
     connect::inspect_all_planned(run).await?;
-    plan_missing_binaries(run).await?;
+    replan_for_other_architectures(run).await?;
     run.check_reachable_hosts()
 }
 
-/// Same as [`inspect`], but the error of a host does not stop the others. Hosts with the same binary
-/// as this machine get a session instead of an inspection.
+/// Same as [`inspect`], but the error of a host does not stop the others. If a host already has
+/// the binary of this machine, opens a session at once, and skips the inspection of that host.
 ///
 /// # Errors
 /// There is no binary for any host.
-pub(super) async fn inspect_each(run: &mut Run) -> Result<(), RunError> {
+pub(super) async fn inspect_despite_errors(run: &mut Run) -> Result<(), RunError> {
     let binary = connect::start_sessions_with_local_binary(run).await;
     if run.hosts.iter().any(lacks_session) {
         binary.into_iter().for_each(|binary| run.keep_local_artifact(binary));
@@ -59,7 +59,7 @@ pub(super) async fn inspect_each(run: &mut Run) -> Result<(), RunError> {
     }
     // Errors are recorded in each host's `failure`, so the combined error is not needed.
     drop(connect::inspect_all_planned(run).await);
-    plan_missing_binaries(run).await
+    replan_for_other_architectures(run).await
 }
 
 async fn plan_local_binary(run: &mut Run) {
@@ -71,8 +71,9 @@ async fn plan_local_binary(run: &mut Run) {
     plan_binaries(run);
 }
 
-/// Re-inspects the hosts that need a different binary than this machine's.
-async fn plan_missing_binaries(run: &mut Run) -> Result<(), RunError> {
+/// Selects the binaries for hosts that cannot run the one of this machine, creates their plans, and
+/// inspects them again.
+async fn replan_for_other_architectures(run: &mut Run) -> Result<(), RunError> {
     connect::choose_binaries(run).await?;
     plan_binaries(run);
     connect::inspect(run).await;
@@ -98,7 +99,7 @@ pub(super) async fn open_sessions(run: &mut Run) -> Result<(), RunError> {
     for host in run.hosts.iter_mut().filter(|host| lacks_session(host)) {
         let Some(plan) = &host.plan else { continue };
         host.changes = changes(plan, &host.observed, host.observed_at);
-        // The session verifies a binary that is already there.
+        // Upload the binary only if it is missing. An existing one is verified when the session opens.
         host.changes.retain(|change| change.kind == ChangeKind::Create);
     }
     let distribution = apply::plan_distribution(run);

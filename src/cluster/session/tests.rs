@@ -43,7 +43,7 @@ async fn plan_is_applied_with_certificates() {
 }
 
 #[tokio::test]
-async fn documents_are_followed_after_a_lost_connection() {
+async fn events_of_a_cloud_config_run_resume_after_a_lost_connection() {
     let document = DocumentRequest {
         language: Language::Play,
         name: "playbook".into(),
@@ -100,12 +100,12 @@ async fn lock_owner_is_reported_despite_extreme_timestamps() {
 #[tokio::test]
 async fn error_for_a_locked_host_says_when_the_lock_is_released() {
     // The session on the host ends at most 35 s after the last contact (`heard_ms`).
-    for (has_active_job, free) in [
+    for (has_active_job, expected_end) in [
         ("false", "if it was aborted, the host is unlocked in at most 23 s"),
         (
             "true",
-            "if it was aborted, the host is unlocked after its job on this host has ended, and at \
-            most 23 s later",
+            "if it was aborted, the host is unlocked at most 23 s after the changes in progress \
+            have ended",
         ),
     ] {
         let busy = format!(
@@ -115,7 +115,7 @@ async fn error_for_a_locked_host_says_when_the_lock_is_released() {
         let mut session = session_with_answers(&[HELLO, &busy.replace('\n', "")]).await.unwrap();
         let error = session.lock("me", "r2").await.unwrap_err().to_string();
         let start = "ann is changing this host (run r1, for 72 s, last contact 12 s ago); wait";
-        assert!(error.starts_with(start) && error.ends_with(free), "{error}");
+        assert!(error.starts_with(start) && error.ends_with(expected_end), "{error}");
     }
 }
 

@@ -85,9 +85,9 @@ impl Vagrant {
         addresses.map_err(|cause| MachineError::File {
             path: self.folder.join("Vagrantfile"),
             cause: format!(
-                "it does not write the machines' addresses to the file that MESOFORM_ADDRESSES names ({cause}); copy \
-                 the lines that define `machines` and write this file from a new Vagrantfile, which `mesoform vagrant \
-                 validate` writes in an empty folder"
+                "it does not write the machines' addresses to the file that MESOFORM_ADDRESSES names ({cause}); run \
+                 `mesoform vagrant validate` in an empty folder to get a new Vagrantfile, and copy its definition of \
+                 `machines` and its code that writes the addresses"
             ),
         })
     }

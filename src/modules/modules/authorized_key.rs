@@ -200,11 +200,11 @@ mod tests {
     #[test]
     fn keys_are_found_by_their_base64_text() {
         let key = |line| Key::parse(line).unwrap();
-        let (exclusive, with_others) = (true, false);
+        let (exclusive, not_exclusive) = (true, false);
         let old = "# mine\nssh-rsa AAA a@b\nfrom=\"x, ssh-y\" ssh-rsa BBB c\n";
-        assert_eq!(edited(old, &[key("ssh-rsa AAA a@b")], "present", with_others), old);
+        assert_eq!(edited(old, &[key("ssh-rsa AAA a@b")], "present", not_exclusive), old);
         assert_eq!(
-            edited(old, &[key("ssh-rsa BBB")], "absent", with_others),
+            edited(old, &[key("ssh-rsa BBB")], "absent", not_exclusive),
             "# mine\nssh-rsa AAA a@b\n"
         );
         assert_eq!(
@@ -213,12 +213,15 @@ mod tests {
         );
         let remaining = edited(old, &[key("ssh-rsa BBB")], "absent", exclusive);
         assert_eq!(remaining, "# mine\nssh-rsa AAA a@b\n", "removing a key keeps the other keys");
-        assert_eq!(edited("", &[key("ssh-rsa A b c")], "present", with_others), "ssh-rsa A b c\n");
+        assert_eq!(
+            edited("", &[key("ssh-rsa A b c")], "present", not_exclusive),
+            "ssh-rsa A b c\n"
+        );
         // The last line has no newline, and two spaces follow the type.
         let odd = "ssh-rsa AAA a\nssh-rsa  BBB b";
-        assert_eq!(edited(odd, &[key("ssh-rsa BBB b")], "present", with_others), odd);
+        assert_eq!(edited(odd, &[key("ssh-rsa BBB b")], "present", not_exclusive), odd);
         let added = format!("{odd}\nssh-rsa C c\n");
-        assert_eq!(edited(odd, &[key("ssh-rsa \t C  c")], "present", with_others), added);
+        assert_eq!(edited(odd, &[key("ssh-rsa \t C  c")], "present", not_exclusive), added);
         assert!(Key::parse("no key").is_none());
         assert_eq!(key("ssh-rsa A ssh-key-2024-01-01").comment, "ssh-key-2024-01-01");
         assert_eq!(key(r#"command="echo \"a ssh-b\"" ssh-rsa A"#).key, "A");

@@ -3,6 +3,7 @@
 pub mod acl;
 pub mod alternatives;
 pub mod apache2_module;
+pub mod apk_zypper_pacman;
 pub mod apt;
 pub mod apt_key;
 pub mod apt_repository;
@@ -53,7 +54,6 @@ pub mod openssl_csr;
 pub mod openssl_dhparam;
 pub mod openssl_privatekey;
 pub mod openssl_publickey;
-pub mod other_packages;
 pub mod package;
 pub mod package_facts;
 pub mod pam_limits;

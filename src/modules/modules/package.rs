@@ -1,4 +1,4 @@
-use super::{apt::Apt, dnf::Dnf, other_packages};
+use super::{apk_zypper_pacman, apt::Apt, dnf::Dnf};
 use crate::error::Result;
 use crate::facts::package_manager;
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule, System};
@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 pub struct Package;
 
 const MANAGERS: &[&dyn Module] =
-    &[&Apt, &Dnf, &other_packages::Apk, &other_packages::Zypper, &other_packages::Pacman];
+    &[&Apt, &Dnf, &apk_zypper_pacman::Apk, &apk_zypper_pacman::Zypper, &apk_zypper_pacman::Pacman];
 
 const OWN_ARGUMENTS: &[Argument] = &[
     Argument::list("name").aliases(&["pkg", "package"]),

@@ -65,8 +65,8 @@ impl Case {
             Version::V2_7 => 2.7,
             Version::Current => 2.19,
         };
-        let unlike = self.fields["unlike"].as_array();
-        unlike.is_none_or(|versions| !versions.contains(&json!(number)))
+        let except_versions = self.fields["except_versions"].as_array();
+        except_versions.is_none_or(|versions| !versions.contains(&json!(number)))
     }
 }
 

@@ -130,8 +130,8 @@ impl<'a> Variables<'a> {
         price
     }
 
-    /// A time, or a duration from now, such as `8h`. A time in the past is accepted, so that
-    /// commands can still find the machines.
+    /// A time, or a duration from now, such as `8h`. A time in the past is accepted: otherwise the
+    /// inventory would become invalid at that time, and the operator could not delete its machines.
     pub fn termination_time(&mut self, name: &str) -> Option<Timestamp> {
         let text = self.text(name, "a time")?;
         let time = text.parse::<Timestamp>().ok().or_else(|| {

@@ -16,9 +16,14 @@ use tonic::{Request, Status};
 const MAX_REQUEST_BYTES: usize = 3 * 512 * 1024 - 14;
 /// The gRPC metadata key with which a client asks that its call fails if there is no leader.
 const REQUIRE_LEADER: &str = "hasleader";
-/// The `slow` argument of [`Api::read`] for a read that is not limited to one key and can take
-/// long.
-pub const SLOW: bool = true;
+/// How much data a read visits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReadSize {
+    /// Single keys, so the read is quick.
+    Small,
+    /// Any number of keys, so the read can take long.
+    Unbounded,
+}
 
 /// The roles that may use this API, at least to read. Agents may not: they do not need the
 /// API, and a task that compromises an agent's host must not be able to read the secrets of all
@@ -105,16 +110,16 @@ impl Api {
         Size::last_measured(&self.state)
     }
 
-    /// Reads from the state machine. Reads that can take long ([`SLOW`]), or must wait for a write,
+    /// Reads from the state machine. Reads that can take long, or must wait for a write,
     /// run on a thread that may block.
     pub async fn read<T: Send + 'static>(
         &self,
-        slow: bool,
+        size: ReadSize,
         read: impl FnOnce(&ReadTables) -> Result<T, MvccError> + Send + 'static,
     ) -> Result<T, Status> {
         let state = self.state.clone();
         let work = move || read(&state.read()?);
-        let answer = if slow || self.state.is_busy() {
+        let answer = if size == ReadSize::Unbounded || self.state.is_busy() {
             blocking(work).await.map_err(|e| Status::internal(e.to_string()))?
         } else {
             work()

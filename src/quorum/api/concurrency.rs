@@ -1,5 +1,5 @@
 use super::Api;
-use super::access::{SLOW, check_may_write};
+use super::access::{ReadSize, check_may_write};
 use super::errors::as_client_error;
 use crate::etcd_errors::STOPPED;
 use crate::mvcc::{ReadTables, range};
@@ -73,7 +73,7 @@ impl Api {
     /// A linearizable read. Returns the first key that the request finds, and the revision of the read.
     async fn read_first(&self, request: RangeRequest) -> Result<(Option<KeyValue>, i64), Status> {
         self.read_index.wait().await?;
-        let found = self.read(SLOW, move |tables| range(tables, &request)).await?;
+        let found = self.read(ReadSize::Unbounded, move |tables| range(tables, &request)).await?;
         let revision = found.header.map_or(0, |header| header.revision);
         Ok((found.kvs.into_iter().next(), revision))
     }
@@ -83,7 +83,9 @@ impl Api {
         loop {
             newest_revision.borrow_and_update();
             let (key, created) = (older.key.clone(), older.create_revision);
-            let exists = self.read(!SLOW, move |tables| still_exists(tables, key, created)).await?;
+            let exists = self
+                .read(ReadSize::Small, move |tables| still_exists(tables, key, created))
+                .await?;
             if !exists {
                 return Ok(());
             }

@@ -1,5 +1,5 @@
 use super::Api;
-use super::access::{check_may_write, unexpected_reply};
+use super::access::{ReadSize, check_may_write, unexpected_reply};
 use crate::commands::command::Kind;
 use crate::commands::reply;
 use crate::mvcc::{
@@ -25,8 +25,8 @@ impl Kv for Api {
         if !request.serializable {
             self.read_index.wait().await?;
         }
-        let slow = !request.range_end.is_empty();
-        let mut response = self.read(slow, move |tables| range(tables, &request)).await?;
+        let size = if request.range_end.is_empty() { ReadSize::Small } else { ReadSize::Unbounded };
+        let mut response = self.read(size, move |tables| range(tables, &request)).await?;
         self.headers.complete(&mut response.header, self.leadership.term());
         Ok(Response::new(response))
     }
@@ -63,9 +63,10 @@ impl Kv for Api {
         if let Some(reads) = reads_if_read_only(&request) {
             // A transaction that only reads needs no log entry.
             let serializable = !reads.is_empty() && reads.iter().all(|range| range.serializable);
-            let slow = request.compare.iter().any(|compare| !compare.range_end.is_empty())
+            let has_ranges = request.compare.iter().any(|compare| !compare.range_end.is_empty())
                 || reads.iter().any(|range| !range.range_end.is_empty());
-            return self.read_transaction(request, serializable, slow).await;
+            let size = if has_ranges { ReadSize::Unbounded } else { ReadSize::Small };
+            return self.read_transaction(request, serializable, size).await;
         }
         match self.propose(Kind::Txn(request)).await? {
             (reply::Kind::Txn(mut response), term) => {
@@ -97,13 +98,13 @@ impl Api {
         &self,
         request: TxnRequest,
         serializable: bool,
-        slow: bool,
+        size: ReadSize,
     ) -> Result<Response<TxnResponse>, Status> {
         check_transaction(&request)?;
         if !serializable {
             self.read_index.wait().await?;
         }
-        let mut response = self.read(slow, move |tables| read_txn(tables, &request)).await?;
+        let mut response = self.read(size, move |tables| read_txn(tables, &request)).await?;
         self.headers.complete(&mut response.header, self.leadership.term());
         clear_nested_headers(&mut response);
         Ok(Response::new(response))

@@ -1,5 +1,5 @@
 use super::Api;
-use super::access::{SLOW, check_may_write, unexpected_reply};
+use super::access::{ReadSize, check_may_write, unexpected_reply};
 use super::errors::ttl_too_large;
 use crate::commands::command::Kind;
 use crate::commands::reply;
@@ -102,7 +102,7 @@ impl Lease for Api {
             return Ok(Response::new(not_found));
         }
         let keys = if keys {
-            self.read(SLOW, move |tables| keys_of_lease(tables, id)).await?
+            self.read(ReadSize::Unbounded, move |tables| keys_of_lease(tables, id)).await?
         } else {
             Vec::new()
         };
@@ -122,7 +122,7 @@ impl Lease for Api {
     ) -> Result<Response<LeaseLeasesResponse>, Status> {
         self.read_index.wait().await?;
         let header = Some(self.headers.at(self.state.current().revision));
-        let leases = self.read(SLOW, leases).await?;
+        let leases = self.read(ReadSize::Unbounded, leases).await?;
         let leases = leases.into_iter().map(|(id, _)| LeaseStatus { id }).collect();
         Ok(Response::new(LeaseLeasesResponse { header, leases }))
     }

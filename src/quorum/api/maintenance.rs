@@ -1,4 +1,4 @@
-use super::access::{SLOW, check_may_change_members, check_may_write};
+use super::access::{ReadSize, check_may_change_members, check_may_write};
 use super::errors::not_supported;
 use super::snapshot::Chunks;
 use super::{API_VERSION, Api};
@@ -72,7 +72,8 @@ impl Maintenance for Api {
     }
 
     async fn hash(&self, _: Request<HashRequest>) -> Result<Response<HashResponse>, Status> {
-        let hash_future = self.read(SLOW, |tables| Ok((hash_all(tables)?, tables.revision())));
+        let hash_future =
+            self.read(ReadSize::Unbounded, |tables| Ok((hash_all(tables)?, tables.revision())));
         let (hash, revision) = hash_future.await?;
         Ok(Response::new(HashResponse { header: Some(self.headers.at(revision)), hash }))
     }
@@ -82,7 +83,7 @@ impl Maintenance for Api {
         request: Request<HashKvRequest>,
     ) -> Result<Response<HashKvResponse>, Status> {
         let HashKvRequest { revision } = request.into_inner();
-        let hash_future = self.read(SLOW, move |tables| {
+        let hash_future = self.read(ReadSize::Unbounded, move |tables| {
             let hash = hash_history(tables, revision)?;
             Ok((hash, tables.revision(), tables.compacted()))
         });

@@ -1,6 +1,6 @@
 use super::stage::NoListener;
 use super::{CACHE_BYTES, write};
-use crate::data_dir::{DataDir, LOG, STATE, Staging, VOTER, finish_interrupted_activation, lock};
+use crate::data_dir::{DataDir, LOG, STATE, Staging, VOTER, finish_interrupted_swap, lock};
 use crate::error::{QuorumError, Result};
 use crate::log::LogStore;
 use crate::state_machine::State;
@@ -24,7 +24,7 @@ const MAX_ENTRIES_PER_TRANSACTION: u64 = 1024;
 pub fn salvage(settings: &QuorumSettings, staging: &Staging) -> Result<File> {
     let path = &settings.data_dir;
     let _lock = lock(path)?;
-    finish_interrupted_activation(path)?;
+    finish_interrupted_swap(path)?;
     let copy = staging.copy_dir();
     copy_data(path, &copy).map_err(|error| match error {
         CopyError::Missing(name) => unusable(&path.join(name), "the file is missing"),

@@ -1,6 +1,6 @@
 use super::lock::LOCK;
 use super::record::{self, Record};
-use super::{LOG, STATE, VOTER, finish_interrupted_activation, lock, unusable};
+use super::{LOG, STATE, VOTER, finish_interrupted_swap, lock, unusable};
 use crate::database::Owner;
 use crate::error::{QuorumError, Result};
 use crate::levels::LevelRange;
@@ -35,7 +35,7 @@ impl DataDir {
     pub fn open_with_levels(path: &Path, cluster: &str, supported: LevelRange) -> Result<Self> {
         fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unusable(path))?;
         let lock = lock(path)?;
-        finish_interrupted_activation(path)?;
+        finish_interrupted_swap(path)?;
         let record = match record::read(path, cluster, supported)? {
             Some(record) => record,
             None => {

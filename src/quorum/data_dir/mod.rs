@@ -20,7 +20,7 @@ mod swap;
 pub use dir::DataDir;
 pub use lock::lock;
 pub use staging::Staging;
-pub use swap::{activate, finish_interrupted_activation, set_aside};
+pub use swap::{activate, finish_interrupted_swap, set_aside};
 
 use crate::error::QuorumError;
 use sha2::{Digest, Sha256};

@@ -24,7 +24,7 @@ pub(super) const REPLACED: &str = "replaced";
 /// disk fails.
 pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
     let _lock = lock(data)?;
-    finish_interrupted_activation(data)?;
+    finish_interrupted_swap(data)?;
     let staged = data.join(STAGED);
     if !staged.join(VOTER).try_exists().map_err(unusable(data))? {
         return Err(QuorumError::NothingStaged { path: data.to_owned() });
@@ -37,7 +37,7 @@ pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
     // the swap.
     let rename_result = fs::rename(&staged, data.join(ACTIVATED));
     rename_result.and_then(|()| sync(data)).map_err(unusable(data))?;
-    finish_interrupted_activation(data)
+    finish_interrupted_swap(data)
 }
 
 /// Finishes an activation that was interrupted. Returns the folder with the data that were replaced. The
@@ -45,7 +45,7 @@ pub fn activate(data: &Path, overwrite: bool) -> Result<Option<PathBuf>> {
 ///
 /// # Errors
 /// The disk fails.
-pub fn finish_interrupted_activation(data: &Path) -> Result<Option<PathBuf>> {
+pub fn finish_interrupted_swap(data: &Path) -> Result<Option<PathBuf>> {
     let activated = data.join(ACTIVATED);
     if !activated.try_exists().map_err(unusable(data))? {
         return Ok(None);
@@ -97,7 +97,7 @@ pub fn set_aside(data: &Path) -> Result<Option<PathBuf>> {
         return Ok(None);
     }
     let _lock = lock(data)?;
-    finish_interrupted_activation(data)?;
+    finish_interrupted_swap(data)?;
     if !has_data(data)? {
         return Ok(None);
     }

@@ -48,9 +48,9 @@ pub struct SimulatedVoter {
 }
 
 impl SimulatedVoter {
-    /// Starts a voter with the data on its disk, and with a version that supports the format
-    /// `levels`. `can_pause` tells whether that version supports pausing log replication while its
-    /// disk is nearly full.
+    /// Starts a voter with the data on its disk, as a version of mesoform that supports the data
+    /// format versions in `levels`. `can_pause` tells whether that version supports pausing log
+    /// replication while its disk is nearly full.
     ///
     /// # Errors
     /// The version does not support the level (version of the data format) of the data.
@@ -164,9 +164,12 @@ impl SimulatedVoter {
     /// Describes this voter's state, for failure messages.
     pub fn describe(&self) -> String {
         let metrics = self.raft.metrics().borrow().clone();
-        let (now, read) = (self.state.current(), self.state.read().err());
+        let (state, read_error) = (self.state.current(), self.state.read().err());
         let locked = self.state.write_lock.try_lock().is_err();
-        format!("voter {}: {metrics}; its state: {now:?}, locked: {locked}, {read:?}", self.index)
+        format!(
+            "voter {}: {metrics}; state: {state:?}, write lock held: {locked}, read error: {read_error:?}",
+            self.index
+        )
     }
 
     /// The fatal error of this voter's Raft, unless the power is off.

@@ -13,7 +13,7 @@ pub enum CommandResult {
     Deploying {
         deployment: String,
         version: Timestamp,
-        /// Whether all apps of the request, or its group, are new.
+        /// For a request with apps: whether all of them are new. For a group: whether the group is new.
         created: bool,
     },
     /// The steps of a dry run.

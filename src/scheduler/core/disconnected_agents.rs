@@ -7,7 +7,11 @@ use mesoform_mesos::{TaskState, reason};
 impl Core {
     /// Records whether the agent of a running task is disconnected from the master, according to
     /// the `reason` of the task's status. Returns whether the recorded value has changed.
-    pub(super) fn set_agent_disconnected(&mut self, id: &InstanceId, reason: Option<&str>) -> bool {
+    pub(super) fn update_agent_connection(
+        &mut self,
+        id: &InstanceId,
+        reason: Option<&str>,
+    ) -> bool {
         let is_disconnected = reason == Some(reason::AGENT_DISCONNECTED);
         if is_disconnected == self.on_disconnected_agents.contains_key(id) {
             return false;

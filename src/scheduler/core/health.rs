@@ -24,7 +24,7 @@ const MIN_PAUSE: Duration = Duration::from_millis(100);
 /// The state of one health check of an instance, for `healthCheckResults`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct CheckResult {
-    /// `None`: there is no result yet, except for failures in the grace period.
+    /// `None` until the first result. Failures in the grace period do not count as results.
     pub alive: Option<bool>,
     pub consecutive_failures: u32,
     pub first_success: Option<Timestamp>,
@@ -51,11 +51,12 @@ pub struct Probe {
     pub port: Option<u16>,
 }
 
-/// The result of a [`Probe`]; `None`: the health of the instance does not change.
+/// The result of a [`Probe`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeResult {
     pub instance: InstanceId,
     pub index: usize,
+    /// `None` leaves the health of the instance unchanged.
     pub result: Option<Result<(), String>>,
 }
 
@@ -193,7 +194,7 @@ impl Health {
         probes
     }
 
-    /// Records the result of a check. `None`: the instance is not checked any more.
+    /// Records the result of a check. Returns `None` if the instance is not checked any more.
     pub fn record(&mut self, probed: &ProbeResult, now: Now) -> Option<(AppId, Change)> {
         self.running = self.running.saturating_sub(1);
         let key = (probed.instance.clone(), probed.index);

@@ -17,7 +17,7 @@ impl Core {
             .and_then(|(id, app)| self.state.instance(&app, &id).cloned());
         if let Some(instance) = &tracked {
             let connection_changed = is_active_state(update.state)
-                && self.set_agent_disconnected(&instance.id, update.reason.as_deref());
+                && self.update_agent_connection(&instance.id, update.reason.as_deref());
             if connection_changed || instance.state != update.state {
                 self.add_status_event(instance, update, now);
             }

@@ -14,7 +14,7 @@ const EXPOSED_LABEL: &str = "MESOFORM_EXPOSED_PORT";
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PortMapping {
-    /// 0: the same as the host port, or any port if there is no host port. See also [`Self::is_exposed`].
+    /// 0: the same as the host port, or any port if there is no host port. See also [`Self::takes_port_from_image`].
     #[serde(default)]
     pub container_port: u16,
     /// 0: any free port. `None`: no host port, which is only possible in networks with an address
@@ -41,14 +41,14 @@ impl PortMapping {
         vec![Self { name: Some("default".to_owned()), ..Self::default() }]
     }
 
-    /// A free host port, mapped to the next port that the image exposes.
+    /// A mapping with a free host port. The n-th such mapping gets the n-th port that the image exposes.
     pub(super) fn exposed(service_port: u16) -> Self {
         let labels = BTreeMap::from([(EXPOSED_LABEL.to_owned(), "true".to_owned())]);
         Self { service_port, labels, host_port: Some(0), ..Self::default() }
     }
 
-    /// Whether the container port is one that the image exposes.
-    pub fn is_exposed(&self) -> bool {
+    /// Whether the container port is unset, and is taken from the ports that the image exposes.
+    pub fn takes_port_from_image(&self) -> bool {
         self.container_port == 0
             && self.labels.get(EXPOSED_LABEL).is_some_and(|value| value == "true")
     }

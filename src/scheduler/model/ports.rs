@@ -87,7 +87,7 @@ impl AppDefinition {
             let host = if port.host == HostPort::None { None } else { host_ports.next() };
             let container = match port.mapping {
                 None => host,
-                Some(mapping) if mapping.is_exposed() => None,
+                Some(mapping) if mapping.takes_port_from_image() => None,
                 Some(mapping) if mapping.container_port != 0 => Some(mapping.container_port),
                 Some(_) => host.or_else(|| Some(free_port(seed, &mut taken))),
             };

@@ -234,7 +234,7 @@ fn is_response(object: &Object<'_>) -> bool {
 
 /// Whether the container was in the format of Marathon 0.6 ([`container_2014`]).
 fn is_from_marathon_0_6(container: &Container) -> bool {
-    container.port_mappings.iter().flatten().any(super::PortMapping::is_exposed)
+    container.port_mappings.iter().flatten().any(super::PortMapping::takes_port_from_image)
 }
 
 fn read_id(object: &Object<'_>, group: &str, problems: &mut Problems) -> Option<AppId> {

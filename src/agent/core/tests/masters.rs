@@ -8,7 +8,7 @@ fn messages_of_a_deposed_master_are_refused() {
         [4, REVISION, 9].map(|revision| FencingToken::new(QUORUM, revision));
     assert_eq!(
         agent.receive_from(former, shutdown),
-        [Effect::RejectMessage { leader: former, newest_leader: leader }]
+        [Effect::RejectMessage { sender: former, newest_leader: leader }]
     );
     let effects = agent.receive_from(next, MasterMessageKind::Ping);
     assert!(
@@ -17,7 +17,7 @@ fn messages_of_a_deposed_master_are_refused() {
     );
     assert_eq!(
         agent.receive(MasterMessageKind::Ping),
-        [Effect::RejectMessage { leader, newest_leader: next }]
+        [Effect::RejectMessage { sender: leader, newest_leader: next }]
     );
 }
 
@@ -31,7 +31,7 @@ fn messages_of_another_quorum_are_refused_at_any_revision() {
         let shutdown = MasterMessageKind::Shutdown { reason: "x".into() };
         assert_eq!(
             agent.receive_from(leader, shutdown),
-            [Effect::RejectMessage { leader, newest_leader }]
+            [Effect::RejectMessage { sender: leader, newest_leader }]
         );
     }
     assert_eq!(agent.core.newest_leader(), Some(newest_leader));

@@ -13,8 +13,8 @@ fn leader_may_be_on_host_outside_limit() {
     for unknown in [None, Some("m1")] {
         set_known_leader(&mut reports, unknown);
         let problems = Health::of(&spec, &reports).problems;
-        let expected = "m1: its master knows no leading master; wait some seconds; if the problem \
-            remains, check the quorum";
+        let expected = "m1: its master knows no leading master; wait a few seconds; if the problem \
+            remains, check the service mesoform-quorum";
         assert_eq!(problems.iter().map(ToString::to_string).collect::<Vec<_>>(), [expected]);
     }
     for host in ["m2", "m3"] {

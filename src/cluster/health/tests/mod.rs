@@ -66,12 +66,12 @@ fn each_problem_has_a_remedy() {
         (
             "leading: true\n",
             "leading: false\n",
-            "there is no leading master; wait some seconds; if the problem remains, check the quorum",
+            "there is no leading master; wait a few seconds; if the problem remains, check the service mesoform-quorum",
         ),
         (
             "scheduler, leading: true",
             "scheduler, leading: false",
-            "there is no leading scheduler; wait some seconds; if the problem remains, check the quorum",
+            "there is no leading scheduler; wait a few seconds; if the problem remains, check the service mesoform-quorum",
         ),
         (
             "connected_master: \"m1:5055\"",
@@ -82,8 +82,8 @@ fn each_problem_has_a_remedy() {
         (
             "connected_master: \"m1:5055\"",
             "connected_master: \"m1:5055\", refused: the disks are full",
-            "the leading scheduler refuses changes: the disks are full; wait some seconds; if the \
-             problem remains, check the quorum",
+            "the leading scheduler refuses changes: the disks are full; wait a few seconds; if the \
+             problem remains, check the service mesoform-quorum",
         ),
         (
             "hostname: a1.example.org, registered: true",

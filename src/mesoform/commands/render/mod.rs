@@ -62,7 +62,7 @@ pub async fn run(args: RenderArgs) -> anyhow::Result<Exit> {
     let tokens = JoinTokens::of(&args, format, &spec, &operator_dir)?;
     if new_hosts.is_some() && tokens.is_none() {
         bail!(
-            "unknown machines have to join by themselves: set mesoform_artifact_url and \
+            "unknown machines have to join with a token: set mesoform_artifact_url and \
              mesoform_join_url, and use cloud-config, Ignition or units"
         );
     }

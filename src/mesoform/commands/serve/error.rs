@@ -17,7 +17,9 @@ pub enum EnrolmentError {
         "the host name {0:?} is not valid; use letters, digits and -, but not the name of a group"
     )]
     InvalidName(String),
-    #[error("the cluster already has masters; `mesoform up` adds more")]
+    #[error(
+        "this host cannot join as a master, since the cluster already has masters; add it with `mesoform up`"
+    )]
     MastersExist,
     #[error("the host reports the address {reported}, but its request comes from {from}")]
     AddressMismatch { reported: IpAddr, from: IpAddr },

@@ -146,7 +146,7 @@ fn forget(operator_dir: &OperatorDir, host: &str) -> anyhow::Result<Exit> {
     let mut tokens_file = UsedTokensFile::open(&operator_dir.dir)?;
     if !tokens_file.tokens.forget(host) {
         bail!(
-            "{host} has not joined by itself; for a host in the inventory, render a new document \
+            "{host} is not among the hosts that joined with a token; for a host in the inventory, render a new document \
              (--host {host})"
         );
     }

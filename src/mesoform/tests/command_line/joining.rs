@@ -177,7 +177,7 @@ fn tokens_are_created_for_joining_hosts() {
     assert!(!has_token(&format!("--cloud-config --no-token {large}"), "m1"));
     assert!(
         !has_token(&format!("--coreos {large}"), "m1"),
-        "such a document is applied at every boot"
+        "a CoreOS document is applied at every boot, so it must not contain a single-use token"
     );
     let masters = format!("--cloud-config --enrol-at masters {large}");
     assert!(has_token(&masters, "a1") && !has_token(&masters, "m1"));
@@ -253,7 +253,7 @@ async fn unlisted_hosts_send_their_names() {
     }
     let coreos =
         folder.call_with_binaries("render --coreos --role agent -i hosts.ini").expect_code(REFUSED);
-    assert!(coreos.stderr.contains("have to join by themselves"), "{coreos:?}");
+    assert!(coreos.stderr.contains("have to join with a token"), "{coreos:?}");
 }
 
 #[test]
@@ -263,10 +263,10 @@ fn unlisted_masters_share_a_document() {
     let line = "render --cloud-config --role master,agent -i hosts.ini --count";
     let document = folder.call_with_binaries(&format!("{line} 3")).expect_code(0).stdout;
     assert!(document.contains("mesoform-quorum.service") && document.contains("join.json"));
-    for unknown in
+    for host_specific in
         ["path: /etc/mesoform/quorum.yml", "path: /etc/mesoform/agent.yml", "hostname:", ":2380"]
     {
-        assert!(!document.contains(unknown), "{document}");
+        assert!(!document.contains(host_specific), "{document}");
     }
     assert!(document.len() < 16 * 1024, "{}", document.len());
     let two = folder.call_with_binaries(&format!("{line} 2")).expect_code(REFUSED);
@@ -277,5 +277,8 @@ fn unlisted_masters_share_a_document() {
     assert!(agents.expect_code(0).stdout.contains("mesoform-agent.service"));
     let nonexistent =
         folder.call_with_binaries("serve -i hosts.ini --forget n1").expect_code(REFUSED);
-    assert!(nonexistent.stderr.contains("n1 has not joined by itself"), "{nonexistent:?}");
+    assert!(
+        nonexistent.stderr.contains("n1 is not among the hosts that joined"),
+        "{nonexistent:?}"
+    );
 }

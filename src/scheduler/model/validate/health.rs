@@ -11,8 +11,9 @@ pub fn check(app: &AppDefinition, problems: &mut Problems) {
             check_port(check, ports, &path, problems);
         }
         let port = check.port_index.and_then(|index| app.ports().nth(index.into()));
-        let is_exposed = port.and_then(|port| port.mapping).is_some_and(PortMapping::is_exposed);
-        if is_exposed && is_mesos_network_check(check) {
+        let takes_port_from_image =
+            port.and_then(|port| port.mapping).is_some_and(PortMapping::takes_port_from_image);
+        if takes_port_from_image && is_mesos_network_check(check) {
             let message =
                 "must specify a port, since only the agent knows which one the image exposes";
             problems.add(&path, message);
