@@ -1,4 +1,4 @@
-/// Maximum number of unknown names per input that get a suggestion, since the search is slow.
+/// The search is slow, so only this many unknown names of a file or a host pattern get a suggestion.
 pub const MAX_SUGGESTIONS: usize = 10;
 
 /// Returns the most similar candidate, if it is similar enough to suggest for a misspelt name. Swapped letters count as

@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 /// Counts the parts of the plan that the document (the user data) does not contain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MissingParts {
-    /// 1 if there is no download URL for the binary. A sum for several hosts may be higher.
+    /// The number of hosts whose document has no download URL for the mesoform binary.
     pub binaries: usize,
     /// Certificates cannot be included: the host must create their keys, and the CA must sign them.
     pub certificates: usize,

@@ -69,7 +69,7 @@ fn apps_are_checked() {
     cluster.down().expect_success();
     host.run("usermod -aG docker admin").expect_success();
     images_run_in_a_local_cluster(host, "docker", "--uid=admin");
-    rig.log("a user's cluster runs images without root");
+    rig.log("a local cluster runs images without root");
 }
 
 /// A health check that fails after one attempt, without delays.

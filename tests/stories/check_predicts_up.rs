@@ -64,7 +64,7 @@ fn check_predicts_up() {
     h2.run("systemctl disable --quiet --now mesoform-agent; chmod 0777 /etc/mesoform/pki")
         .expect_success();
     h3.run("rm /etc/mesoform/pki/agent.key; ln -sfn / /opt/mesoform/bin/mesoform").expect_success();
-    // Old versions: one is still running, two others are kept for a downgrade.
+    // Four old versions. `up` keeps 001, which still runs, and the two newest for a downgrade.
     h1.run(
         "cd /opt/mesoform/versions; for v in 1 2 3 4; do mkdir 00$v; cp /bin/sleep 00$v/mesoform; \
          touch -d @$v 00$v; done; systemd-run --quiet --unit=old $PWD/001/mesoform 1000",

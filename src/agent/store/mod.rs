@@ -2,8 +2,8 @@
 //!
 //! ```text
 //! work_dir/agent.json                  the agent's id, and the newest leading master whose messages it has accepted
-//! work_dir/accept-quorum.yml           written by the operator: the id of a new key-value store, whose elected
-//!                                      masters the agent may follow
+//! work_dir/accept-quorum.yml           written by the operator after the key-value store (the quorum) was replaced:
+//!                                      its new id. The agent then accepts masters that were elected in it.
 //! work_dir/agent.lock                  locked while the agent runs
 //! work_dir/images.json                 the images that executors have pulled
 //! work_dir/fetch-cache/                files that tasks have fetched

@@ -78,8 +78,8 @@ impl Health {
         }
     }
 
-    /// A host that reports itself as the leader counts as having no leader: it was elected, but has
-    /// not taken over yet.
+    /// Reports each host that knows no leader. Called only if no host acts as the leader, so a host
+    /// that names itself is reported too: it was elected, but has not taken over yet.
     fn report_hosts_without_leader(
         &mut self,
         spec: &ClusterSpec,

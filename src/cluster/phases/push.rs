@@ -8,6 +8,9 @@ use mesoform_plan::{ChangeKind, DocumentRequest, changes};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The released name of this phase in JSON events.
+const UPLOAD_PHASE: &str = "carry";
+
 /// Applies a document on all hosts. With `document.check`, only reports its changes. Uploads the
 /// binary in both cases, since the hosts need it to read documents.
 ///
@@ -15,7 +18,7 @@ use std::sync::Arc;
 /// A host failed. The next run continues where this one stopped.
 pub async fn push(run: &mut Run, document: &DocumentRequest) -> Result<RunSummary, RunError> {
     run.phase("connect", "Connect and inspect", inspect).await?;
-    run.phase("carry", "Upload the binary", open_sessions).await?;
+    run.phase(UPLOAD_PHASE, "Upload the binary", open_sessions).await?;
     if !document.check {
         run.phase("lock", "Lock the hosts", apply::lock).await?;
     }
@@ -24,16 +27,16 @@ pub async fn push(run: &mut Run, document: &DocumentRequest) -> Result<RunSummar
 }
 
 async fn apply_and_unlock(run: &mut Run, document: &DocumentRequest) -> Result<(), RunError> {
-    // The phase whose message is printed if the operator interrupts the run. A dry run changes
-    // nothing except for the upload of the binary, whose phase is named "carry".
-    let phase_name = if document.check { "carry" } else { "document" };
+    // Selects the message to print if the operator interrupts this phase. A dry run only changes
+    // the host by uploading the binary, so it uses the message of the upload phase.
+    let message_key = if document.check { UPLOAD_PHASE } else { "document" };
     let work = async |run: &mut Run| {
         let applied = apply_document(run, document).await;
         apply::unlock(run).await;
         applied
     };
     run.phase("apply", "Apply the document", async |run: &mut Run| {
-        run.describe_interruptions_as(phase_name, work).await
+        run.describe_interruptions_as(message_key, work).await
     })
     .await
 }

@@ -43,7 +43,7 @@ async fn plan_is_applied_with_certificates() {
 }
 
 #[tokio::test]
-async fn events_of_a_cloud_config_run_resume_after_a_lost_connection() {
+async fn events_of_a_playbook_run_resume_after_a_lost_connection() {
     let document = DocumentRequest {
         language: Language::Play,
         name: "playbook".into(),
@@ -119,7 +119,7 @@ async fn error_for_a_locked_host_says_when_the_lock_is_released() {
     }
 }
 
-/// The answer to `report` contains the number of heartbeats so far.
+/// The fake host counts the heartbeats, and returns the count as the `version` in its reply to `report`.
 #[tokio::test]
 async fn heartbeats_are_sent() {
     let hello = HELLO.replace("\"protocol\":1", "\"protocol\":2");

@@ -34,7 +34,8 @@ impl Call {
     }
 }
 
-// Each line is VARIANT(MESSAGE) = TYPE in FIELD, with the type and the field of the JSON; see `tagged`.
+// Syntax: `Variant(Payload) = TAG in FIELD`. In the JSON, the key `type` has the value TAG, and the key FIELD has the
+// payload.
 tagged! {
     /// The content of a call: `scheduler.Call.Type` with its message.
     CallBody via WireBody("scheduler::Call");

@@ -3,7 +3,8 @@ use super::tagged::tagged;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Value;
 
-// Each line is VARIANT(MESSAGE) = TYPE in FIELD, with the type and the field of the JSON; see `tagged`.
+// Syntax: `Variant(Payload) = TAG in FIELD`. In the JSON, the key `type` has the value TAG, and the key FIELD has the
+// payload.
 tagged! {
     /// `scheduler.Event`.
     Event via WireEvent("scheduler::Event");

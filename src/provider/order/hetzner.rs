@@ -23,8 +23,8 @@ pub(super) fn read(
     let is_refused = |name: &&str| !is_valid(name);
     if let Some(name) = [cluster, host].into_iter().chain(hostname.split('.')).find(is_refused) {
         let cause = format!("Hetzner Cloud does not accept the name {name:?}");
-        let remedy = "rename the host, or set mesoform_cluster_name: together they may have 63 letters, digits, - and _, and \
-                    each begins and ends with a letter or digit";
+        let remedy = "rename the host, or set mesoform_cluster_name; the server's name (CLUSTER-HOST) may have 63 \
+                    letters, digits, - and _, and both parts must begin and end with a letter or digit";
         let origin = variables.host.origin().clone();
         variables.errors.push(SpecError { origin, cause, remedy: remedy.to_owned() });
     }

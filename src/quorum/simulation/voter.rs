@@ -53,16 +53,16 @@ impl SimulatedVoter {
     /// replication while its disk is nearly full.
     ///
     /// # Errors
-    /// The version does not support the level (version of the data format) of the data.
+    /// The data on the disk has a format version outside `levels`.
     pub async fn start(
         simulation: &Arc<Simulation>,
-        home: &Path,
+        data_root: &Path,
         index: usize,
         count: usize,
         levels: LevelRange,
         can_pause: bool,
     ) -> Result<Self, LevelRefused> {
-        let folder = folder(home, index);
+        let folder = folder(data_root, index);
         create_record(simulation, &folder);
         let settings = Arc::new(settings(simulation, &folder, index, count));
         let disks = simulation.clone();
@@ -145,16 +145,21 @@ impl SimulatedVoter {
 
     /// Sets the free bytes on the disk of the voter with this index, whether or not the voter runs.
     /// `None` means unlimited space.
-    pub fn set_free_space(simulation: &Simulation, home: &Path, index: usize, free: Option<u64>) {
-        simulation.set_free_bytes(&folder(home, index), free);
+    pub fn set_free_space(
+        simulation: &Simulation,
+        data_root: &Path,
+        index: usize,
+        free: Option<u64>,
+    ) {
+        simulation.set_free_bytes(&folder(data_root, index), free);
     }
 
     /// Deletes a voter's data. The voter's power must be off.
-    pub fn wipe(simulation: &Simulation, home: &Path, index: usize) {
-        simulation.wipe(&folder(home, index));
+    pub fn wipe(simulation: &Simulation, data_root: &Path, index: usize) {
+        simulation.wipe(&folder(data_root, index));
     }
 
-    /// Whether this voter is one of exactly `count` voting members.
+    /// Whether the cluster has exactly `count` voting members, and this member is one of them.
     pub fn is_voter_in_cluster_of(&self, count: usize) -> bool {
         let metrics = self.raft.metrics().borrow().clone();
         let voters: BTreeSet<u64> = metrics.membership_config.membership().voter_ids().collect();
@@ -181,9 +186,9 @@ impl SimulatedVoter {
 }
 
 /// Starts a simulation with one voter, without its services and background tasks.
-pub async fn single_node(home: &Path) -> RaftNode {
+pub async fn single_node(data_root: &Path) -> RaftNode {
     let simulation = Simulation::start(SeededRng::new(1), SimulatedBug::Nothing);
-    let folder = folder(home, 0);
+    let folder = folder(data_root, 0);
     create_record(&simulation, &folder);
     let settings = Arc::new(settings(&simulation, &folder, 0, 1));
     let dialler = Dialler::new(simulation, 0, PowerSwitch::default());
@@ -209,8 +214,8 @@ pub fn tuning() -> Tuning {
     }
 }
 
-fn folder(home: &Path, index: usize) -> PathBuf {
-    home.join(format!("v{index}"))
+fn folder(data_root: &Path, index: usize) -> PathBuf {
+    data_root.join(format!("v{index}"))
 }
 
 fn peer_address(index: usize) -> String {

@@ -143,7 +143,7 @@ async fn serve_prints_missing_variables() {
 }
 
 #[test]
-fn stopped_server_leaves_no_key() {
+fn server_deletes_its_temporary_files_on_sigint_and_sigterm() {
     let folder = Folder::with_binaries(HOSTS);
     join_file(&folder, "a1");
     let temp_entries = || std::fs::read_dir(folder.path().join("tmp")).unwrap().count();

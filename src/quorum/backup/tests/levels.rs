@@ -42,7 +42,7 @@ fn restored_quorum_keeps_its_level() {
 }
 
 #[test]
-fn newer_backup_is_refused_with_its_version() {
+fn error_for_newer_backup_names_its_format_and_mesoform_version() {
     let dir = tempfile::tempdir().unwrap();
     let mut bytes = read_all(&mut backup_at_newest_level(dir.path())).to_vec();
     let format_field = |level: u32| format!("\"format\":{level}").into_bytes();
