@@ -107,11 +107,12 @@ pub fn expect_bare(host: &Host, bare: &FileListing) {
 }
 
 fn expect_no_traces(host: &Host) {
+    // The options of mounts are not searched: those of the root folder contain paths of the machine that runs the test.
     let traces = "pgrep -a mesoform; pgrep -a busybox; \
         systemctl list-units --all --plain --no-legend '*mesoform*'; \
         systemctl list-unit-files --no-legend '*mesoform*'; \
         find /run /tmp /var/tmp /dev/shm /sys/fs/cgroup -name '*mesoform*'; \
-        grep mesoform /proc/mounts";
+        cut -d ' ' -f 1,2 /proc/mounts | grep mesoform";
     // The last session may still be ending. After the timeout, the assertion prints what is left.
     let mut found = String::new();
     let timeout = Duration::from_secs(90);
