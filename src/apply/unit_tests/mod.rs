@@ -10,6 +10,7 @@ mod late_jobs;
 mod local;
 mod locks;
 mod packages;
+mod release;
 mod rootfs;
 mod sessions;
 mod test_host;

@@ -190,3 +190,16 @@ fn default_user_gets_the_password() {
     assert!(commands.iter().any(|command| command.ends_with("-- debian")), "{commands:?}");
     assert_eq!(commands.last().map(String::as_str), Some("chpasswd"));
 }
+
+/// The fixture `record.json` was written at commit c2e32be, when it applied `document.yaml`. Never change them.
+#[test]
+fn record_of_the_release_prevents_a_second_run_of_commands() {
+    let host = FakeHost::new();
+    host.put("/etc/log", "line\n");
+    let record = include_str!("fixtures/c2e32be/record.json");
+    host.put("/var/lib/mesoform/cloud-config/record.json", record);
+    let (changes, outcome) = host.apply(include_str!("fixtures/c2e32be/document.yaml"));
+    assert_eq!(outcome, Outcome::Done { changed: changes.len() });
+    assert!(changes.iter().all(|change| !change.starts_with("run command")), "{changes:#?}");
+    assert_eq!(host.read("/etc/log"), "line\n");
+}

@@ -302,3 +302,28 @@ proptest! {
         prop_assert_eq!(verifier(&root).verify(&join_request, now()).unwrap().claims, signed_claims);
     }
 }
+
+/// The token was created at commit c2e32be, by a CA whose key was discarded. Never change the fixtures.
+#[test]
+fn token_of_the_release_is_accepted() {
+    let ca = include_str!("fixtures/c2e32be/ca.crt");
+    let request = JoinRequest {
+        token: include_str!("fixtures/c2e32be/token").to_owned(),
+        host: "a2".into(),
+        address: Some("10.77.0.13".parse().unwrap()),
+        requests: BTreeMap::from([(Role::Agent, KeyRequest::generate().unwrap().csr_pem)]),
+        secrets: Vec::new(),
+        wants_plan: false,
+    };
+    let before_expiry = "2026-12-27T00:00:00Z".parse().unwrap();
+    let verifier = TokenVerifier::new(JoinServer::Operator, ca).unwrap();
+    let claims = verifier.verify(&request, before_expiry).unwrap().claims;
+    assert_eq!((claims.unlisted_hosts, claims.issued_at), (Some(2), 1_798_286_613));
+}
+
+#[test]
+fn used_tokens_of_the_release_are_read_whole() {
+    let stored = include_str!("fixtures/c2e32be/joined.json");
+    let used: UsedTokens = serde_json::from_str(stored).unwrap();
+    assert_eq!(serde_json::to_string(&used).unwrap(), stored);
+}

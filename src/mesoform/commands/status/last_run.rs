@@ -35,6 +35,14 @@ pub fn failures(dir: &Path) -> Vec<String> {
 mod tests {
     use super::*;
 
+    /// The fixture is a log that mesoform wrote at commit c2e32be. Never change it.
+    #[test]
+    fn log_of_the_release_is_read() {
+        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("commands/status/fixtures/c2e32be");
+        let [failure] = &failures(&dir)[..] else { panic!("expected one failure") };
+        assert!(failure.contains("failed at a1: does not answer at 10.77.0.12:22"), "{failure}");
+    }
+
     #[test]
     fn last_run_shows_failures() {
         let dir = tempfile::tempdir().unwrap();
