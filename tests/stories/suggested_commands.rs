@@ -12,9 +12,10 @@ use crate::voters::{leading_host, lose_disks, start_voters, stop_voters};
 const TIMEOUT: Duration = Duration::from_secs(180);
 /// Maximum number of suggested commands to run before the test fails.
 const MAX_COMMANDS: usize = 6;
-/// Leaves the host as if its system had been installed again. The agent stops first: a running
-/// agent can end the unit of a task before `systemctl` stops that unit, and `systemctl` then fails.
-const REINSTALL: &str = "systemctl stop mesoform-agent && systemctl stop 'mesoform-*' && \
+/// Leaves the host as if its system had been installed again. The tasks are stopped through their
+/// slice: the unit of a task disappears when the task ends, and `systemctl` fails for a missing unit.
+const REINSTALL: &str = "systemctl stop mesoform-agent && \
+    systemctl stop mesoform-tasks.slice mesoform-certificates.timer mesoform-scheduler mesoform-master mesoform-quorum && \
     rm -rf /etc/mesoform /opt/mesoform /var/lib/mesoform /run/mesoform* && \
     find /etc/systemd/system -name 'mesoform-*' -delete && systemctl daemon-reload";
 
