@@ -107,7 +107,8 @@ pub fn expect_bare(host: &Host, bare: &FileListing) {
 }
 
 fn expect_no_traces(host: &Host) {
-    // The options of mounts are not searched: those of the root folder contain paths of the machine that runs the test.
+    // Search only the sources and targets of mounts. The options of the host's overlay mount contain the path of the
+    // build folder, which may contain "mesoform" too.
     let traces = "pgrep -a mesoform; pgrep -a busybox; \
         systemctl list-units --all --plain --no-legend '*mesoform*'; \
         systemctl list-unit-files --no-legend '*mesoform*'; \
