@@ -8,11 +8,8 @@ mod log;
 mod memory;
 mod render;
 
+use mesoform_allocator as _;
 use std::process::ExitCode;
-
-#[cfg(target_env = "musl")]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     #[cfg(panic = "unwind")]

@@ -55,6 +55,7 @@ const COMMON: &[&str] = &[
     "errors",
     "files",
     "secret",
+    "allocator",
 ];
 /// C and C++ libraries that do not fit into a static binary.
 const BANNED: &[&str] = &["aws-lc-sys", "aws-lc-rs", "openssl-sys", "libsqlite3-sys"];

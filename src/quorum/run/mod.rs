@@ -12,6 +12,7 @@ use crate::leader_transfer::{LeaderTransfer, TransferError};
 use crate::levels::ClusterLevel;
 use crate::peer::Connections;
 use crate::tuning::Tuning;
+use futures::future::BoxFuture;
 use mesoform_identity::{Identity, Role};
 use mesoform_notify::Notifier;
 use mesoform_settings::QuorumSettings;
@@ -44,9 +45,22 @@ pub async fn run(settings: QuorumSettings, shutdown: CancellationToken) -> Resul
 
 /// Like [`run`], but with the given limits, on ports that are already bound.
 ///
+/// The future is boxed so that the voter is compiled once, in this crate. The body of an `async fn`, and all generic
+/// code that it calls, such as Raft's main loop, is compiled in each calling crate, at that crate's optimisation level.
+///
 /// # Errors
 /// See [`run`].
-pub async fn serve(
+pub fn serve(
+    settings: QuorumSettings,
+    tuning: Tuning,
+    peer_port: TcpListener,
+    client_port: TcpListener,
+    shutdown: CancellationToken,
+) -> BoxFuture<'static, Result<()>> {
+    Box::pin(run_voter(settings, tuning, peer_port, client_port, shutdown))
+}
+
+async fn run_voter(
     settings: QuorumSettings,
     tuning: Tuning,
     peer_port: TcpListener,
