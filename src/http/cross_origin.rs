@@ -19,7 +19,8 @@ const FORWARDED_HOST: &str = "x-forwarded-host";
 /// Returns the 403 response for a cross-origin request with an unsafe method, and `None` for
 /// all other requests. [`crate::HttpServer`] calls this for every request. Other HTTP servers have
 /// to call it themselves.
-#[inline] // Runs for each call to the quorum, whose crate is optimised in more profiles than this one.
+// The quorum calls this for each request. Inlined there, it is optimised even when this crate is not.
+#[inline]
 pub fn refuse_cross_origin(method: &Method, uri: &Uri, headers: &HeaderMap) -> Option<Response> {
     let is_from_browser = headers.contains_key(header::ORIGIN) || headers.contains_key(FETCH_SITE);
     if method.is_safe() || !is_from_browser {
