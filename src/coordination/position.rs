@@ -16,4 +16,9 @@ impl Position {
     pub fn next(self) -> Self {
         Self { revision: self.revision + 1, ..self }
     }
+
+    /// Whether both positions are in the same quorum, or one of the quorums is unknown.
+    pub(crate) fn may_share_quorum_with(self, other: Self) -> bool {
+        self.quorum_id == other.quorum_id || self.quorum_id == 0 || other.quorum_id == 0
+    }
 }

@@ -132,7 +132,8 @@ async fn open_stream(
     Ok(answers.into_inner())
 }
 
-/// Waits until `key` (with its prefix) was deleted at `from` or later.
+/// Waits until `key` (with its prefix) was deleted at `from` or later. A key that was restored into
+/// another quorum counts as deleted.
 pub(crate) async fn wait_until_deleted(
     pool: &Arc<Pool>,
     key: Vec<u8>,
@@ -145,7 +146,10 @@ pub(crate) async fn wait_until_deleted(
             Some(WatchEvent::Delete { .. }) => return Ok(()),
             // The deletion may be among the compacted events.
             Some(WatchEvent::Compacted { .. }) | None => {
-                let Some(position) = find_key(pool, &key).await? else { return Ok(()) };
+                let found = find_key(pool, &key).await?;
+                let Some(position) = found.filter(|found| found.may_share_quorum_with(from)) else {
+                    return Ok(());
+                };
                 let cursor = Cursor::new(key.clone(), Vec::new(), position.next());
                 events = spawn(pool.clone(), cursor);
             }

@@ -13,7 +13,8 @@ use http::{HeaderMap, HeaderValue, StatusCode, header};
 use mesoform_http::{AcceptHeader, Caller};
 use mesoform_identity::Role;
 use mesoform_mesos::FrameworkId;
-use mesoform_mesos::client::{SCHEDULER_PATH, STREAM_ID};
+use mesoform_mesos::agent_protocol::QuorumId;
+use mesoform_mesos::client::{QUORUM, SCHEDULER_PATH, STREAM_ID};
 use mesoform_mesos::scheduler::{Call, CallBody, Subscribe};
 use serde_json::error::Category;
 use uuid::Uuid;
@@ -41,7 +42,9 @@ async fn scheduler(
         Route::Local(engine) => engine,
         other => return redirect_to_leader(&other, port, &uri),
     };
-    let checked = check_caller(&caller).and_then(|()| check_content_type(&headers));
+    let checked = check_caller(&caller)
+        .and_then(|()| check_quorum(&headers, engine.fence().quorum))
+        .and_then(|()| check_content_type(&headers));
     let call = match checked.and_then(|()| parse(&body)) {
         Ok(call) => call,
         Err(reply) => return *reply,
@@ -55,6 +58,25 @@ async fn scheduler(
 fn check_caller(caller: &Caller) -> HandlerResult<()> {
     let checked = caller.require_role_in(&[Role::Scheduler, Role::Operator]);
     checked.map_err(|message| text(StatusCode::FORBIDDEN, message).into())
+}
+
+/// Refuses a scheduler whose records are in another quorum (key-value store) than this master's
+/// registry. After a restore, the leaders of the old quorum continue until they notice that their
+/// leases are gone. This master would report the scheduler's tasks as unknown, or an old scheduler
+/// would take the place of the new one. With status 503, the scheduler tries the other masters.
+fn check_quorum(headers: &HeaderMap, own: QuorumId) -> HandlerResult<()> {
+    let Some(value) = headers.get(QUORUM) else { return Ok(()) };
+    let theirs: QuorumId = String::from_utf8_lossy(value.as_bytes())
+        .parse()
+        .map_err(|error| text(StatusCode::BAD_REQUEST, format!("{QUORUM}: {error}")))?;
+    if theirs == own {
+        return Ok(());
+    }
+    let message = format!(
+        "this master leads with quorum {own}, but the scheduler with quorum {theirs}; if this lasts \
+         more than a few seconds, see `mesoform status`"
+    );
+    Err(text(StatusCode::SERVICE_UNAVAILABLE, message).into())
 }
 
 fn check_content_type(headers: &HeaderMap) -> HandlerResult<()> {

@@ -65,7 +65,7 @@ impl TestMaster {
         let identity = pki.identity(role, "s1");
         let tls = identity.client_config_to(&[Role::Master], &[b"http/1.1"]).unwrap();
         let masters = vec![self.agents.clone()];
-        let options = ClientOptions { masters, tls: Some(tls) };
+        let options = ClientOptions { masters, tls: Some(tls), quorum: None };
         SchedulerClient::new(options).unwrap()
     }
 

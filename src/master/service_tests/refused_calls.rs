@@ -144,3 +144,30 @@ async fn on_the_internal_port_each_role_has_its_own_routes() {
     let state = scheduler.get(format!("https://{}/state", master.agents)).send().await.unwrap();
     assert_eq!(state.status(), 404);
 }
+
+/// After a restore, a master of the old quorum leads until it notices that its lease is gone. It
+/// may know no tasks, so its answers would make the new scheduler replace those that run.
+#[tokio::test]
+async fn a_scheduler_of_another_quorum_is_refused() {
+    let (quorum, pki) = (MemoryQuorum::with_id(QuorumId(0xa1)), Pki::new());
+    let master = TestMaster::start("m1", &quorum, &pki).await;
+    master.await_leadership().await;
+    let info = json!({"user": "root", "name": "marathon"});
+    let subscribe = json!({"type": "SUBSCRIBE", "subscribe": {"framework_info": info}}).to_string();
+    let send = |quorum: &'static str| {
+        let request = plain_client().post(format!("http://{}/api/v1/scheduler", master.http));
+        let request = request.header("Content-Type", "application/json");
+        request.header("Mesoform-Quorum", quorum).body(subscribe.clone()).send()
+    };
+    for (quorum, code, message) in [
+        ("b2", 503, "this master leads with quorum a1, but the scheduler with quorum b2"),
+        ("?", 400, "`?` is not a quorum id"),
+    ] {
+        let reply = send(quorum).await.unwrap();
+        assert_eq!(reply.status(), code);
+        let text = reply.text().await.unwrap();
+        assert!(text.contains(message), "{text}");
+    }
+    assert_eq!(master.get("/state").await["frameworks"], json!([]));
+    assert_eq!(send("a1").await.unwrap().status(), 200);
+}

@@ -1,6 +1,8 @@
 use super::{
-    CONNECT_TIMEOUT, ClientError, ClientOptions, RESPONSE_TIMEOUT, SCHEDULER_PATH, STREAM_ID,
+    CONNECT_TIMEOUT, ClientError, ClientOptions, QUORUM, RESPONSE_TIMEOUT, SCHEDULER_PATH,
+    STREAM_ID,
 };
+use crate::agent_protocol::QuorumId;
 use crate::scheduler::Call;
 use mesoform_errors::cause;
 use reqwest::header::{ACCEPT, CONTENT_TYPE, LOCATION};
@@ -18,6 +20,7 @@ const MAX_ERROR_BODY: usize = 4096;
 pub(super) struct Connector {
     http: Client,
     masters: Vec<Url>,
+    quorum: Option<QuorumId>,
 }
 
 /// A successful response, and the master that sent it.
@@ -34,7 +37,7 @@ impl Connector {
         if masters.is_empty() {
             return Err(ClientError::NoMasters);
         }
-        Ok(Self { http: http_client(&options)?, masters })
+        Ok(Self { http: http_client(&options)?, masters, quorum: options.quorum })
     }
 
     pub fn masters(&self) -> &[Url] {
@@ -85,6 +88,9 @@ impl Connector {
             .body(body);
         if let Some(id) = stream_id {
             request = request.header(STREAM_ID, id);
+        }
+        if let Some(quorum) = self.quorum {
+            request = request.header(QUORUM, quorum.to_string());
         }
         match tokio::time::timeout(RESPONSE_TIMEOUT, request.send()).await {
             Ok(result) => result.map_err(|e| ClientError::Unreachable {

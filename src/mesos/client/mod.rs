@@ -26,6 +26,8 @@ use std::time::Duration;
 pub const SCHEDULER_PATH: &str = "/api/v1/scheduler";
 /// The header that identifies the subscription to which a call belongs.
 pub const STREAM_ID: &str = "Mesos-Stream-Id";
+/// The header for [`ClientOptions::quorum`]. Mesos has no such header.
+pub const QUORUM: &str = "Mesoform-Quorum";
 
 /// Time limit for a TCP connection. It is short because a host that is down never answers, and the
 /// next master is tried only after this time.

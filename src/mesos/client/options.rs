@@ -1,3 +1,4 @@
+use crate::agent_protocol::QuorumId;
 use std::fmt;
 use std::sync::Arc;
 
@@ -8,6 +9,9 @@ pub struct ClientOptions {
     pub masters: Vec<String>,
     /// For HTTPS. If set, `host:port` means HTTPS; otherwise only plain HTTP is used.
     pub tls: Option<Arc<rustls::ClientConfig>>,
+    /// The quorum (the key-value store) that has the framework's records, if it is the one of the
+    /// masters. Masters that lead with another quorum refuse the calls.
+    pub quorum: Option<QuorumId>,
 }
 
 impl fmt::Debug for ClientOptions {
@@ -15,6 +19,7 @@ impl fmt::Debug for ClientOptions {
         f.debug_struct("ClientOptions")
             .field("masters", &self.masters)
             .field("tls", &self.tls.is_some())
+            .field("quorum", &self.quorum)
             .finish()
     }
 }

@@ -4,6 +4,7 @@ use crate::SchedulerError;
 use crate::api::Candidate;
 use crate::mesos::DescribeFramework;
 use mesoform_identity::{Identity, Role};
+use mesoform_mesos::agent_protocol::QuorumId;
 use mesoform_mesos::{ClientOptions, FrameworkId, FrameworkInfo, SchedulerClient, capability};
 use mesoform_settings::SchedulerSettings;
 
@@ -12,15 +13,16 @@ const NAME: &str = "marathon";
 /// Empty: tasks of apps without a user run as the user in the agent's settings (`task_user`).
 const USER: &str = "";
 
-/// The client for the masters' API.
+/// The client for the masters' API. Only masters that lead with `quorum` accept its calls.
 pub fn client(
     settings: &SchedulerSettings,
     identity: &Identity,
+    quorum: QuorumId,
 ) -> Result<SchedulerClient, SchedulerError> {
     // The client always uses the masters' internal port. The public port may use plain HTTP and
     // passwords for old clients.
     let tls = Some(identity.client_config_to(&[Role::Master], &[b"http/1.1"])?);
-    let options = ClientOptions { masters: settings.masters.clone(), tls };
+    let options = ClientOptions { masters: settings.masters.clone(), tls, quorum: Some(quorum) };
     Ok(SchedulerClient::new(options)?)
 }
 
@@ -48,7 +50,7 @@ mod tests {
     use mesoform_http::{Caller, HttpServer};
     use mesoform_identity::Authority;
     use mesoform_mesos::ClientError;
-    use mesoform_mesos::client::SCHEDULER_PATH;
+    use mesoform_mesos::client::{QUORUM, SCHEDULER_PATH};
     use mesoform_settings::{FORMAT, HttpSettings, PkiPaths, QuorumClientSettings, Scheme};
     use std::net::Ipv4Addr;
     use tokio_util::sync::CancellationToken;
@@ -75,7 +77,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_scheduler_authenticates_to_masters_by_certificate_even_if_the_api_uses_http() {
+    async fn masters_get_the_certificate_and_the_quorum_even_if_the_api_uses_http() {
         let dir = tempfile::tempdir().unwrap();
         let authority = Authority::create("demo").unwrap();
         let pki = |role| mesoform_checks::issue(&authority, dir.path(), role, "h1");
@@ -84,17 +86,18 @@ mod tests {
         let server = HttpServer::mutual_tls(any_port, &master, &[Role::Scheduler]).await.unwrap();
         let address = server.local_addr().to_string();
         // Respond with an error status, since the client returns the body of an error response.
-        let show_caller = post(|Extension(caller): Extension<Caller>| async move {
-            (http::StatusCode::IM_A_TEAPOT, caller.to_string())
-        });
+        let show_caller =
+            post(|Extension(caller): Extension<Caller>, headers: http::HeaderMap| async move {
+                (http::StatusCode::IM_A_TEAPOT, format!("{caller} {:?}", headers[QUORUM]))
+            });
         let router = Router::new().route(SCHEDULER_PATH, show_caller);
         tokio::spawn(server.serve(router, CancellationToken::new()));
 
         let settings = settings(address, pki(Role::Scheduler));
         let identity = Identity::load(&settings.pki).unwrap();
-        let client = client(&settings, &identity).unwrap();
+        let client = client(&settings, &identity, QuorumId(0xa1)).unwrap();
         let answer = client.subscribe(FrameworkInfo::new(NAME, USER)).await;
         let Err(ClientError::Refused { status, body, .. }) = answer else { panic!() };
-        assert_eq!((status, body.as_str()), (418, "scheduler@h1"));
+        assert_eq!((status, body.as_str()), (418, r#"scheduler@h1 "a1""#));
     }
 }

@@ -9,6 +9,7 @@ use crate::records_copy::RecordsCopy;
 use mesoform_coordination::{Coordination, Leader, Leadership, WriteError};
 use mesoform_http::SharedResponses;
 use mesoform_identity::Identity;
+use mesoform_mesos::agent_protocol::QuorumId;
 use mesoform_settings::SchedulerSettings;
 use std::sync::Arc;
 use std::time::Duration;
@@ -239,7 +240,7 @@ impl LeaderLoop {
         stop: &CancellationToken,
     ) -> Result<(Leadership, watch::Receiver<Arc<View>>, StopCause), SchedulerError> {
         let end_of_term = stop.child_token();
-        let lost = leadership.lost();
+        let (lost, quorum) = (leadership.lost(), QuorumId(leadership.quorum_id()));
         let (commands, command_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (inputs, input_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (calls, call_queue) = mpsc::channel(CHANNEL_CAPACITY);
@@ -251,7 +252,7 @@ impl LeaderLoop {
         let engine = Engine::new(core, leadership, inbox, calls, probe_sender, view_sender);
         let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
         let connection = FrameworkConnection {
-            client: framework::client(&self.settings, &self.identity)?,
+            client: framework::client(&self.settings, &self.identity, quorum)?,
             describe_framework: framework::description(&self.settings, &self.own_candidate),
             inputs,
             view: view.clone(),

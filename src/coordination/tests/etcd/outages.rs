@@ -160,3 +160,15 @@ async fn a_leader_survives_the_loss_of_a_voter() {
     }
     assert!(leader.is_current());
 }
+
+/// etcd restores keys and leases, so only its new cluster id shows that the data was replaced.
+#[tokio::test]
+async fn a_leadership_ends_when_the_store_is_restored() {
+    let Some(mut etcd) = Etcd::start(1).await else { return };
+    let client = etcd.client(Role::Master);
+    let before = become_leader(&client, "master", "one", 10 * MINUTE).await;
+    etcd.restore_from_snapshot().await;
+    with_timeout(before.lost().cancelled()).await;
+    let after = become_leader(&client, "master", "two", MINUTE).await;
+    assert_ne!(after.quorum_id(), before.quorum_id());
+}

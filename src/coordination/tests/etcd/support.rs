@@ -170,6 +170,26 @@ impl Etcd {
         with_timeout(async { while client.check_consensus().await.is_err() {} }).await;
     }
 
+    /// Replaces a cluster of one member by a new cluster with the same data.
+    pub async fn restore_from_snapshot(&mut self) {
+        let snapshot = self.pki.dir.path().join("snapshot").display().to_string();
+        self.ctl(&["snapshot", "save", &snapshot]);
+        self.kill(0);
+        let Member { name, dir, peer, .. } = &self.members[0];
+        std::fs::remove_dir_all(dir).unwrap();
+        self.ctl(&[
+            "snapshot",
+            "restore",
+            &snapshot,
+            &format!("--name={name}"),
+            &format!("--data-dir={}", dir.display()),
+            &format!("--initial-cluster={}", self.peers),
+            &format!("--initial-advertise-peer-urls=http://{}", peer.address()),
+            "--initial-cluster-token=restored",
+        ]);
+        self.restart(0).await;
+    }
+
     /// Runs `etcdctl` as the operator and returns its output.
     pub fn ctl(&self, arguments: &[&str]) -> String {
         self.try_ctl(arguments).unwrap()

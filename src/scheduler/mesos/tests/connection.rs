@@ -89,7 +89,7 @@ async fn harness() -> Harness {
     let (effects, effect_queue) = mpsc::channel(64);
     let (leader, masters) = watch::channel(elected(1));
     let stop = CancellationToken::new();
-    let options = ClientOptions { masters: vec![address], tls: None };
+    let options = ClientOptions { masters: vec![address], ..ClientOptions::default() };
     let connection = FrameworkConnection {
         client: SchedulerClient::new(options).unwrap(),
         describe_framework: Box::new(|id| FrameworkInfo {
