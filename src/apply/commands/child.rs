@@ -1,10 +1,10 @@
+use super::collector::Collector;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
-use std::io::{self, Read, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::process::{Child, Command, ExitStatus};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{JoinHandle, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 /// How long to keep reading after a command has exited. Its background processes may hold the
@@ -87,37 +87,4 @@ pub(super) fn kill(child: &mut Child) {
         let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
     }
     drop(child.wait());
-}
-
-/// Reads a pipe in a background thread while the process runs.
-struct Collector {
-    bytes: Arc<Mutex<Vec<u8>>>,
-    reader: JoinHandle<()>,
-}
-
-impl Collector {
-    fn new(mut from: impl Read + Send + 'static, max_bytes: usize) -> Self {
-        let bytes = Arc::new(Mutex::new(Vec::new()));
-        let collected = Arc::clone(&bytes);
-        let reader = std::thread::spawn(move || {
-            let mut buffer = vec![0; 64 * 1024];
-            // Reads to the end, so that a full pipe does not block the process.
-            while let Ok(read @ 1..) = from.read(&mut buffer) {
-                let mut collected = collected.lock().unwrap_or_else(PoisonError::into_inner);
-                let added = max_bytes.saturating_sub(collected.len()).min(read);
-                collected.extend_from_slice(&buffer[..added]);
-            }
-        });
-        Self { bytes, reader }
-    }
-
-    /// Waits for EOF or the deadline, and returns the bytes read so far.
-    fn finish(self, deadline: Instant) -> Vec<u8> {
-        let mut pause = Duration::from_micros(50);
-        while !self.reader.is_finished() && Instant::now() < deadline {
-            sleep(pause);
-            pause = (pause * 2).min(Duration::from_millis(10));
-        }
-        std::mem::take(&mut *self.bytes.lock().unwrap_or_else(PoisonError::into_inner))
-    }
 }

@@ -1,6 +1,7 @@
 //! Runs other programs, with limits for time and output, and never through a shell.
 
 mod child;
+mod collector;
 mod follow;
 mod process;
 mod system;
