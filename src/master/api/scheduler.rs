@@ -1,4 +1,5 @@
-//! `POST /api/v1/scheduler`. The order of the checks and the error messages are those of Mesos.
+//! `POST /api/v1/scheduler`. The order of the checks and the error messages are those of Mesos,
+//! except for the check of the quorum, which Mesos does not have.
 
 use crate::core::{Core, Refusal, StreamId};
 use crate::engine::{EngineError, EngineHandle};
@@ -62,8 +63,9 @@ fn check_caller(caller: &Caller) -> HandlerResult<()> {
 
 /// Refuses a scheduler whose records are in another quorum (key-value store) than this master's
 /// registry. After a restore, the leaders of the old quorum continue until they notice that their
-/// leases are gone. This master would report the scheduler's tasks as unknown, or an old scheduler
-/// would take the place of the new one. With status 503, the scheduler tries the other masters.
+/// leases are gone. Without this check, an old master could report running tasks as unknown, and an
+/// old scheduler could end the subscription of the new one. Status 503 makes the scheduler try the
+/// other masters.
 fn check_quorum(headers: &HeaderMap, own: QuorumId) -> HandlerResult<()> {
     let Some(value) = headers.get(QUORUM) else { return Ok(()) };
     let theirs: QuorumId = String::from_utf8_lossy(value.as_bytes())
