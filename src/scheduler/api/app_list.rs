@@ -3,7 +3,7 @@
 
 use super::reply::ErrorResponse;
 use crate::core::Change;
-use crate::model::{AppUpdate, Problems};
+use crate::model::{AppUpdate, Extent, Problems};
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
 use std::fmt;
@@ -15,7 +15,16 @@ pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
         AppListVisitor { changes: &mut changes, problems: &mut problems, may_be_response: true };
     let mut json = serde_json::Deserializer::from_slice(body);
     match list.deserialize(&mut json).and_then(|()| json.end()) {
-        Ok(()) => Ok(problems.ok_if_empty(changes)?),
+        Ok(()) if problems.is_empty() => {
+            Ok(changes.into_iter().map(|(_, change)| change).collect())
+        }
+        Ok(()) => {
+            for (index, Change { update, .. }) in changes {
+                let violations = update.with_rule_violations(Problems::default(), Extent::Partial);
+                problems.add_at(&format!("({index})"), violations);
+            }
+            Err(problems.into())
+        }
         Err(error) if error.is_data() => {
             Err(Problems::single("/", "error.expected.jsarray").into())
         }
@@ -26,7 +35,8 @@ pub fn read(body: &[u8]) -> Result<Vec<Change>, ErrorResponse> {
 /// Converts one app at a time: a JSON value of the whole list would need many times
 /// the memory of the body.
 struct AppListVisitor<'a> {
-    changes: &'a mut Vec<Change>,
+    /// The apps that could be read, with their positions in the list.
+    changes: &'a mut Vec<(usize, Change)>,
     problems: &'a mut Problems,
     /// Whether the JSON may also be an object with the list in `apps`, like the response of `GET /v2/apps`.
     may_be_response: bool,
@@ -34,13 +44,8 @@ struct AppListVisitor<'a> {
 
 impl AppListVisitor<'_> {
     fn add_app(&mut self, index: usize, app: &Value) {
-        let update = AppUpdate::read(app);
-        let change = update.and_then(|update| match update.id.clone() {
-            Some(app) => Ok(Change { app, update }),
-            None => Err(Problems::single("/id", "error.path.missing")),
-        });
-        match change {
-            Ok(change) => self.changes.push(change),
+        match AppUpdate::read_with_id(app, "/", Extent::Partial) {
+            Ok((app, update)) => self.changes.push((index, Change { app, update })),
             Err(problems) => self.problems.add_at(&format!("({index})"), problems),
         }
     }

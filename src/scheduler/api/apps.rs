@@ -5,7 +5,7 @@ use super::reply::{self, ErrorResponse, HandlerResult};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
 use crate::core::{Change, Command, CommandResult, View};
-use crate::model::{AppDefinition, AppId, AppUpdate, Problems};
+use crate::model::{AppDefinition, AppId, AppUpdate, Extent, Problems};
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use http::{StatusCode, header};
@@ -55,9 +55,9 @@ pub fn show(handle: &LeaderHandle, request: &ApiRequest, app: &[&str]) -> Handle
 
 /// `POST /v2/apps`.
 pub async fn create(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
-    let change = read_change(&request.json()?)?;
+    let (app, update) = AppUpdate::read_with_id(&request.json()?, "/", Extent::Complete)?;
     // The scheduler assigns the version.
-    let change = Change { update: AppUpdate { version: None, ..change.update }, ..change };
+    let change = Change { app, update: AppUpdate { version: None, ..update } };
     let existing_app = None;
     let warnings = change.update.warnings_for(existing_app);
     let change = Box::new(change);
@@ -90,8 +90,7 @@ pub async fn update(
     may_create: bool,
 ) -> HandlerResult {
     // `PUT` may create the app, so an invalid id is a validation error, not an unknown app.
-    let app = AppId::parse(&app.join("/"))
-        .map_err(|e| ErrorResponse::from(Problems::single("/id", e)))?;
+    let app = AppId::parse(&app.join("/")).map_err(|e| with_invalid_id(&request, e))?;
     let update = AppUpdate::read(&request.json()?)?;
     let location = app.to_string();
     let response = change(handle, &request, vec![Change { app, update }], may_create).await?;
@@ -99,6 +98,17 @@ pub async fn update(
         return Ok(response);
     }
     Ok(([(header::LOCATION, location)], response).into_response())
+}
+
+/// The problems of a request with an invalid id in its path: `message`, and those of its body.
+fn with_invalid_id(request: &ApiRequest, message: String) -> Problems {
+    let mut problems = Problems::single("/id", message);
+    match request.json().map(|body| AppUpdate::read(&body)) {
+        Ok(Ok(update)) => return update.with_rule_violations(problems, Extent::Partial),
+        Ok(Err(in_body)) => problems.extend(in_body),
+        Err(_) => {}
+    }
+    problems
 }
 
 /// `PUT` and `PATCH /v2/apps`, with a list of apps.
@@ -178,13 +188,4 @@ pub fn internal_error() -> ErrorResponse {
         StatusCode::INTERNAL_SERVER_ERROR,
         "the scheduler returned an unexpected answer; this is a bug",
     )
-}
-
-/// Reads an app, which must contain its id.
-fn read_change(value: &Value) -> Result<Change, ErrorResponse> {
-    let update = AppUpdate::read(value)?;
-    match update.id.clone() {
-        Some(app) => Ok(Change { app, update }),
-        None => Err(Problems::single("/id", "error.path.missing").into()),
-    }
 }

@@ -45,6 +45,11 @@ impl AppId {
         }
     }
 
+    /// The id under which an app is validated if its own is missing or invalid.
+    pub(super) fn placeholder() -> Self {
+        Self("/app".into())
+    }
+
     /// The form of the path that task ids contain, with underscores instead of slashes: `shop_web`.
     pub fn safe_path(&self) -> String {
         self.parts().collect::<Vec<_>>().join("_")

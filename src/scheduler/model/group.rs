@@ -4,7 +4,7 @@ use super::read::{MISSING_FIELD, Object};
 use super::unknown_fields::warn_unknown;
 use super::unsupported::ROLE_WARNING;
 use super::update::read_dependencies;
-use super::{AppDefinition, AppId, AppUpdate, Problems, Timestamp};
+use super::{AppDefinition, AppId, AppUpdate, Extent, Problems, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::borrow::Borrow;
@@ -303,17 +303,14 @@ fn read_app(
     group: &GroupId,
     problems: &mut Problems,
 ) -> Option<AppDefinition> {
-    let result = AppUpdate::read_in(value, group.as_str()).and_then(|update| {
+    let read = AppUpdate::read_with_id(value, group.as_str(), Extent::Complete);
+    let result = read.and_then(|(id, update)| {
         let warnings = update.warnings_for(None);
-        let id = match update.id.clone() {
-            Some(id) if GroupId::parent_of_app(&id) == *group => Ok(id),
-            Some(_) => Err(not_child(group)),
-            None => Err(MISSING_FIELD.to_owned()),
-        };
-        match id {
-            Ok(id) => Ok((update.apply_to(AppDefinition::with_defaults(id))?, warnings)),
-            Err(message) => Err(Problems::single("/id", message).with_warnings(warnings)),
+        if GroupId::parent_of_app(&id) != *group {
+            let problems = Problems::single("/id", not_child(group)).with_warnings(warnings);
+            return Err(update.with_rule_violations(problems, Extent::Complete));
         }
+        Ok((update.apply_to(AppDefinition::with_defaults(id))?, warnings))
     });
     match result {
         Ok((app, warnings)) => {

@@ -53,7 +53,7 @@ pub use problems::Problems;
 pub use resource_limits::{ResourceLimit, ResourceLimits};
 pub use strategy::{KillSelection, UnreachableStrategy, UpgradeStrategy};
 pub use timestamp::Timestamp;
-pub use update::AppUpdate;
+pub use update::{AppUpdate, Extent};
 pub use volume::{Volume, VolumeMode};
 
 #[cfg(test)]

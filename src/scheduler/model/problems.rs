@@ -35,6 +35,14 @@ impl Problems {
         self.warnings.extend(part.warnings.iter().map(|warning| format!("{path}{warning}")));
     }
 
+    /// Adds the problems and warnings of another check of the same definition.
+    pub fn extend(&mut self, other: Self) {
+        for (path, messages) in other.errors {
+            messages.into_iter().for_each(|message| self.add(&path, message));
+        }
+        self.warnings.extend(other.warnings);
+    }
+
     /// Adds a warning about a field at `path` that has no effect.
     pub fn warn(&mut self, path: &str, message: &str) {
         let warning = format!("{path}: {message}");
@@ -57,6 +65,11 @@ impl Problems {
 
     pub fn is_empty(&self) -> bool {
         self.errors.is_empty()
+    }
+
+    /// Whether there is a problem in the top-level field `name`, or in a part of it.
+    pub fn has_field(&self, name: &str) -> bool {
+        self.errors.keys().any(|path| path.split(['/', '(']).nth(1) == Some(name))
     }
 
     /// Returns `value` if there are no problems. Warnings do not count.

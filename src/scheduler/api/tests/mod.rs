@@ -5,5 +5,6 @@ mod events;
 mod groups;
 mod leading;
 mod marathon_clients;
+mod mistakes;
 mod reads;
 pub mod test_scheduler;

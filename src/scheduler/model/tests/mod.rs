@@ -5,7 +5,9 @@ mod records;
 pub mod shared;
 mod shown;
 
-use super::{AppDefinition, AppId, AppUpdate, HealthCheck, InstanceId, Timestamp, UpgradeStrategy};
+use super::{
+    AppDefinition, AppId, AppUpdate, Extent, HealthCheck, InstanceId, Timestamp, UpgradeStrategy,
+};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use uuid::Uuid;
@@ -78,8 +80,8 @@ fn health_checks_have_the_defaults_of_marathon() {
 #[test]
 fn relative_dependencies_start_at_the_group() {
     let value = json!({ "id": "web", "dependencies": ["db", "/other", "../x"] });
-    let update = AppUpdate::read_in(&value, "/shop").unwrap();
-    assert_eq!(update.id.unwrap().as_str(), "/shop/web");
+    let (id, update) = AppUpdate::read_with_id(&value, "/shop", Extent::Complete).unwrap();
+    assert_eq!(id.as_str(), "/shop/web");
     let dependencies: Vec<String> =
         update.dependencies.unwrap().iter().map(AppId::to_string).collect();
     assert_eq!(dependencies, ["/shop/db", "/other", "/x"]);

@@ -10,18 +10,42 @@ use std::collections::BTreeSet;
 pub const MAX_BYTES: usize = 128 * 1024;
 const MAX_PORTS: usize = 1000;
 
+type Check = fn(&AppDefinition, &mut Problems);
+
+/// Each check, with the fields of a request whose values it must know: with their defaults instead,
+/// it could report a problem that the app does not have.
+const CHECKS: [(Check, &[&str]); 13] = [
+    (check_command, &["cmd", "args", "container", "containers", "executor"]),
+    (check_user, &["container"]),
+    (check_texts, &[]),
+    (check_secret_variables, &["secrets"]),
+    (check_resources, &[]),
+    (check_limits, &["cpus", "mem"]),
+    (check_ports, &[]),
+    (network::check, &["container", "networks", "ipAddress"]),
+    (check_container, &["container", "secrets"]),
+    (
+        health::check,
+        &["healthChecks", "ports", "portDefinitions", "container", "networks", "ipAddress"],
+    ),
+    (check_roles, &[]),
+    (check_timing, &[]),
+    (check_size, &[]),
+];
+
 /// Validates a complete app.
 pub fn definition(app: &AppDefinition) -> Problems {
+    known_fields(app, |_| true)
+}
+
+/// Validates an app in which some fields have their defaults, since their values are unknown.
+pub fn known_fields(app: &AppDefinition, is_known: impl Fn(&str) -> bool) -> Problems {
     let mut problems = Problems::default();
-    check_command(app, &mut problems);
-    check_resources(app, &mut problems);
-    check_ports(app, &mut problems);
-    network::check(app, &mut problems);
-    check_container(app, &mut problems);
-    health::check(app, &mut problems);
-    check_roles(app, &mut problems);
-    check_timing(app, &mut problems);
-    check_size(app, &mut problems);
+    for (check, fields) in CHECKS {
+        if fields.iter().all(|field| is_known(field)) {
+            check(app, &mut problems);
+        }
+    }
     problems
 }
 
@@ -51,9 +75,6 @@ fn check_container(app: &AppDefinition, problems: &mut Problems) {
 }
 
 fn check_command(app: &AppDefinition, problems: &mut Problems) {
-    if app.cmd.as_deref().is_some_and(|cmd| cmd.trim().is_empty()) {
-        problems.add("/cmd", "must not be an empty string");
-    }
     // An image may have a default command.
     let commands = usize::from(app.cmd.is_some()) + usize::from(!app.args.is_empty());
     if commands > 1 || commands == 0 && !app.needs_image() {
@@ -62,21 +83,24 @@ fn check_command(app: &AppDefinition, problems: &mut Problems) {
             "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.",
         );
     }
+}
+
+fn check_user(app: &AppDefinition, problems: &mut Problems) {
     // If the app has an image, `user` may also name a group: `1000:1000`.
     let is_invalid = |c: char| matches!(c, '\0' | '/') || c == ':' && !app.needs_image();
     if app.user.as_deref().is_some_and(|user| user.is_empty() || user.contains(is_invalid)) {
         problems.add("/user", "is not a valid user name");
     }
+}
+
+/// Validates the texts from which a process is started.
+fn check_texts(app: &AppDefinition, problems: &mut Problems) {
+    if app.cmd.as_deref().is_some_and(|cmd| cmd.trim().is_empty()) {
+        problems.add("/cmd", "must not be an empty string");
+    }
     let names = app.env.keys();
     for name in names.filter(|n| n.is_empty() || n.contains(['=', '\0'])) {
         problems.add(&format!("/env/{name}"), "is not a valid variable name");
-    }
-    for (name, value) in &app.env {
-        if let EnvValue::Secret { secret } = value
-            && !app.secrets.contains_key(secret)
-        {
-            problems.add(&format!("/env/{name}/secret"), "references an undefined secret");
-        }
     }
     let texts = app.env.values().filter_map(EnvValue::text);
     let commands = app.args.iter().chain(&app.cmd).map(String::as_str);
@@ -85,15 +109,26 @@ fn check_command(app: &AppDefinition, problems: &mut Problems) {
     }
 }
 
-fn check_resources(app: &AppDefinition, problems: &mut Problems) {
-    if app.cpus < 0.001 {
-        problems.add("/cpus", "must be at least 0.001");
-    }
-    for (path, amount) in [("/cpus", app.cpus), ("/mem", app.mem), ("/disk", app.disk)] {
-        if !(0.0..=1e9).contains(&amount) {
-            problems.add(path, "must be from 0 to 1000000000");
+fn check_secret_variables(app: &AppDefinition, problems: &mut Problems) {
+    for (name, value) in &app.env {
+        if let EnvValue::Secret { secret } = value
+            && !app.secrets.contains_key(secret)
+        {
+            problems.add(&format!("/env/{name}/secret"), "references an undefined secret");
         }
     }
+}
+
+fn check_resources(app: &AppDefinition, problems: &mut Problems) {
+    let amounts = [("/cpus", app.cpus, 0.001), ("/mem", app.mem, 0.0), ("/disk", app.disk, 0.0)];
+    for (path, amount, min) in amounts {
+        if !(min..=1e9).contains(&amount) {
+            problems.add(path, format!("must be from {min} to 1000000000"));
+        }
+    }
+}
+
+fn check_limits(app: &AppDefinition, problems: &mut Problems) {
     let limits = app.resource_limits.unwrap_or_default();
     for (name, reserved, limit) in [("cpus", app.cpus, limits.cpus), ("mem", app.mem, limits.mem)] {
         let amount = limit.and_then(ResourceLimit::amount);
