@@ -86,6 +86,25 @@ fn downgrade_after_the_level_raise_is_refused() {
     assert!(refused.contains(&true) && refused.contains(&false), "{refused:?}");
 }
 
+/// Such a voter has no data that could tell it the level. It learns the level from the others.
+#[test]
+fn old_version_with_an_empty_disk_is_refused() {
+    let report = run_with_seed(5, async |mut scenario: Scenario| {
+        scenario.repair_and_start_all().await?;
+        scenario.upgrade().await?;
+        retry(&scenario.grpc_channels[0], &put(1)).await;
+        scenario.set_version(2, previous_version());
+        scenario.wipe_and_restart(2).await;
+        sleep(LEVEL_RAISE_TIME).await;
+        if scenario.running_version(2)? == previous_version() {
+            return Err("the old version still runs".to_owned());
+        }
+        scenario.repair_and_start_all().await?;
+        expect_read(&scenario.grpc_channels[2], 1).await
+    });
+    report.unwrap();
+}
+
 /// Upgrades all voters except one, and returns the index of that one. The cluster stays at the old
 /// level.
 async fn upgrade_all_but_one(scenario: &mut Scenario) -> Result<usize, String> {

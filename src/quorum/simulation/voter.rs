@@ -33,6 +33,14 @@ const CLUSTER: &str = "simulated";
 #[derive(Debug)]
 pub struct LevelRefused;
 
+/// Why a voter cannot continue.
+pub enum ExitReason {
+    /// Its version of mesoform is too old for the cluster's level.
+    Outdated { level: u32 },
+    /// Any other error, with its message.
+    Failed(String),
+}
+
 /// A running voter.
 pub struct SimulatedVoter {
     index: usize,
@@ -116,14 +124,6 @@ impl SimulatedVoter {
         self.state.cluster_level.level()
     }
 
-    /// The cluster's level if this voter's version is too old for it.
-    pub fn outdated(&self) -> Option<u32> {
-        match self.state.cluster_level.outdated_error()? {
-            LevelError::VersionTooOld { level, .. } => Some(level),
-            other => panic!("{other}"),
-        }
-    }
-
     /// Starts to defragment the data file.
     pub fn defragment(&self) {
         let (state, headroom) = (self.state.clone(), self.alarms.headroom_to_defragment());
@@ -177,11 +177,33 @@ impl SimulatedVoter {
         )
     }
 
-    /// The fatal error of this voter's Raft, unless the power is off.
-    pub fn failure(&self) -> Option<String> {
-        let metrics = self.raft.metrics().borrow().clone();
-        let fatal_error = metrics.running_state.err().filter(|_| !self.power.is_off());
-        fatal_error.map(|fatal| format!("voter {}: {fatal}", self.index))
+    /// Why a real voter would have exited by now. Errors after a power cut do not count.
+    pub fn exit_reason(&mut self) -> Option<ExitReason> {
+        let error = match self.state.cluster_level.outdated_error() {
+            Some(error) => error.into(),
+            None if self.power.is_off() => return None,
+            None => self.fatal_error()?,
+        };
+        Some(match error {
+            QuorumError::Level(LevelError::VersionTooOld { level, .. }) => {
+                ExitReason::Outdated { level }
+            }
+            error => ExitReason::Failed(format!("voter {}: {error}", self.index)),
+        })
+    }
+
+    /// The error that has stopped Raft or a background task.
+    fn fatal_error(&mut self) -> Option<QuorumError> {
+        let running_state = self.raft.metrics().borrow().running_state.clone();
+        let cause = match running_state {
+            Err(fatal) => fatal.to_string(),
+            Ok(()) => match self.tasks.try_join_next()? {
+                Ok(Err(error)) => return Some(error),
+                Ok(Ok(())) => "a task has ended".to_owned(),
+                Err(panic) => panic.to_string(),
+            },
+        };
+        Some(QuorumError::Raft { cause })
     }
 }
 

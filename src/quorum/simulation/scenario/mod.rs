@@ -9,7 +9,7 @@ use super::context::Simulation;
 use super::network::MessageFaults;
 use super::power_switch::NEVER;
 use super::random;
-use super::voter::{LevelRefused, SimulatedVoter, client_channel};
+use super::voter::{ExitReason, LevelRefused, SimulatedVoter, client_channel};
 use crate::levels::{LevelRange, NEWEST};
 use mesoform_checks::{ClientRequest, GrpcChannel, Keys, SeededRng, send_request};
 use std::path::{Path, PathBuf};
@@ -160,18 +160,18 @@ impl Scenario {
             return Err(format!("{unsupported_level}\nfaults: {}", self.faults.join(", ")));
         }
         for index in 0..self.voters.len() {
-            let Some(voter) = &self.voters[index] else { continue };
-            if let Some(level) = voter.outdated() {
-                self.faults.push(format!("{index} is outdated"));
-                self.crash(index);
-                self.use_newest_version(index, level);
-                continue;
-            }
-            if let Some(failure) = voter.failure() {
-                return Err(format!("{failure}\nfaults: {}", self.faults.join(", ")));
-            }
-            if voter.power().is_off() {
-                self.crash(index);
+            let Some(voter) = &mut self.voters[index] else { continue };
+            match voter.exit_reason() {
+                Some(ExitReason::Outdated { level }) => {
+                    self.faults.push(format!("{index} is outdated"));
+                    self.crash(index);
+                    self.use_newest_version(index, level);
+                }
+                Some(ExitReason::Failed(message)) => {
+                    return Err(format!("{message}\nfaults: {}", self.faults.join(", ")));
+                }
+                None if voter.power().is_off() => self.crash(index),
+                None => {}
             }
         }
         Ok(())
