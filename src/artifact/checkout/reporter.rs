@@ -1,8 +1,8 @@
 use super::cargo_output::{CargoMessage, CargoOutput};
 use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
-use tokio::io::AsyncReadExt;
-use tokio::process::ChildStderr;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::time::{Instant, timeout};
 
 /// How often progress is also sent as a `Notice`, so that it appears in logs and pipes.
 const REPORT_EVERY: Duration = Duration::from_secs(30);
@@ -28,6 +28,8 @@ pub(super) struct BuildReporter<'a> {
     announced_at: Option<Instant>,
     /// Time of the last `Notice`.
     last_notice: Instant,
+    /// The text of the last `Progress`.
+    last_progress: Option<String>,
 }
 
 impl<'a> BuildReporter<'a> {
@@ -37,8 +39,16 @@ impl<'a> BuildReporter<'a> {
         reason: &'a str,
         on_event: &'a (dyn Fn(BuildEvent) + Sync),
     ) -> Self {
-        let (reported_locks, last_notice) = (BTreeSet::new(), Instant::now());
-        Self { targets, command, reason, on_event, reported_locks, announced_at: None, last_notice }
+        Self {
+            targets,
+            command,
+            reason,
+            on_event,
+            reported_locks: BTreeSet::new(),
+            announced_at: None,
+            last_notice: Instant::now(),
+            last_progress: None,
+        }
     }
 
     /// Reports what is built, why, and with which command.
@@ -56,18 +66,23 @@ impl<'a> BuildReporter<'a> {
     }
 
     /// Reports cargo's output until it ends, and returns the last lines.
-    pub async fn report_output(&mut self, mut stderr: ChildStderr) -> Vec<String> {
+    pub async fn report_output(&mut self, mut stderr: impl AsyncRead + Unpin) -> Vec<String> {
         let mut output = CargoOutput::default();
         let mut buffer = vec![0; 16 * 1024];
-        while let Ok(read) = stderr.read(&mut buffer).await {
-            if read == 0 {
-                break;
-            }
-            for message in output.parse(&buffer[..read]) {
-                self.report(message);
+        loop {
+            match timeout(REPORT_EVERY, stderr.read(&mut buffer)).await {
+                Ok(Ok(0) | Err(_)) => return output.last_lines(),
+                Ok(Ok(read)) => {
+                    output.parse(&buffer[..read]).into_iter().for_each(|line| self.report(line));
+                }
+                // Cargo prints nothing while it compiles or links a large crate, for up to minutes.
+                Err(_) => {
+                    if let Some(text) = self.last_progress.take() {
+                        self.progress(text);
+                    }
+                }
             }
         }
-        output.last_lines()
     }
 
     fn report(&mut self, cargo_message: CargoMessage) {
@@ -98,6 +113,38 @@ impl<'a> BuildReporter<'a> {
             let message = format!("still building after {seconds} s: {text}");
             (self.on_event)(BuildEvent::Notice(message));
         }
+        self.last_progress = Some(text.clone());
         (self.on_event)(BuildEvent::Progress(text));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Mutex;
+    use tokio::io::AsyncWriteExt;
+
+    #[tokio::test(start_paused = true)]
+    async fn progress_is_repeated_while_cargo_prints_nothing() {
+        let notices = Mutex::new(Vec::new());
+        let on_event = |event| {
+            if let BuildEvent::Notice(text) = event {
+                notices.lock().unwrap().push(text);
+            }
+        };
+        let mut reporter = BuildReporter::new("x86_64", "cargo build", "it is old", &on_event);
+        let (mut writer, stderr) = tokio::io::duplex(1024);
+        let cargo = async move {
+            writer.write_all(b"   Compiling mesoform v0.1.0\n").await.unwrap();
+            tokio::time::sleep(Duration::from_secs(70)).await;
+        };
+        tokio::join!(reporter.report_output(stderr), cargo);
+        assert_eq!(
+            notices.lock().unwrap()[1..],
+            [
+                "still building after 30 s: Compiling mesoform v0.1.0",
+                "still building after 60 s: Compiling mesoform v0.1.0",
+            ]
+        );
     }
 }
