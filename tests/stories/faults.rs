@@ -102,15 +102,18 @@ enum Outcome {
 }
 
 /// Sends a change to each scheduler in turn. After an ambiguous response the change may have been
-/// applied, so a later 409 may be a conflict with the change itself.
+/// applied, so a later 409 may be a conflict with the change itself. The first request may also still
+/// be on its way to the leader, and overwrite later changes, even if its repetition is acknowledged.
 fn change(cluster: &Cluster<'_>, hosts: &[Host], method: &str, path: &str, body: &str) -> Outcome {
     let mut unknown = false;
     for host in hosts.iter().filter(|host| host.has_power()) {
         let answer: Answer = cluster.call_api_at(host, method, path, Some(body));
         match answer.status {
+            200 if unknown => return Outcome::Unknown,
             200 | 201 => return Outcome::Acknowledged,
             409 if !unknown => return Outcome::Refused,
             503 if !answer.body.contains("unknown") => {}
+            502 if answer.body.contains("nothing was changed") => {}
             // curl's error for a refused connection.
             0 if answer.error.contains("curl: (7)") => {}
             _ => unknown = true,

@@ -3,7 +3,7 @@
 
 use super::reply::{ErrorResponse, READ_METHODS};
 use super::request::ApiRequest;
-use super::role::{Candidate, LeaderHandle, Role};
+use super::role::{ElectedLeader, LeaderHandle, Role, Term};
 use super::server::ApiServer;
 use super::standby::Standby;
 use super::{Proxy, info, leader, metrics, reply, route, status};
@@ -16,7 +16,7 @@ use mesoform_identity::Role as CertRole;
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::{Instant, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// The roles whose certificates give access to the whole API.
 const ALLOWED_ROLES: [CertRole; 2] = [CertRole::Operator, CertRole::Scheduler];
@@ -41,6 +41,9 @@ impl ApiServer {
         if let Some(Err(cause)) = caller.map(|caller| caller.require_role_in(&ALLOWED_ROLES)) {
             return ErrorResponse::new(StatusCode::FORBIDDEN, cause).into_response();
         }
+        if let Some(term) = Proxy::required_term(&api_request) {
+            return self.answer_in_term(term, api_request).await;
+        }
         if matches!(self.role(), Role::Leading(_)) || !Standby::can_answer(&api_request) {
             return self.dispatch_to_leader(api_request).await;
         }
@@ -49,6 +52,23 @@ impl ApiServer {
             biased;
             response = self.dispatch_to_leader(api_request) => response,
             handle = self.standby.wait_until_leaderless() => respond(&handle, standby_request).await,
+        }
+    }
+
+    /// Makes a forwarded change if this scheduler leads in `term`, and never forwards it again.
+    async fn answer_in_term(&self, term: Term, api_request: ApiRequest) -> Response {
+        // Other schedulers may learn of an election before its winner has loaded the records.
+        let is_decided = |role: &Role| match role {
+            Role::Leading(_) => true,
+            Role::Standby { leader } => leader.as_ref().is_some_and(|leader| leader.term > term),
+            Role::Starting => false,
+        };
+        let _ = timeout(self.leader_wait, self.role.clone().wait_for(is_decided)).await;
+        match self.role() {
+            Role::Leading(handle) if handle.term == Some(term) => {
+                self.answer_as_leader(&handle, api_request).await
+            }
+            _ => Proxy::wrong_term(term),
         }
     }
 
@@ -67,7 +87,7 @@ impl ApiServer {
                         forwarded = self.proxy.forward(&self.own_candidate, &leader, &api_request) => forwarded,
                         () = self.wait_for_end_of_grace_period(&leader) => match api_request.is_read() {
                             true => continue,
-                            false => Ok(Proxy::unknown_outcome(&leader)),
+                            false => Ok(Proxy::unknown_outcome(&leader.candidate)),
                         },
                     };
                     let error = match forwarded {
@@ -88,13 +108,13 @@ impl ApiServer {
     }
 
     /// Waits until `leader` has lost the leadership and had time to finish its responses.
-    async fn wait_for_end_of_grace_period(&self, leader: &Candidate) {
+    async fn wait_for_end_of_grace_period(&self, leader: &ElectedLeader) {
         self.wait_until_deposed(leader).await;
         tokio::time::sleep(DEPOSED_GRACE_PERIOD).await;
     }
 
     /// Waits until `leader` has lost the leadership.
-    async fn wait_until_deposed(&self, leader: &Candidate) {
+    async fn wait_until_deposed(&self, leader: &ElectedLeader) {
         let is_deposed = |role: &Role| match role {
             Role::Standby { leader: current } => current.as_ref() != Some(leader),
             Role::Leading(_) | Role::Starting => true,
@@ -142,7 +162,9 @@ impl ApiServer {
         let own_candidate = &self.own_candidate.http;
         let is_leader_known = |role: &Role| match role {
             Role::Leading(_) => true,
-            Role::Standby { leader } => leader.as_ref().is_some_and(|l| l.http != *own_candidate),
+            Role::Standby { leader } => {
+                leader.as_ref().is_some_and(|leader| leader.candidate.http != *own_candidate)
+            }
             Role::Starting => false,
         };
         let mut role = self.role.clone();

@@ -30,7 +30,7 @@ mod versions;
 use mesoform_http::Limits;
 
 pub use proxy::Proxy;
-pub use role::{Candidate, LeaderHandle, Role};
+pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};
 pub use server::{ApiServer, ConsensusCheck};
 pub use standby::Standby;
 

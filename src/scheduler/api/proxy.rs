@@ -1,6 +1,6 @@
 use super::reply::ErrorResponse;
 use super::request::ApiRequest;
-use super::role::Candidate;
+use super::role::{Candidate, ElectedLeader, Term};
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, EXPECT, HOST, ORIGIN};
@@ -12,6 +12,9 @@ use std::time::Duration;
 
 /// A header that lists the schedulers that have forwarded a request.
 const VIA: HeaderName = HeaderName::from_static("x-marathon-via");
+/// A header with the term of the leader to which a change was forwarded. The network may deliver a request long after
+/// the forwarding scheduler has given up on it. In a later term, the request could overwrite newer changes.
+const TERM: HeaderName = HeaderName::from_static("x-mesoform-term");
 /// Headers that belong to a single connection, which a proxy must not forward.
 const HOP_BY_HOP: [&str; 7] = [
     "keep-alive",
@@ -92,19 +95,19 @@ impl Proxy {
     /// unknown whether the leader carried out the request.
     ///
     /// # Errors
-    /// The leader could not be reached, did not answer a read, or has sent the request back to this scheduler. Nothing
-    /// was changed, so the request may be sent to the next leader.
+    /// The leader could not be reached, did not answer a read, does not lead in its term, or has sent the request back to
+    /// this scheduler. Nothing was changed, so the request may be sent to the next leader.
     pub async fn forward(
         &self,
         own_candidate: &Candidate,
-        leader: &Candidate,
+        leader: &ElectedLeader,
         api_request: &ApiRequest,
     ) -> Result<Response, ErrorResponse> {
         match tokio::time::timeout(RESPONSE_TIMEOUT, self.send(own_candidate, leader, api_request))
             .await
         {
             Ok(sent) => sent,
-            Err(_) => no_answer(StatusCode::GATEWAY_TIMEOUT, leader, api_request),
+            Err(_) => no_answer(StatusCode::GATEWAY_TIMEOUT, &leader.candidate, api_request),
         }
     }
 
@@ -113,10 +116,23 @@ impl Proxy {
         gateway_error(StatusCode::BAD_GATEWAY, leader, UNKNOWN_OUTCOME).into_response()
     }
 
+    /// The only term in which a forwarded change may be made. `None` for reads, and for requests of clients and of older
+    /// schedulers.
+    pub fn required_term(api_request: &ApiRequest) -> Option<Term> {
+        api_request.headers.get(TERM)?.to_str().ok()?.parse().ok()
+    }
+
+    /// The response to a forwarded change if this scheduler does not lead in the required term.
+    pub fn wrong_term(term: Term) -> Response {
+        let message =
+            format!("this scheduler is not the leader of term {term}; nothing was changed");
+        ErrorResponse::new(StatusCode::MISDIRECTED_REQUEST, message).into_response()
+    }
+
     async fn send(
         &self,
         own_candidate: &Candidate,
-        leader: &Candidate,
+        ElectedLeader { candidate: leader, term }: &ElectedLeader,
         api_request: &ApiRequest,
     ) -> Result<Response, ErrorResponse> {
         if api_request
@@ -130,7 +146,10 @@ impl Proxy {
         }
         let path = api_request.uri.path_and_query().map_or("/", |path| path.as_str());
         let url = format!("https://{}{path}", leader.http);
-        let headers = forwarded_headers(&api_request.headers, own_candidate);
+        let mut headers = forwarded_headers(&api_request.headers, own_candidate);
+        if !api_request.is_read() {
+            headers.insert(TERM, HeaderValue::from(*term));
+        }
         let request = self.client.request(api_request.method.clone(), url).headers(headers);
         let upstream = match request.body(api_request.body.clone()).send().await {
             Ok(upstream) => upstream,
@@ -153,6 +172,9 @@ impl Proxy {
         if let Some(failures) = self.outage.end() {
             tracing::info!(leader = leader.http, failures, "requests are forwarded again");
         }
+        if upstream.status() == StatusCode::MISDIRECTED_REQUEST {
+            return Err(gateway_error(StatusCode::SERVICE_UNAVAILABLE, leader, NOT_LEADING));
+        }
         let mut response = Response::new(Body::empty());
         *response.status_mut() = upstream.status();
         *response.headers_mut() = end_to_end(upstream.headers());
@@ -164,6 +186,8 @@ impl Proxy {
 /// Values for the parameter `problem` of [`gateway_error`].
 const UNREACHABLE: &str =
     "cannot be reached, so that nothing was changed; try again in a few seconds";
+const NOT_LEADING: &str =
+    "was replaced or is not ready, so that nothing was changed; try again in a few seconds";
 const NO_ANSWER: &str = "did not answer; try again in a few seconds";
 const UNKNOWN_OUTCOME: &str = "did not answer, so that it is unknown whether a change was made; check this \
                        before you repeat the request";

@@ -26,6 +26,16 @@ pub struct Candidate {
     pub scheme: Option<String>,
 }
 
+/// Identifies one leadership: the revision at which the leader's key was created. Later leaders have higher terms.
+pub type Term = i64;
+
+/// The winner of the election.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ElectedLeader {
+    pub candidate: Candidate,
+    pub term: Term,
+}
+
 /// The current role of this scheduler.
 #[derive(Debug, Clone)]
 pub enum Role {
@@ -33,7 +43,7 @@ pub enum Role {
     Starting,
     /// Another scheduler leads, or there is no leader.
     Standby {
-        leader: Option<Candidate>,
+        leader: Option<ElectedLeader>,
     },
     Leading(LeaderHandle),
 }
@@ -43,6 +53,8 @@ pub enum Role {
 /// ([`super::Standby`]).
 #[derive(Debug, Clone)]
 pub struct LeaderHandle {
+    /// `None` if this scheduler does not lead.
+    pub term: Option<Term>,
     pub view: watch::Receiver<Arc<View>>,
     pub commands: mpsc::Sender<CommandRequest>,
     /// Cancelling it ends this leadership.

@@ -43,9 +43,9 @@ impl ApiServer {
     pub fn leader(&self) -> Option<Candidate> {
         match self.role() {
             Role::Leading(_) => Some(self.own_candidate.clone()),
-            Role::Standby { leader } => {
-                leader.filter(|leader| leader.http != self.own_candidate.http)
-            }
+            Role::Standby { leader } => leader
+                .map(|leader| leader.candidate)
+                .filter(|leader| leader.http != self.own_candidate.http),
             Role::Starting => None,
         }
     }

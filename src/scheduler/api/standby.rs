@@ -39,8 +39,10 @@ impl Standby {
             let current_role = role.borrow_and_update().clone();
             let answered = match &current_role {
                 Role::Leading(_) => true,
-                Role::Standby { leader: Some(leader) } if leader.http != own_candidate.http => {
-                    proxy.ping(leader).await
+                Role::Standby { leader: Some(leader) }
+                    if leader.candidate.http != own_candidate.http =>
+                {
+                    proxy.ping(&leader.candidate).await
                 }
                 // If the election record names this scheduler as the leader although it does not
                 // lead, the record is outdated.
@@ -83,7 +85,14 @@ impl Standby {
                 let (commands, _) = mpsc::channel(1);
                 let read_only_reason = Some("no scheduler leads at the moment".to_owned());
                 let (abdicate, responses) = (CancellationToken::new(), self.responses.clone());
-                return LeaderHandle { view, commands, abdicate, responses, read_only_reason };
+                return LeaderHandle {
+                    term: None,
+                    view,
+                    commands,
+                    abdicate,
+                    responses,
+                    read_only_reason,
+                };
             }
             // The copy may become complete without a change of the leader, so poll.
             let _ = timeout(PING_INTERVAL, leaderless_since.changed()).await;

@@ -1,6 +1,6 @@
 use super::{framework, probes};
 use crate::SchedulerError;
-use crate::api::{Candidate, LeaderHandle, Role};
+use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
 use crate::core::{Core, MAX_PROBES, State, View};
 use crate::engine::{Engine, Inbox, JournalError, StopCause, journal, write_error_message};
 use crate::mesos::{FrameworkConnection, SecretFiles};
@@ -83,7 +83,10 @@ impl LeaderLoop {
     ) -> std::convert::Infallible {
         loop {
             let leader = observed.borrow_and_update().clone();
-            let leader = leader.and_then(|leader| serde_json::from_slice(&leader.value).ok());
+            let leader = leader.and_then(|leader| {
+                let candidate = serde_json::from_slice(&leader.value).ok()?;
+                Some(ElectedLeader { candidate, term: leader.revision })
+            });
             self.role.send_replace(Role::Standby { leader });
             if observed.changed().await.is_err() {
                 std::future::pending::<()>().await;
@@ -171,6 +174,7 @@ impl LeaderLoop {
         let (responses, read_only_reason) =
             (SharedResponses::default(), Some(write_error_message(error)));
         let handle = LeaderHandle {
+            term: Some(leadership.revision()),
             view,
             commands,
             abdicate: abdicate.clone(),
@@ -239,6 +243,7 @@ impl LeaderLoop {
         leadership: Leadership,
         stop: &CancellationToken,
     ) -> Result<(Leadership, watch::Receiver<Arc<View>>, StopCause), SchedulerError> {
+        let term = leadership.revision();
         let end_of_term = stop.child_token();
         let (lost, quorum) = (leadership.lost(), QuorumId(leadership.quorum_id()));
         let (commands, command_queue) = mpsc::channel(CHANNEL_CAPACITY);
@@ -264,6 +269,7 @@ impl LeaderLoop {
         let (responses, read_only_reason) = (SharedResponses::default(), None);
         let handle_view = view.clone();
         let handle = LeaderHandle {
+            term: Some(term),
             view: handle_view,
             commands,
             abdicate: end_of_term.clone(),

@@ -46,7 +46,7 @@ impl StatusNotifier {
         let handle = match role {
             Role::Starting => return,
             Role::Standby { leader: Some(leader) } => {
-                return self.set_status(&format!("standing by; {} leads", leader.http));
+                return self.set_status(&format!("standing by; {} leads", leader.candidate.http));
             }
             Role::Standby { leader: None } => {
                 return self.set_status("standing by; no scheduler leads");

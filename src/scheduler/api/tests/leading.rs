@@ -1,6 +1,6 @@
 use super::cluster::Cluster;
-use super::test_scheduler::{TestResponse, api_server, candidate, scheduler, send};
-use crate::api::{ApiServer, Candidate, Role};
+use super::test_scheduler::{TestResponse, api_server, candidate, elected, scheduler, send};
+use crate::api::{ApiServer, ElectedLeader, Role};
 use crate::engine::tests::memory::QuorumState;
 use axum::Router;
 use axum::body::Body;
@@ -14,11 +14,11 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
 /// A scheduler that does not lead, and the sender for changes of its role.
-fn standby(leader: Option<Candidate>) -> (Router, watch::Sender<Role>) {
+fn standby(leader: Option<ElectedLeader>) -> (Router, watch::Sender<Role>) {
     standby_of(&Cluster::new(), leader)
 }
 
-fn standby_of(cluster: &Cluster, leader: Option<Candidate>) -> (Router, watch::Sender<Role>) {
+fn standby_of(cluster: &Cluster, leader: Option<ElectedLeader>) -> (Router, watch::Sender<Role>) {
     let (role, roles) = watch::channel(Role::Standby { leader });
     let api_server = api_server(roles, candidate("h2:8080"), QuorumState::Available);
     (ApiServer { proxy: cluster.proxy(), ..api_server }.router(), role)
@@ -26,7 +26,7 @@ fn standby_of(cluster: &Cluster, leader: Option<Candidate>) -> (Router, watch::S
 
 /// A scheduler that does not lead, and does not wait for a new leader.
 fn standby_without_delay(
-    leader: Option<Candidate>,
+    leader: Option<ElectedLeader>,
     quorum: QuorumState,
 ) -> (Router, watch::Sender<Role>) {
     standby_without_delay_of(&Cluster::new(), leader, quorum)
@@ -34,7 +34,7 @@ fn standby_without_delay(
 
 fn standby_without_delay_of(
     cluster: &Cluster,
-    leader: Option<Candidate>,
+    leader: Option<ElectedLeader>,
     quorum: QuorumState,
 ) -> (Router, watch::Sender<Role>) {
     let (role, roles) = watch::channel(Role::Standby { leader });
@@ -52,7 +52,7 @@ async fn get(router: &Router, path: &str) -> TestResponse {
 async fn standbys_forward_requests_to_the_leader() {
     let (scheduler, cluster) = (scheduler(), Cluster::new());
     let address = cluster.serve(CertRole::Scheduler, scheduler.router.clone()).await;
-    let (router, _role) = standby_of(&cluster, Some(candidate(&address)));
+    let (router, _role) = standby_of(&cluster, Some(elected(&address)));
     let app = json!({ "id": "/web", "cmd": "x" }).to_string();
     let post = Request::post("/v2/apps?force=false").body(Body::from(app)).unwrap();
     let created = send(&router, post).await;
@@ -76,7 +76,7 @@ async fn requests_are_forwarded_only_to_schedulers() {
     let (scheduler, cluster) = (scheduler(), Cluster::new());
     for (role, issuer) in [(CertRole::Agent, &cluster), (CertRole::Scheduler, &Cluster::new())] {
         let address = issuer.serve(role, scheduler.router.clone()).await;
-        let leader = Some(candidate(&address));
+        let leader = Some(elected(&address));
         let (router, _role) = standby_without_delay_of(&cluster, leader, QuorumState::Available);
         let response = get(&router, "/v2/apps").await;
         assert_eq!(response.status, StatusCode::BAD_GATEWAY, "{role}");
@@ -93,7 +93,7 @@ async fn a_forwarding_loop_is_refused() {
     ] {
         let (router, role) = standby_without_delay_of(&cluster, None, quorum);
         let address = cluster.serve(CertRole::Scheduler, router.clone()).await;
-        role.send_replace(Role::Standby { leader: Some(candidate(&address)) });
+        role.send_replace(Role::Standby { leader: Some(elected(&address)) });
         let response = get(&router, "/v2/apps").await;
         assert_eq!(response.status, status);
         assert!(response.message().starts_with(message), "{}", response.message());
@@ -102,7 +102,7 @@ async fn a_forwarding_loop_is_refused() {
 
 #[tokio::test]
 async fn the_error_names_an_unreachable_leader() {
-    let leader = Some(candidate("127.0.0.1:1"));
+    let leader = Some(elected("127.0.0.1:1"));
     let (router, _role) = standby_without_delay(leader, QuorumState::Available);
     let response = get(&router, "/v2/apps").await;
     assert_eq!(response.status, StatusCode::BAD_GATEWAY);
@@ -112,7 +112,7 @@ async fn the_error_names_an_unreachable_leader() {
 /// The last known leader may be one of the hosts that have failed, or may be too busy to accept connections.
 #[tokio::test]
 async fn the_error_reports_lost_consensus_rather_than_an_unreachable_leader() {
-    let leader = Some(candidate("127.0.0.1:1"));
+    let leader = Some(elected("127.0.0.1:1"));
     let (router, _role) = standby_without_delay(leader, QuorumState::NoMajority);
     let change = Request::post("/v2/apps").body(Body::from("{}")).unwrap();
     let response = send(&router, change).await;
@@ -126,7 +126,7 @@ async fn without_a_leader_the_error_names_the_cause() {
     let response = get(&router, "/v2/apps").await;
     assert_eq!(response.status, StatusCode::SERVICE_UNAVAILABLE);
     assert!(response.message().starts_with("no scheduler leads"));
-    let own_candidate = Some(candidate("h2:8080"));
+    let own_candidate = Some(elected("h2:8080"));
     let (router, _role) = standby_without_delay(own_candidate, QuorumState::NoMajority);
     let response = get(&router, "/v2/apps").await;
     assert_eq!(response.status, StatusCode::SERVICE_UNAVAILABLE);
@@ -162,7 +162,7 @@ async fn requests_wait_until_a_leader_is_elected() {
 async fn requests_for_a_leader_that_is_gone_go_to_the_next_one() {
     let scheduler = scheduler();
     let leading = scheduler.role.borrow().clone();
-    let (router, role) = standby(Some(candidate("127.0.0.1:1")));
+    let (router, role) = standby(Some(elected("127.0.0.1:1")));
     let response = tokio::spawn(async move { get(&router, "/v2/apps").await });
     tokio::task::yield_now().await;
     role.send_replace(leading);
@@ -181,7 +181,7 @@ async fn a_read_that_a_failed_leader_has_not_answered_goes_to_the_next_one() {
     let leading = scheduler.role.borrow().clone();
     let failing = Router::new().fallback(fail_without_answer).with_state(request_received.clone());
     let address = cluster.serve(CertRole::Scheduler, failing).await;
-    let (router, role) = standby_of(&cluster, Some(candidate(&address)));
+    let (router, role) = standby_of(&cluster, Some(elected(&address)));
     let response = tokio::spawn(async move { get(&router, "/v2/apps").await });
     tokio::time::timeout(Duration::from_secs(90), request_received.notified()).await.unwrap();
     role.send_replace(leading);
@@ -190,7 +190,7 @@ async fn a_read_that_a_failed_leader_has_not_answered_goes_to_the_next_one() {
 
 #[tokio::test]
 async fn while_no_leader_answers_reads_are_answered_from_the_records() {
-    let (_role, roles) = watch::channel(Role::Standby { leader: Some(candidate("127.0.0.1:1")) });
+    let (_role, roles) = watch::channel(Role::Standby { leader: Some(elected("127.0.0.1:1")) });
     let api_server = api_server(roles, candidate("h2:8080"), QuorumState::Available);
     let standby = api_server.standby.clone();
     let router = api_server.router();

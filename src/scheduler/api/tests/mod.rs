@@ -2,6 +2,7 @@ mod changes;
 mod cluster;
 mod drained;
 mod events;
+mod forwarded_changes;
 mod groups;
 mod leading;
 mod marathon_clients;

@@ -1,7 +1,8 @@
 //! The API with a real engine (the scheduler's event loop), an in-memory quorum (key-value store)
 //! and a simulated master.
 
-use crate::api::{ApiServer, Candidate, LeaderHandle, Proxy, Role, Standby};
+use crate::api::role::Term;
+use crate::api::{ApiServer, Candidate, ElectedLeader, LeaderHandle, Proxy, Role, Standby};
 use crate::core::{
     Core, Effect, Input, Launch, MAX_PROBES, Now, Offer, Probe, ProbeResult, State, StatusUpdate,
     TaskRef, View,
@@ -20,6 +21,9 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tower::ServiceExt;
+
+/// The term in which a [`TestScheduler`] leads.
+pub const TERM: Term = 20;
 
 pub struct TestScheduler {
     pub router: Router,
@@ -65,6 +69,11 @@ impl TestResponse {
 
 pub fn candidate(http: &str) -> Candidate {
     Candidate { host: "h1".to_owned(), http: http.to_owned(), scheme: Some("http".to_owned()) }
+}
+
+/// The leader of [`TERM`], at the address `http`.
+pub fn elected(http: &str) -> ElectedLeader {
+    ElectedLeader { candidate: candidate(http), term: TERM }
 }
 
 /// An API server whose consensus check reports the state `quorum`.
@@ -134,6 +143,7 @@ fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
     tokio::spawn(fake_master(cpus, inputs, call_queue));
     let (responses, read_only_reason) = (SharedResponses::default(), None);
     let handle = LeaderHandle {
+        term: Some(TERM),
         view: view.clone(),
         commands,
         abdicate: abdicate.clone(),
