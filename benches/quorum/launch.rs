@@ -1,6 +1,7 @@
 //! The commands that start a member in its own folder, with the data in the subfolder `data`.
 
 use mesoform_settings::{PkiPaths, QuorumSettings, Voter};
+use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Command;
 
@@ -8,8 +9,22 @@ use std::process::Command;
 /// folder, and its certificate files.
 pub type MemberCommand = fn(&Voter, &[Voter], &Path, PkiPaths) -> Command;
 
-/// A member of the quorum (the key-value store), which runs the release binary.
+/// The variable that names another binary of mesoform to compare with.
+pub const BASELINE: &str = "BASELINE";
+
+/// A voter that runs the measured binary.
 pub fn mesoform(voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> Command {
+    let binary = std::env::var_os("MESOFORM_BIN").expect("MESOFORM_BIN names the static binary");
+    quorum(&binary, voter, voters, home, pki)
+}
+
+/// A voter that runs the binary of [`BASELINE`].
+pub fn baseline(voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> Command {
+    let binary = std::env::var_os(BASELINE).expect("BASELINE names the binary to compare with");
+    quorum(&binary, voter, voters, home, pki)
+}
+
+fn quorum(binary: &OsStr, voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> Command {
     let settings = QuorumSettings {
         format: 1,
         cluster: "bench".to_owned(),
@@ -26,7 +41,6 @@ pub fn mesoform(voter: &Voter, voters: &[Voter], home: &Path, pki: PkiPaths) -> 
     let file = home.join("quorum.yml");
     // JSON is YAML.
     std::fs::write(&file, serde_json::to_vec(&settings).unwrap()).unwrap();
-    let binary = std::env::var("MESOFORM_BIN").expect("MESOFORM_BIN names the static binary");
     let mut command = Command::new(binary);
     command.args(["quorum", "--config"]).arg(file);
     command

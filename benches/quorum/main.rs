@@ -3,7 +3,8 @@
 //! with the same clients on the same disk, in several rounds.
 //!
 //! `ROWS=put,txn` measures only these groups of rows; the others are `linearizable`, `serializable`, `watch`, `lease`
-//! and `failover`. `SECONDS=5` sets the duration of each load.
+//! and `failover`. `SECONDS=5` sets the duration of each load. `BASELINE=FILE` compares with another binary of
+//! mesoform instead of etcd and ZooKeeper.
 
 #![allow(
     clippy::unwrap_used,
@@ -51,13 +52,28 @@ async fn compare() {
     let folder = tempfile::tempdir_in(data_dir()).unwrap();
     let mut score = Score::default();
     score.set_flush_times(disk::flush_times(folder.path()));
+    let mut servers = match std::env::var_os(launch::BASELINE) {
+        Some(_) => vec![ServerKind::Mesoform, ServerKind::Baseline],
+        None => vec![ServerKind::Mesoform, ServerKind::Etcd, ServerKind::ZooKeeper],
+    };
     for round in 0..runs(3) {
-        let dir = |name: &str| folder.path().join(format!("{name}-{round}"));
-        measure_cluster(ServerKind::Mesoform, launch::mesoform, &dir("mesoform"), &mut score).await;
-        measure_cluster(ServerKind::Etcd, launch::etcd, &dir("etcd"), &mut score).await;
-        measure_ensemble(&dir("zookeeper"), &mut score).await;
+        for &kind in &servers {
+            measure(kind, &folder.path().join(format!("{kind}-{round}")), &mut score).await;
+        }
+        // Another server begins each round, so that the order favours none of them.
+        servers.rotate_left(1);
     }
     score.print();
+}
+
+async fn measure(kind: ServerKind, dir: &Path, score: &mut Score) {
+    match kind {
+        ServerKind::Mesoform => measure_cluster(kind, launch::mesoform, dir, score).await,
+        ServerKind::Baseline => measure_cluster(kind, launch::baseline, dir, score).await,
+        ServerKind::Etcd => measure_cluster(kind, launch::etcd, dir, score).await,
+        ServerKind::ZooKeeper => measure_ensemble(dir, score).await,
+    }
+    std::fs::remove_dir_all(dir).unwrap();
 }
 
 async fn measure_cluster(
@@ -68,9 +84,8 @@ async fn measure_cluster(
 ) {
     match Cluster::start(kind, member_command, dir).await {
         Some(cluster) => rows::measure(cluster, score).await,
-        None => println!("{kind:?} is not installed, and is skipped"),
+        None => println!("{kind} is not installed, and is skipped"),
     }
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 async fn measure_ensemble(dir: &Path, score: &mut Score) {
@@ -78,7 +93,6 @@ async fn measure_ensemble(dir: &Path, score: &mut Score) {
         Some(ensemble) => zookeeper::measure(ensemble, score).await,
         None => println!("ZooKeeper is not installed, and is skipped"),
     }
-    std::fs::remove_dir_all(dir).unwrap();
 }
 
 /// The folder for the data. It is in the build folder, since `/tmp` may be in memory.

@@ -1,14 +1,28 @@
 use crate::load::Load;
 use mesoform_benches::Sample;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::time::Duration;
 
 /// The measured servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ServerKind {
     Mesoform,
+    /// Another binary of mesoform.
+    Baseline,
     Etcd,
     ZooKeeper,
+}
+
+impl fmt::Display for ServerKind {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.pad(match self {
+            Self::Mesoform => "mesoform",
+            Self::Baseline => "baseline",
+            Self::Etcd => "etcd",
+            Self::ZooKeeper => "ZooKeeper",
+        })
+    }
 }
 
 /// The results, by row and server.
@@ -69,28 +83,23 @@ impl Score {
             self.flush_times.median(),
             self.flush_times.slowest()
         );
-        println!(
-            "{:<38} {:>9} {:>9} {:>7} {:>9} {:>7}  median/p99/CPU per response, in the last round",
-            "", "mesoform", "etcd", "ratio", "ZooKeeper", "ratio"
-        );
+        let servers: BTreeSet<ServerKind> = self.rows.keys().map(|(_, kind)| *kind).collect();
+        let titles: String = servers.iter().map(|&kind| columns(kind, kind, "ratio")).collect();
+        println!("{:<38}{titles}  median/p99/CPU per response, in the last round", "");
         for row in &self.order {
-            self.print_row(row);
+            self.print_row(row, &servers);
         }
     }
 
-    fn print_row(&self, row: &str) {
-        let cells = [ServerKind::Mesoform, ServerKind::Etcd, ServerKind::ZooKeeper]
-            .map(|kind| self.cell(row, kind));
-        let remarks: Vec<&str> = [ServerKind::Mesoform, ServerKind::Etcd, ServerKind::ZooKeeper]
-            .into_iter()
-            .filter_map(|kind| self.remarks.get(&(row.to_owned(), kind)))
-            .map(String::as_str)
-            .collect();
-        let [(mesoform, _), (etcd, etcd_ratio), (zookeeper, zookeeper_ratio)] = cells;
-        let remarks = remarks.join(", ");
-        println!(
-            "{row:<38} {mesoform:>9} {etcd:>9} {etcd_ratio:>7} {zookeeper:>9} {zookeeper_ratio:>7}  {remarks}"
-        );
+    fn print_row(&self, row: &str, servers: &BTreeSet<ServerKind>) {
+        let mut cells = String::new();
+        let mut remarks = Vec::new();
+        for &kind in servers {
+            let (result, ratio) = self.cell(row, kind);
+            cells += &columns(kind, result, &ratio);
+            remarks.extend(self.remarks.get(&(row.to_owned(), kind)).map(String::as_str));
+        }
+        println!("{row:<38}{cells}  {}", remarks.join(", "));
     }
 
     /// Returns the result of a server and its ratio to mesoform's result, or dashes if there is no
@@ -118,5 +127,13 @@ impl Score {
         let mut values = self.rows.get(&(row.to_owned(), kind)).cloned().unwrap_or_default();
         values.sort_by(f64::total_cmp);
         values.get(values.len() / 2).copied()
+    }
+}
+
+/// The columns of one server. Ratios are relative to mesoform, so it has no column for them.
+fn columns(kind: ServerKind, result: impl fmt::Display, ratio: &str) -> String {
+    match kind {
+        ServerKind::Mesoform => format!(" {result:>9}"),
+        _ => format!(" {result:>9} {ratio:>7}"),
     }
 }
