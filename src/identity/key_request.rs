@@ -23,7 +23,9 @@ impl KeyRequest {
     /// # Errors
     /// The system's random number generator failed.
     pub fn generate() -> Result<Self> {
-        Self::from_key(&KeyPair::generate().map_err(IdentityError::creation_failed)?)
+        // The default algorithm differs between versions of rcgen.
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256);
+        Self::from_key(&key.map_err(IdentityError::creation_failed)?)
     }
 
     /// Creates a request for an existing key, to renew its certificate.
