@@ -1,6 +1,6 @@
 //! The top-level modules of a crate form layers: their imports have no cycles.
 
-use super::repository;
+use super::layers::{Crate, crates};
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,9 +9,7 @@ type Imports = BTreeMap<String, BTreeSet<String>>;
 
 #[test]
 fn modules_have_no_import_cycles() {
-    let folders = repository().join("src").read_dir().unwrap().map(|entry| entry.unwrap().path());
-    let test_crates = ["tests", "tests/checks", "benches"].map(|name| repository().join(name));
-    let cycles = folders.chain(test_crates).flat_map(|folder| {
+    let cycles = crates().into_iter().flat_map(|Crate { folder, .. }| {
         let imports = cycles(imports(&folder)).into_iter();
         imports.map(move |(module, others)| format!("{folder:?}: {module} imports {others:?}"))
     });

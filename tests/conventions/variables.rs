@@ -15,10 +15,10 @@ const EXCEPTIONS: [&str; 5] = [
 
 #[test]
 fn every_variable_is_documented() {
-    let known = constants("src/cluster/spec/variables.rs", "KNOWN_VARIABLES");
+    let known = constants("src/provision/cluster/spec/variables.rs", "KNOWN_VARIABLES");
     let known: BTreeSet<String> = known.iter().map(|name| format!("mesoform_{name}")).collect();
     compare(&known, &listed("mesoform_"));
-    compare(&constants("src/inventory/connection/mod.rs", "NAMES"), &listed("ansible_"));
+    compare(&constants("src/provision/inventory/connection/mod.rs", "NAMES"), &listed("ansible_"));
 }
 
 #[test]

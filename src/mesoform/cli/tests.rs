@@ -88,7 +88,7 @@ fn as_command_line(text: &str) -> Option<String> {
 /// The suggested commands are extracted from the string literals of `cluster::health`.
 #[test]
 fn commands_that_status_suggests_are_valid() {
-    let cluster = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../cluster");
+    let cluster = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../provision/cluster");
     let files = std::fs::read_dir(cluster.join("health")).unwrap();
     let files = files.map(|entry| entry.unwrap().path()).chain([cluster.join("health.rs")]);
     let mut checked = 0;

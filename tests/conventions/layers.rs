@@ -1,0 +1,124 @@
+//! Crates import only lower crates of their group, or the base. The path of a crate is
+//! `src/GROUP/NAME`; the command line, `src/mesoform`, may import all.
+
+use super::{cargo, repository};
+use std::path::{Path, PathBuf};
+
+/// The order within `src/provision`: each crate may import those after it.
+const PROVISION: &[&str] = &[
+    "playbook",
+    "modules",
+    "provider",
+    "machines",
+    "cluster",
+    "render",
+    "cloudinit",
+    "cloudconfig",
+    "artifact",
+    "transport",
+    "apply",
+    "supervise",
+    "plan",
+    "template",
+    "inventory",
+    "yaml",
+];
+/// The order within `src/base`.
+const BASE: &[&str] = &[
+    "coordination",
+    "http",
+    "identity",
+    "etcd",
+    "health",
+    "mesos",
+    "notify",
+    "settings",
+    "errors",
+    "files",
+    "secret",
+    "allocator",
+];
+/// The only imports within `src/services`: a service, and a crate that is a part of it.
+const SERVICE_PARTS: &[(&str, &str)] = &[("agent", "fetch")];
+
+/// A member of the workspace.
+pub struct Crate {
+    pub folder: PathBuf,
+    /// The folders of the members that it imports, without those for its tests and benches.
+    imports: Vec<PathBuf>,
+}
+
+#[test]
+fn crates_import_only_lower_crates() {
+    let relative = |path: &Path| path.strip_prefix(repository()).unwrap().display().to_string();
+    let mut violations = Vec::new();
+    for Crate { folder, imports } in crates() {
+        let folder = relative(&folder);
+        if !folder.starts_with("src/") || folder == "src/mesoform" {
+            continue;
+        }
+        for import in imports.iter().map(|import| relative(import)) {
+            if let Err(cause) = check_import(&folder, &import) {
+                violations.push(format!("{folder} -> {import}: {cause}"));
+            }
+        }
+    }
+    assert!(violations.is_empty(), "these imports are not allowed:\n{}", violations.join("\n"));
+}
+
+#[test]
+fn wrong_imports_are_found() {
+    for (folder, import, is_allowed) in [
+        ("src/provision/cluster", "src/provision/plan", true),
+        ("src/provision/plan", "src/provision/cluster", false),
+        ("src/provision/cluster", "src/services/quorum", false),
+        ("src/services/agent", "src/services/fetch", true),
+        ("src/services/master", "src/services/fetch", false),
+        ("src/services/scheduler", "src/services/master", false),
+        ("src/services/new", "src/base/http", true),
+        ("src/base/http", "src/provision/yaml", false),
+        ("src/base/secret", "src/base/http", false),
+        ("src/ungrouped", "src/base/http", false),
+    ] {
+        assert_eq!(check_import(folder, import).is_ok(), is_allowed, "{folder} -> {import}");
+    }
+}
+
+fn check_import(folder: &str, import: &str) -> Result<(), &'static str> {
+    let ((group, name), (import_group, import)) = (split(folder)?, split(import)?);
+    let order = match (group, import_group) {
+        ("base", "base") => BASE,
+        ("provision", "provision") => PROVISION,
+        ("provision" | "services", "base") => return Ok(()),
+        ("services", "services") if SERVICE_PARTS.contains(&(name, import)) => return Ok(()),
+        ("services", "services") => return Err("services never import each other"),
+        _ => return Err("a crate may import only its own group and the base"),
+    };
+    let position = |name: &str| {
+        let found = order.iter().position(|item| *item == name);
+        found.ok_or("add the new crate to the order in tests/conventions/layers.rs")
+    };
+    if position(name)? < position(import)? { Ok(()) } else { Err("it imports a crate above it") }
+}
+
+/// The group and the name of the crate in this folder.
+fn split(folder: &str) -> Result<(&str, &str), &'static str> {
+    let parts = folder.strip_prefix("src/").and_then(|path| path.split_once('/'));
+    parts.ok_or("the folder of a crate is src/GROUP/NAME")
+}
+
+pub fn crates() -> Vec<Crate> {
+    let metadata = cargo(&["metadata", "--format-version=1", "--no-deps"]);
+    let metadata: serde_json::Value = serde_json::from_str(&metadata).unwrap();
+    let packages = metadata["packages"].as_array().unwrap().iter();
+    packages
+        .map(|package| {
+            let manifest = Path::new(package["manifest_path"].as_str().unwrap());
+            let dependencies = package["dependencies"].as_array().unwrap().iter();
+            let imports = dependencies
+                .filter(|dependency| dependency["kind"] != "dev")
+                .filter_map(|dependency| dependency["path"].as_str().map(PathBuf::from));
+            Crate { folder: manifest.parent().unwrap().to_owned(), imports: imports.collect() }
+        })
+        .collect()
+}
