@@ -1,6 +1,6 @@
 use crate::ArtifactError;
 use mesoform_transport::Artifact as Binary;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// A static binary for one architecture. Pairs the file to upload
 /// (`mesoform_transport::Artifact`) with its architecture.
@@ -13,6 +13,17 @@ pub struct Artifact {
 
 impl Artifact {
     pub(crate) async fn load(arch: &str, path: &Path) -> Result<Self, ArtifactError> {
-        Ok(Self { arch: arch.into(), binary: Binary::load(path).await? })
+        let mut binary = Binary::load(path).await?;
+        if let Some(folder) = cache_folder() {
+            binary = binary.with_cache(&folder);
+        }
+        Ok(Self { arch: arch.into(), binary })
     }
+}
+
+/// mesoform's folder in the user's cache folder, by the XDG Base Directory Specification.
+pub fn cache_folder() -> Option<PathBuf> {
+    let configured = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
+    let configured = configured.filter(|folder| folder.is_absolute());
+    Some(configured.or_else(|| Some(std::env::home_dir()?.join(".cache")))?.join("mesoform"))
 }

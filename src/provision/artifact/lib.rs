@@ -15,7 +15,7 @@ mod find;
 mod named;
 mod target;
 
-pub use artifact::Artifact;
+pub use artifact::{Artifact, cache_folder};
 pub use bundle::{BundleError, BundleOptions, PackageFormat, ReleaseFile, bundle};
 pub use checkout::{BuildEvent, Checkout};
 pub use error::ArtifactError;

@@ -4,8 +4,8 @@ use crate::spec::ArtifactUrl;
 use crate::{RunEvent, RunObserver};
 use mesoform_artifact::{
     Artifact, ArtifactError, BuildEvent, ExplicitBinaries, ReleaseServer, Search, SearchScope,
+    cache_folder,
 };
-use std::path::PathBuf;
 
 /// Finds the binary for hosts of `arch` with [`Search::find`], and downloads it from `url` if this
 /// machine has none and `scope` allows it. Reports builds and downloads to `observer`.
@@ -24,13 +24,6 @@ pub async fn find_artifact(
     let remote = url.zip(cache_folder()).map(|(url, cache)| ReleaseServer { url, cache });
     let search = Search { explicit_binaries, remote: remote.as_ref(), scope };
     search.find(arch, &build_reporter(observer)).await
-}
-
-/// Cache folder for downloads, by the XDG Base Directory Specification.
-fn cache_folder() -> Option<PathBuf> {
-    let configured = std::env::var_os("XDG_CACHE_HOME").map(PathBuf::from);
-    let configured = configured.filter(|folder| folder.is_absolute());
-    Some(configured.or_else(|| Some(std::env::home_dir()?.join(".cache")))?.join("mesoform"))
 }
 
 /// Returns a callback that forwards the progress of cargo to `observer`.

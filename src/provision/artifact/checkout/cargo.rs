@@ -9,9 +9,9 @@ use tokio::process::Command;
 /// A build profile in Cargo.toml.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Profile {
-    /// Builds quickly; for binaries that `mesoform up` sends to hosts.
+    /// For binaries that `mesoform up` sends to hosts.
     Release,
-    /// Small and fast binaries, slow to build; for published releases.
+    /// With link-time optimisation, and slow to build; for published releases.
     Dist,
 }
 

@@ -7,6 +7,7 @@ use flate2::write::GzEncoder;
 use ring::digest::{Context, SHA256, digest};
 use tokio::sync::OnceCell;
 
+use super::cache::UploadCache;
 use super::cksum::Cksum;
 use crate::{Result, TransportError};
 
@@ -15,7 +16,7 @@ use crate::{Result, TransportError};
 pub const VERSIONS_DIR: &str = "/opt/mesoform/versions";
 /// Chunk size in bytes. Chunks are compressed in parallel into separate gzip members, which gunzip concatenates.
 const MEMBER_SIZE: usize = 4 * 1024 * 1024;
-/// Maximum size of a binary in bytes. A typical binary is about 30 MB.
+/// Maximum size of a binary in bytes.
 const MAX_SIZE: u64 = 1 << 30;
 /// Bytes that are read and hashed at once.
 const BUFFER_SIZE: usize = 256 * 1024;
@@ -24,6 +25,7 @@ const BUFFER_SIZE: usize = 256 * 1024;
 #[derive(Debug, Clone)]
 pub struct Artifact {
     inner: Arc<Inner>,
+    cache: Option<UploadCache>,
 }
 
 #[derive(Debug)]
@@ -45,9 +47,18 @@ impl Artifact {
         blocking(path.clone(), move || {
             let Checksums { sha256, cksum, size } = Checksums::of(&path)?;
             let compressed = OnceCell::new();
-            Ok(Self { inner: Arc::new(Inner { path, sha256, cksum, size, compressed }) })
+            Ok(Self {
+                inner: Arc::new(Inner { path, sha256, cksum, size, compressed }),
+                cache: None,
+            })
         })
         .await
+    }
+
+    /// Keeps the gzip form in `folder`, so that later runs need not compress the binary.
+    #[must_use]
+    pub fn with_cache(self, folder: &Path) -> Self {
+        Self { cache: Some(UploadCache::new(folder, self.version())), ..self }
     }
 
     /// Hex-encoded.
@@ -81,16 +92,15 @@ impl Artifact {
 
     /// Deletes the cached gzip form after a failed upload, since the cache file may be damaged.
     pub(super) fn delete_cache(&self) {
-        let _ = std::fs::remove_file(cache_path(&self.inner.path, &self.inner.sha256));
+        self.cache.iter().for_each(UploadCache::remove);
     }
 
-    /// Returns the gzip form. It is cached in a file beside the binary.
+    /// Returns the gzip form.
     pub(crate) async fn compressed(&self) -> Result<Arc<Vec<u8>>> {
-        let inner = self.inner.clone();
+        let (inner, cache) = (self.inner.clone(), self.cache.clone());
         let read_or_compress = || {
             blocking(inner.path.clone(), move || {
-                let cache = cache_path(&inner.path, &inner.sha256);
-                if let Ok(cached) = std::fs::read(&cache) {
+                if let Some(cached) = cache.as_ref().and_then(UploadCache::read) {
                     return Ok(Arc::new(cached));
                 }
                 let content = read(&inner.path)?;
@@ -98,7 +108,7 @@ impl Artifact {
                     return Err("the file changed during this run".to_owned());
                 }
                 let gz = compress(&content).map_err(|error| error.to_string())?;
-                save(&inner.path, &cache, &gz);
+                cache.iter().for_each(|cache| cache.save(&gz));
                 Ok(Arc::new(gz))
             })
         };
@@ -172,55 +182,6 @@ fn compress_member(chunk: &[u8]) -> std::io::Result<Vec<u8>> {
     let mut encoder = GzEncoder::new(Vec::with_capacity(chunk.len() / 2), Compression::new(6));
     encoder.write_all(chunk)?;
     encoder.finish()
-}
-
-/// Path of the cached gzip form. The file name contains the hash, so that a new build does not use
-/// an old cache file.
-fn cache_path(path: &Path, sha256: &str) -> PathBuf {
-    // `set_extension` would cut off the last part of a version number.
-    let mut name = path.file_name().unwrap_or_default().to_owned();
-    name.push(format!(".{}.gz", &sha256[..16]));
-    path.with_file_name(name)
-}
-
-/// Caches the gzip form. If that fails, the next run compresses the binary again. Does not use the
-/// crate `files`, because the temporary file needs a name that [`remove_old_caches`] recognises
-/// after a run was killed.
-fn save(path: &Path, cache: &Path, gz: &[u8]) {
-    let temporary = cache.with_extension(format!("gz.{}", std::process::id()));
-    let write = || {
-        let mut file = std::fs::File::create(&temporary)?;
-        file.write_all(gz)?;
-        // Without the sync, the cache file could be incomplete after a power failure, and hosts
-        // would refuse each upload.
-        file.sync_all()?;
-        std::fs::rename(&temporary, cache)
-    };
-    if let Err(error) = write() {
-        tracing::debug!(path = %cache.display(), %error, "the compressed binary cannot be cached");
-        let _ = std::fs::remove_file(&temporary);
-        return;
-    }
-    remove_old_caches(path, cache);
-}
-
-/// Removes the cache files of earlier builds, and the temporary files of runs that were killed.
-fn remove_old_caches(path: &Path, cache: &Path) {
-    let Some((folder, name)) = path.parent().zip(path.file_name()) else { return };
-    let stem = format!("{}.", name.to_string_lossy());
-    for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let parts = name.strip_prefix(&stem).and_then(|rest| rest.split_once(".gz"));
-        let is_cache_file = parts.is_some_and(|(hash, pid)| {
-            let pid = pid.strip_prefix('.').unwrap_or(pid);
-            hash.len() == 16
-                && hex::decode(hash).is_ok()
-                && pid.bytes().all(|digit| digit.is_ascii_digit())
-        });
-        if is_cache_file && entry.path() != cache {
-            let _ = std::fs::remove_file(entry.path());
-        }
-    }
 }
 
 async fn blocking<T: Send + 'static>(

@@ -8,6 +8,7 @@
 
 mod artifact;
 mod bootstrap_reply;
+mod cache;
 mod cksum;
 mod context;
 mod server;

@@ -90,28 +90,13 @@ async fn missing_or_damaged_binary_is_uploaded() {
 #[tokio::test]
 async fn compressed_binary_is_cached() {
     let dir = TempDir::new().unwrap();
-    let names = || {
-        let mut names: Vec<String> = std::fs::read_dir(dir.path())
-            .unwrap()
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .filter(|name| name.contains(".gz"))
-            .collect();
-        names.sort();
-        names
-    };
+    let (cache, versions) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let local_connection =
         Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
-    let artifact = fake_binary(dir.path()).await;
-    run_session(&local_connection, &dir.path().join("v"), &artifact, UploadMode::Now)
-        .await
-        .unwrap();
-    assert_eq!(names(), [format!("fake.{}.gz", artifact.version())]);
-    // Simulate the temporary file of a run that was killed while it wrote the cache.
-    std::fs::write(dir.path().join(format!("fake.{}.gz.4242", artifact.version())), "x").unwrap();
-    std::fs::write(dir.path().join("fake"), "#!/bin/sh\necho \"called $*\"\nexec cat\n").unwrap();
-    let newer = Artifact::load(&dir.path().join("fake")).await.unwrap();
-    run_session(&local_connection, &dir.path().join("v"), &newer, UploadMode::Now).await.unwrap();
-    assert_eq!(names(), [format!("fake.{}.gz", newer.version())]);
+    let artifact = fake_binary(dir.path()).await.with_cache(cache.path());
+    run_session(&local_connection, versions.path(), &artifact, UploadMode::Now).await.unwrap();
+    assert!(cache.path().join(format!("uploads/{}.gz", artifact.version())).exists());
+    assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 1, "nothing is beside the binary");
 }
 
 #[tokio::test]
@@ -119,11 +104,13 @@ async fn damaged_cache_is_used_only_once() {
     let dir = TempDir::new().unwrap();
     let local_connection =
         Connection::open(&Target::local("here"), &Default::default()).await.unwrap();
-    let artifact = fake_binary(dir.path()).await;
-    std::fs::write(dir.path().join(format!("fake.{}.gz", artifact.version())), "damaged").unwrap();
+    let artifact = fake_binary(dir.path()).await.with_cache(dir.path());
+    let cached = dir.path().join(format!("uploads/{}.gz", artifact.version()));
+    std::fs::create_dir(cached.parent().unwrap()).unwrap();
+    std::fs::write(cached, "damaged").unwrap();
     let versions = dir.path().join("v");
     assert!(run_session(&local_connection, &versions, &artifact, UploadMode::Now).await.is_err());
-    let next_run = Artifact::load(&dir.path().join("fake")).await.unwrap();
+    let next_run = Artifact::load(&dir.path().join("fake")).await.unwrap().with_cache(dir.path());
     assert!(run_session(&local_connection, &versions, &next_run, UploadMode::Now).await.is_ok());
 }
 
