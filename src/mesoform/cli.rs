@@ -57,7 +57,7 @@ Exit codes: 0 success, 1 an error before any host was changed, 2 a host failed,
 
 /// From bare hosts to a running Mesos- and Marathon-compatible cluster
 #[derive(Debug, Parser)]
-#[command(name = "mesoform", version, styles = STYLES, after_help = EXAMPLES, max_term_width = 100)]
+#[command(name = "mesoform", version = crate::version::DESCRIPTION, styles = STYLES, after_help = EXAMPLES, max_term_width = 100)]
 pub struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -300,6 +300,9 @@ pub struct RestartArgs {
     /// Seconds to wait until each group of hosts is ready
     #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub timeout: u64,
+    /// Data folder of the cluster on this machine (without an inventory)
+    #[arg(long, value_name = "DIR")]
+    pub data_dir: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]

@@ -7,6 +7,7 @@ mod log;
 #[cfg(all(target_arch = "x86_64", any(target_env = "musl", test)))]
 mod memory;
 mod render;
+mod version;
 
 use mesoform_allocator as _;
 use std::process::ExitCode;

@@ -78,8 +78,8 @@ fn command_lines_in(document: &str) -> Vec<String> {
 }
 
 fn as_command_line(text: &str) -> Option<String> {
-    const PROGRAMS: [&str; 3] =
-        ["mesoform ", "/opt/mesoform/bin/mesoform ", "cargo run --release -- "];
+    const PROGRAMS: [&str; 4] =
+        ["mesoform ", "/opt/mesoform/bin/mesoform ", "cargo run -- ", "cargo run --release -- "];
     let text = text.split(" #").next().unwrap_or(text).trim();
     let args = PROGRAMS.iter().find_map(|program| text.strip_prefix(program))?;
     Some(format!("mesoform {}", args.replace('\'', "")))

@@ -1,4 +1,5 @@
-use super::run::{OperatorDirUse, RunSettings, Scope, until_interrupted};
+use super::run::{OperatorDirUse, RunSettings, until_interrupted};
+use super::spec::Scope;
 use crate::cli::{AdoptArgs, OutputFormat};
 use crate::exit::Exit;
 use crate::render;

@@ -1,4 +1,6 @@
-use super::run::{OperatorDirUse, RunSettings, Scope, until_interrupted};
+use super::find_cluster::find_inventory;
+use super::run::{OperatorDirUse, RunSettings, until_interrupted};
+use super::spec::Scope;
 use crate::cli::{BackupArgs, OutputFormat};
 use crate::exit::Exit;
 use crate::render;
@@ -13,7 +15,8 @@ use std::path::{Path, PathBuf};
 use tempfile::NamedTempFile;
 
 /// `mesoform backup`: saves the data of the quorum (the key-value store) to a file on this machine.
-pub async fn run(args: BackupArgs) -> anyhow::Result<Exit> {
+pub async fn run(mut args: BackupArgs) -> anyhow::Result<Exit> {
+    find_inventory(&mut args.hosts.inventory)?;
     let output = args.output();
     let observer = render::observer(output);
     let scope = Scope::of(&args.hosts, &*observer).await?;

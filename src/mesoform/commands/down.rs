@@ -1,7 +1,7 @@
 use super::confirm::{Confirmation, confirm};
 use super::hosts::describe;
-use super::machines::Machines;
-use super::run::{OperatorDirUse, RunSettings, Scope, finish, inventory, until_interrupted};
+use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::spec::{Scope, SpecBuilder};
 use crate::cli::{DownArgs, OutputFormat};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, seconds};
@@ -24,8 +24,9 @@ pub async fn run(args: DownArgs) -> anyhow::Result<Exit> {
 /// Deletes the selected machines of cloud providers.
 async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let options = &args.hosts;
-    let inventory = inventory(&options.inventory, &options.extra_vars)?;
-    let Some(machines) = Machines::find(&inventory).await? else {
+    let hosts = SpecBuilder::load_hosts(&options.inventory, &options.extra_vars)?;
+    let SpecBuilder { inventory, machines: Some(machines), .. } = hosts.find_machines().await?
+    else {
         let message = "--destroy deletes machines of a cloud provider, and no host of the inventory has mesoform_provider";
         return Err(CommandError::Usage(message.to_owned()).into());
     };

@@ -1,5 +1,6 @@
 use super::report::service_client;
-use super::run::{OperatorDirUse, RunSettings, Scope, finish, until_interrupted};
+use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::spec::Scope;
 use crate::cli::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
 use crate::exit::Exit;
 use crate::render::{self, count, printable, seconds};

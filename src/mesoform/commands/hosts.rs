@@ -1,6 +1,7 @@
 use super::confirm::{Confirmation, confirm};
-use super::machines::{Machines, to_run_error};
-use super::run::inventory;
+use super::find_cluster::find_inventory;
+use super::spec::SpecBuilder;
+use super::spec::machines::{Machines, to_run_error};
 use crate::cli::{HostsAction, HostsArgs, MachineOptions, OutputFormat, Power};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Table};
@@ -10,10 +11,13 @@ use mesoform_provider::{Action, Device, FleetError, HostKeys};
 use serde_json::json;
 
 /// `mesoform hosts`: machines of cloud providers.
-pub async fn run(args: HostsArgs) -> anyhow::Result<Exit> {
+pub async fn run(mut args: HostsArgs) -> anyhow::Result<Exit> {
+    if let HostsAction::List { options } | HostsAction::Events { options, .. } = &mut args.action {
+        find_inventory(&mut options.inventory)?;
+    }
     let options = args.action.options();
-    let inventory = inventory(&options.inventory, &options.extra_vars)?;
-    let Some(machines) = Machines::find(&inventory).await? else {
+    let hosts = SpecBuilder::load_hosts(&options.inventory, &options.extra_vars)?;
+    let SpecBuilder { machines: Some(machines), .. } = hosts.find_machines().await? else {
         bail!(CommandError::Usage("no host of the inventory has mesoform_provider".to_owned()));
     };
     match &args.action {

@@ -1,8 +1,9 @@
-use super::load::{load_as_written, load_options};
+use super::find_cluster::{self, FoundCluster};
+use super::spec::load::{load_as_written, load_options};
 use crate::cli::{InventoryArgs, OutputOptions};
 use crate::exit::Exit;
 use crate::render;
-use mesoform_cluster::RunEvent;
+use mesoform_cluster::{LocalCluster, RunEvent};
 
 /// `mesoform inventory`: prints the inventory in the formats of `ansible-inventory`.
 pub fn run(args: &InventoryArgs) -> anyhow::Result<Exit> {
@@ -10,6 +11,9 @@ pub fn run(args: &InventoryArgs) -> anyhow::Result<Exit> {
     options.playbook_dir.clone_from(&args.playbook_dir);
     if options.sources.is_empty() {
         options.sources.clone_from(&options.settings.inventory);
+    }
+    if let FoundCluster::Local(_) = find_cluster::find(&mut options.sources)? {
+        options.sources.push(LocalCluster::INVENTORY.to_owned());
     }
     let inventory = load_as_written(&options)?.map_err(|(errors, _)| errors)?;
     let mut text = match &args.host {

@@ -11,13 +11,11 @@ mod confirm;
 mod down;
 mod drain;
 mod executor;
+mod find_cluster;
 mod hosts;
 mod inventory;
 mod join;
-mod load;
 mod local;
-mod login;
-mod machines;
 mod pass_on;
 mod play;
 mod push;
@@ -28,6 +26,7 @@ mod restore;
 mod run;
 mod serve;
 mod service;
+mod spec;
 mod status;
 mod up;
 mod vagrant;
@@ -39,9 +38,14 @@ use crate::exit::Exit;
 use anyhow::Context as _;
 
 pub fn run(cli: Cli) -> anyhow::Result<Exit> {
-    login::install_prompt();
+    spec::login::install_prompt();
     match cli.command {
-        Command::Up(args) if args.hosts.inventory.is_empty() => run_async(local::run(args)),
+        Command::Up(args) if args.hosts.inventory.is_empty() => {
+            if !args.check && !args.diff && args.hosts.limit.is_none() {
+                find_cluster::note_unused_inventories();
+            }
+            run_async(local::run(args))
+        }
         Command::Up(args) => run_async(up::run(args)),
         Command::Status(args) => run_async(status::run(args)),
         Command::Restart(args) => run_async(restart::run(args)),

@@ -1,13 +1,11 @@
-use super::machines::Machines;
-use super::run::{finish, inventory, until_interrupted, with_addresses, with_run_log};
-use super::{apply, login};
+use super::apply;
+use super::run::{finish, until_interrupted, with_run_log};
+use super::spec::{Scope, SpecBuilder};
 use crate::cli::PushArgs;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, seconds};
-use anyhow::bail;
-use mesoform_cluster::{OperatorDir, Run, RunEvent, RunObserver, RunOptions, push, resolve_hosts};
+use mesoform_cluster::{OperatorDir, Run, RunObserver, RunOptions, push};
 use serde_json::json;
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// `mesoform push FILE -i INV`: applies a `#cloud-config` document to hosts.
@@ -40,23 +38,12 @@ async fn create_run(args: &PushArgs, observer: Arc<dyn RunObserver>) -> anyhow::
             apply --cloud-config FILE` is for this machine)";
         return Err(CommandError::Usage(message.into()).into());
     }
-    let mut inventory = inventory(&args.hosts.inventory, &args.hosts.extra_vars)?;
-    let machines = Machines::find(&inventory).await?;
-    if let Some(machines) = &machines {
-        machines.report_missing(&*observer);
-        inventory = with_addresses(&inventory, machines, &args.hosts)?;
-    }
-    for notice in inventory.notices() {
-        observer.on_event(RunEvent::Notice { message: notice.to_string() });
-    }
-    let mut spec = resolve_hosts(&inventory)?;
-    login::apply_login_options(&mut spec, &inventory, &args.hosts.login)?;
-    machines.iter().for_each(|machines| machines.put_host_keys(&mut spec));
-    let limit = args.hosts.limit.as_ref().map(|pattern| inventory.select(pattern)).transpose()?;
-    let limit: Option<BTreeSet<String>> = limit.map(|hosts| hosts.into_iter().collect());
-    if spec.hosts.is_empty() || limit.as_ref().is_some_and(BTreeSet::is_empty) {
-        bail!("no host is selected; `mesoform inventory --graph` lists all hosts");
-    }
+    let Scope { spec, limit, .. } =
+        SpecBuilder::load_hosts(&args.hosts.inventory, &args.hosts.extra_vars)?
+            .find_machines()
+            .await?
+            .report_missing_machines(&*observer)
+            .select_hosts(&args.hosts, &*observer)?;
     let operator_dir = OperatorDir::read(&spec.state_dir, &spec.name)?;
     let options = RunOptions {
         check: args.options.check,

@@ -1,5 +1,9 @@
 use super::confirm::{Confirmation, confirm};
-use super::run::{OperatorDirUse, RunSettings, Scope, finish, until_interrupted};
+use super::find_cluster::{self, FoundCluster};
+use super::local;
+use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::spec::Scope;
+use super::spec::load::NO_INVENTORY;
 use crate::cli::RestartArgs;
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, seconds};
@@ -9,11 +13,12 @@ use mesoform_cluster::{
     force_new_cluster, restart,
 };
 use serde_json::json;
+use std::path::PathBuf;
 
 /// `mesoform restart SERVICE -i INV`. With `--accept-quorum`, agents accept the masters of another
 /// quorum (key-value store). With `--force-new-cluster`, one voter starts a new quorum with its
 /// data.
-pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
+pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
     if args.accept_quorum && args.service != Service::Agent {
         bail!(CommandError::Usage("--accept-quorum is for agents: mesoform restart agent".into()));
     }
@@ -27,6 +32,9 @@ pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
             "--yes: restarting the {} needs no confirmation",
             args.service
         )));
+    }
+    if let Some(data_dir) = find_cluster(&mut args)? {
+        return local::restart(&data_dir, &args).await;
     }
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
@@ -68,6 +76,36 @@ pub async fn run(args: RestartArgs) -> anyhow::Result<Exit> {
         format!("the {} was restarted on {hosts} ({duration})\n", args.service)
     };
     finish(args.output, &summary, &object, &text)
+}
+
+/// Sets the inventory if there is no `-i`. Returns the data folder if the command is for the
+/// cluster on this machine.
+fn find_cluster(args: &mut RestartArgs) -> anyhow::Result<Option<PathBuf>> {
+    if !args.hosts.inventory.is_empty() {
+        if args.data_dir.is_some() {
+            bail!(CommandError::Usage("use either --data-dir or an inventory".into()));
+        }
+        return Ok(None);
+    }
+    if args.accept_quorum || args.force_new_cluster.is_some() || args.yes {
+        bail!(CommandError::Usage(format!(
+            "{NO_INVENTORY}; only a plain `mesoform restart SERVICE` finds the cluster by itself"
+        )));
+    }
+    if let Some(dir) = &args.data_dir {
+        return Ok(Some(local::data_dir(Some(dir))?));
+    }
+    if args.hosts.limit.is_some() {
+        return find_cluster::find_inventory(&mut args.hosts.inventory).map(|()| None);
+    }
+    match find_cluster::find(&mut args.hosts.inventory)? {
+        FoundCluster::Inventory => Ok(None),
+        FoundCluster::Local(data_dir) => Ok(Some(data_dir)),
+        FoundCluster::None => bail!(CommandError::Usage(format!(
+            "{NO_INVENTORY}; there is no hosts.ini or vagrant/hosts.ini here, and no cluster runs \
+             on this machine (if it has another data folder, add --data-dir)"
+        ))),
+    }
 }
 
 fn empty_quorum_confirmation(cluster: &str, lost: &AllVoterDataLost) -> Confirmation {

@@ -1,5 +1,6 @@
 use super::confirm::{Confirmation, confirm};
-use super::run::{OperatorDirUse, RunSettings, Scope, finish, until_interrupted};
+use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::spec::Scope;
 use super::warnings;
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;

@@ -5,7 +5,9 @@ mod leaders;
 mod local;
 
 use super::drain::by_framework;
-use super::run::{OperatorDirUse, RunSettings, Scope, until_interrupted};
+use super::find_cluster;
+use super::run::{OperatorDirUse, RunSettings, until_interrupted};
+use super::spec::Scope;
 use super::warnings;
 use crate::cli::{OutputFormat, StatusArgs};
 use crate::exit::Exit;
@@ -25,9 +27,9 @@ const MIN_SIZE_TO_SHOW_USAGE: i64 = 16 << 20;
 /// Maximum number of listed apps that lack instances.
 const MAX_WAITING_APPS: usize = 10;
 
-/// Shows the cluster of an inventory, or without one, the cluster on this machine.
-pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
-    if args.hosts.inventory.is_empty() {
+/// Shows the cluster of an inventory, or the cluster on this machine.
+pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
+    if find_cluster::is_local_for_status(&mut args)? {
         return local::run(args).await;
     }
     let observer = render::observer(args.output);

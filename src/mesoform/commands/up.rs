@@ -1,15 +1,12 @@
 use super::confirm::{Confirmation, confirm};
-use super::machines::{CreationOptions, Machines, with_existing_machines};
-use super::run::{
-    CreatedScope, OperatorDirUse, RunSettings, Scope, checked_inventory, finish, until_interrupted,
-};
+use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
+use super::spec::{CreatedScope, CreationOptions, SpecBuilder, with_existing_machines};
 use super::warnings;
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
 use mesoform_artifact::ExplicitBinaries;
 use mesoform_cluster::{ClusterSpec, RunObserver, RunSummary, Service, up};
-use mesoform_inventory::Inventory;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::Arc;
@@ -23,10 +20,10 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
 /// Same as [`run`], with these binaries instead of those that `args` names.
 pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
-    let inventory = checked_inventory(&args.hosts.inventory, &args.hosts.extra_vars, &*observer)?;
-    let machines = Machines::find(&inventory).await?;
-    let fleet = machines.as_ref().map(|machines| Arc::clone(&machines.fleet));
-    match (set_up(args, binaries, inventory, machines, observer).await, fleet) {
+    let builder = SpecBuilder::load(&args.hosts.inventory, &args.hosts.extra_vars, &*observer)?;
+    let builder = builder.find_machines().await?;
+    let fleet = builder.machines.as_ref().map(|machines| Arc::clone(&machines.fleet));
+    match (set_up(args, binaries, builder, observer).await, fleet) {
         (Err(error), Some(fleet)) => Err(with_existing_machines(error, &fleet).await),
         (result, _) => result,
     }
@@ -36,20 +33,12 @@ pub async fn run_with(args: UpArgs, binaries: ExplicitBinaries) -> anyhow::Resul
 async fn set_up(
     args: UpArgs,
     binaries: ExplicitBinaries,
-    inventory: Inventory,
-    machines: Option<Machines>,
+    builder: SpecBuilder,
     observer: Arc<dyn RunObserver>,
 ) -> anyhow::Result<Exit> {
     let creation = CreationOptions { check: args.check, replace_failed: args.replace_failed };
-    let CreatedScope { cluster, scope, to_create } = Scope::after_creating_machines(
-        inventory,
-        machines,
-        &args.hosts,
-        creation,
-        &binaries,
-        &*observer,
-    )
-    .await?;
+    let CreatedScope { cluster, scope, to_create } =
+        builder.create_machines(&args.hosts, creation, &binaries, &*observer).await?;
     let Some(scope) = scope else {
         // Ends the live progress.
         drop(observer);

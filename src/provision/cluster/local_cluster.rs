@@ -52,19 +52,21 @@ pub struct LocalService {
 }
 
 impl LocalCluster {
+    /// Its hosts, as a value of `-i`.
+    pub const INVENTORY: &str = "localhost,";
+
     /// Creates a cluster with its data in `root`. Extra variables (`-e`) set ports and resources as in
     /// other clusters.
     ///
     /// # Errors
     /// The variables are not valid.
     pub fn new(root: &Path, extra: &ExtraVars) -> Result<Self, LocalClusterError> {
-        let inventory = Inventory::load("localhost,", extra)?;
+        let inventory = Inventory::load(Self::INVENTORY, extra)?;
         let mut spec = resolve(&inventory)?;
         if spec.etcd.is_some() {
             return Err(LocalClusterError::Etcd);
         }
-        spec.name = NAME.to_owned();
-        spec.state_dir = root.join("operator");
+        Self::use_its_credentials(&mut spec, root);
         // The cluster listens on 127.0.0.1 only, so there is no network traffic to encrypt. Every
         // user of the machine can use its APIs.
         spec.options.scheme = Scheme::Http;
@@ -73,6 +75,12 @@ impl LocalCluster {
             host.address = "127.0.0.1".to_owned();
         }
         Ok(Self { spec, paths: HostPaths::under(root) })
+    }
+
+    /// Gives `spec` the name and the CA of the local cluster in `root`.
+    pub fn use_its_credentials(spec: &mut ClusterSpec, root: &Path) {
+        spec.name = NAME.to_owned();
+        spec.state_dir = root.join("operator");
     }
 
     /// The plan for the files of the cluster.

@@ -1,7 +1,11 @@
 //! `mesoform up` without an inventory: runs a cluster on this machine in the foreground.
 
+mod control;
+mod restart;
 mod service_output;
 mod welcome;
+
+pub use restart::restart;
 
 use super::report;
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
@@ -57,6 +61,14 @@ pub fn data_dir(option: Option<&Path>) -> anyhow::Result<PathBuf> {
         Some(dir) => Ok(std::path::absolute(dir)?),
         None => default_data_dir(),
     }
+}
+
+/// Whether `mesoform up` is running, even if no service answers yet.
+pub fn is_running(data_dir: &Path) -> bool {
+    let pid = std::fs::read_to_string(data_dir.join("supervisor.pid")).unwrap_or_default();
+    let program = std::fs::read_link(format!("/proc/{}/exe", pid.trim())).unwrap_or_default();
+    let name = program.file_name().map(|name| name.to_string_lossy().into_owned());
+    name.is_some_and(|name| name.starts_with("mesoform"))
 }
 
 fn default_data_dir() -> anyhow::Result<PathBuf> {
@@ -147,11 +159,16 @@ fn print_addresses(
 /// Waits until all services are ready and the scheduler accepts apps.
 async fn wait_until_ready(cluster: &LocalCluster, handle: &Handle) -> Result<(), SuperviseError> {
     handle.wait_until_ready().await?;
+    wait_until_healthy(cluster).await;
+    Ok(())
+}
+
+async fn wait_until_healthy(cluster: &LocalCluster) {
     let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
     loop {
         let report = report::without_systemd(&cluster.paths.etc).await;
         if Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(report))])).is_healthy() {
-            return Ok(());
+            return;
         }
         // No service reports when the scheduler accepts apps, so poll.
         tokio::time::sleep(HEALTH_CHECK_INTERVAL).await;
@@ -171,6 +188,7 @@ async fn supervise(
     args: &UpArgs,
     started_at: Instant,
 ) -> anyhow::Result<Exit> {
+    let requests = control::listen(lock.directory())?;
     let (sender, events) = mpsc::channel(256);
     let handle = Supervisor::start(lock, units, sender)?;
     let printer = tokio::spawn(service_output::print(events, args.output));
@@ -190,9 +208,11 @@ async fn supervise(
         tokio::select! {
             _ = tokio::signal::ctrl_c() => {}
             _ = terminate.recv() => {}
+            () = control::serve(&requests, &handle) => {}
             never = renew_certificates(cluster) => match never {},
         }
     }
+    drop(requests);
     handle.stop(STOP_TIMEOUT).await?;
     drop(handle);
     let _ = printer.await;

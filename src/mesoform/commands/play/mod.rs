@@ -7,9 +7,9 @@ mod sessions;
 mod text_output;
 
 use crate::cli::{DialectChoice, OutputFormat, PlayArgs};
-use crate::commands::load::{load_as_written, load_rendered, vault_passwords};
-use crate::commands::login::{self, Passwords};
-use crate::commands::machines::Machines;
+use crate::commands::spec::load::{load_as_written, load_rendered, vault_passwords};
+use crate::commands::spec::login::{self, Passwords};
+use crate::commands::spec::machines::Machines;
 use crate::exit::Exit;
 use crate::render::{self, Style};
 use anyhow::{Context as _, bail};

@@ -3,8 +3,8 @@
 use super::host::{HostReply, HostRequest};
 use super::passwords;
 use crate::cli::PlayArgs;
-use crate::commands::load::load_rendered;
-use crate::commands::machines::Machines;
+use crate::commands::spec::load::load_rendered;
+use crate::commands::spec::machines::Machines;
 use crate::render;
 use anyhow::bail;
 use mesoform_cluster::{

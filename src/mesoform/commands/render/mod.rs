@@ -10,9 +10,11 @@ mod join_tokens;
 mod new_hosts;
 mod omitted_parts;
 
-use super::run::{cluster, cluster_with};
+use super::find_cluster::{self, FoundCluster};
+use super::spec::SpecBuilder;
+use super::spec::load::NO_INVENTORY;
 use crate::cli::{OutputOptions, RenderArgs};
-use crate::exit::Exit;
+use crate::exit::{CommandError, Exit};
 use crate::render;
 use anyhow::{Context as _, bail};
 use document_output::DocumentOutput;
@@ -20,26 +22,28 @@ use document_renderer::DocumentRenderer;
 use format::Format;
 use join_tokens::JoinTokens;
 use mesoform_cluster::{
-    Auth, ClusterSpec, HostSpec, OperatorDir, PlanBuilder, RunEvent, RunObserver,
+    Auth, ClusterSpec, HostSpec, LocalCluster, OperatorDir, PlanBuilder, RunEvent, RunObserver,
 };
-use mesoform_inventory::Inventory;
 use mesoform_render::{Compressor, Dialect, MissingParts, render_in_parallel};
 use new_hosts::NewHosts;
 use omitted_parts::OmittedParts;
+use std::path::PathBuf;
 
 /// `mesoform render --cloud-config|--ignition|--coreos|--units|--plan -i INV`.
-pub async fn run(args: RenderArgs) -> anyhow::Result<Exit> {
+pub async fn run(mut args: RenderArgs) -> anyhow::Result<Exit> {
+    let local_data_dir = find_cluster(&mut args)?;
     // Notices go to standard error, since standard output has the documents.
     let observer = render::observer(OutputOptions::DEFAULT);
     let named_binaries = args.binary.load().await?;
-    let (source, vars, new_hosts) = (&args.inventory, args.variables()?, NewHosts::of(&args));
-    let spec = match new_hosts {
-        Some(new_hosts) => {
-            let additional_hosts = |inventory: &Inventory| new_hosts.for_inventory(inventory);
-            cluster_with(source, &vars, &*observer, additional_hosts).await?.0
-        }
-        None => cluster(source, &vars, &*observer).await?,
-    };
+    let builder = SpecBuilder::load(&args.inventory, &args.variables()?, &*observer)?;
+    let builder = builder.find_machines().await?.report_missing_machines(&*observer);
+    let new_hosts = NewHosts::of(&args);
+    let added = new_hosts.map(|hosts| hosts.for_inventory(&builder.inventory)).transpose()?;
+    let mut spec = builder.resolve(&added.unwrap_or_default(), &*observer)?;
+    drop(builder);
+    if let Some(data_dir) = local_data_dir {
+        LocalCluster::use_its_credentials(&mut spec, &data_dir);
+    }
     let hosts = match new_hosts {
         Some(new_hosts) => new_hosts.host(&spec).into_iter().collect(),
         None => select_hosts(&spec, args.host.as_deref())?,
@@ -112,6 +116,23 @@ pub async fn run(args: RenderArgs) -> anyhow::Result<Exit> {
         observer.on_event(RunEvent::Notice { message: message.to_owned() });
     }
     Ok(Exit::Success)
+}
+
+/// Sets the inventory if there is no `-i`. Returns the data folder if it takes that of the cluster
+/// on this machine.
+fn find_cluster(args: &mut RenderArgs) -> anyhow::Result<Option<PathBuf>> {
+    match find_cluster::find(&mut args.inventory)? {
+        FoundCluster::Inventory => Ok(None),
+        FoundCluster::Local(data_dir) => {
+            args.inventory = vec![LocalCluster::INVENTORY.to_owned()];
+            Ok(Some(data_dir))
+        }
+        FoundCluster::None => Err(CommandError::Usage(format!(
+            "{NO_INVENTORY}. To start, save these two lines as hosts.ini, and list the hosts for \
+             apps under [agents]:\n\n[masters]\nnode1 ansible_host=192.0.2.11"
+        ))
+        .into()),
+    }
 }
 
 fn select_hosts<'s>(

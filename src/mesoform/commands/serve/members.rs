@@ -4,7 +4,7 @@
 use super::error::EnrolmentError;
 use super::inventory_lines;
 use crate::cli::ServeArgs;
-use crate::commands::load::{load_options, load_rendered};
+use crate::commands::spec::load::{load_options, load_rendered};
 use mesoform_cluster::{
     Auth, BinaryRef, ClusterSpec, HostSpec, NewHost, OperatorDir, PlanBuilder, has_masters,
     has_member, new_host_lines, resolve,

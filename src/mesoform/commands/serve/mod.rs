@@ -8,8 +8,8 @@ mod inventory_lines;
 mod members;
 mod used_tokens;
 
-use super::run::cluster_with;
 use super::service;
+use super::spec::SpecBuilder;
 use crate::cli::{OutputOptions, ServeArgs};
 use crate::exit::Exit;
 use crate::{log, render};
@@ -40,10 +40,12 @@ const MAX_CONNECTIONS: usize = 1024;
 pub async fn run(args: ServeArgs) -> anyhow::Result<Exit> {
     log::start();
     let observer = render::observer(OutputOptions::DEFAULT);
-    let (source, vars) = (&args.inventory, &args.extra_vars);
     let explicit_binaries = args.binary.load().await?;
-    let new_hosts = |inventory: &Inventory| Ok(missing_masters(inventory));
-    let (spec, lines) = cluster_with(source, vars, &*observer, new_hosts).await?;
+    let builder = SpecBuilder::load(&args.inventory, &args.extra_vars, &*observer)?;
+    let builder = builder.find_machines().await?.report_missing_machines(&*observer);
+    let spec = builder.resolve(&missing_masters(&builder.inventory), &*observer)?;
+    let lines = builder.generated_lines()?;
+    drop(builder);
     let operator_dir = operator_dir(&spec, &*observer)?;
     if let Some(host) = &args.forget {
         return forget(&operator_dir.context("no host has joined with this server")?, host);

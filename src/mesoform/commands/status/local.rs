@@ -30,7 +30,7 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
     }
     let mut host_report = report::without_systemd(&cluster.paths.etc).await;
     if host_report.services.values().all(|service| service.view.is_none())
-        && !is_supervised(&data_dir)
+        && !local::is_running(&data_dir)
     {
         bail!(
             "the cluster of this machine is not running; `mesoform up` starts it again with the \
@@ -57,14 +57,6 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
         }
     }
     Ok(exit_code(&health, &reports))
-}
-
-/// Whether `mesoform up` is running, even if no service answers yet.
-fn is_supervised(data_dir: &Path) -> bool {
-    let pid = std::fs::read_to_string(data_dir.join("supervisor.pid")).unwrap_or_default();
-    let program = std::fs::read_link(format!("/proc/{}/exe", pid.trim())).unwrap_or_default();
-    let name = program.file_name().map(|name| name.to_string_lossy().into_owned());
-    name.is_some_and(|name| name.starts_with("mesoform"))
 }
 
 /// Sets the fields that come from systemd on other hosts. The services of this cluster run without systemd.

@@ -24,10 +24,14 @@ pub struct CommandOutput {
 pub struct Folder(tempfile::TempDir);
 
 impl Folder {
+    pub fn empty() -> Self {
+        Self(tempfile::tempdir().unwrap())
+    }
+
     pub fn with_inventory(inventory: &str) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join("hosts.ini"), inventory).unwrap();
-        Self(folder)
+        let folder = Self::empty();
+        folder.write("hosts.ini", inventory.as_bytes());
+        folder
     }
 
     /// Runs `mesoform` with the arguments in `line`.
@@ -128,7 +132,7 @@ impl CommandOutput {
 
 /// Runs `mesoform` in a folder without an inventory.
 pub fn mesoform(line: &str) -> CommandOutput {
-    Folder::with_inventory("").call(line)
+    Folder::empty().call(line)
 }
 
 fn command(folder: &Path, line: &str) -> Command {
@@ -138,6 +142,7 @@ fn command(folder: &Path, line: &str) -> Command {
     command.args(line.split_whitespace()).current_dir(folder).stdin(Stdio::null());
     // Ignores a cluster that the user of this machine may have.
     command.env("XDG_STATE_HOME", folder.join("state"));
+    command.env("XDG_CACHE_HOME", folder.join("cache"));
     for variable in ["MESOFORM_INVENTORY", "COLUMNS", "NO_COLOR", "CLICOLOR_FORCE"] {
         command.env_remove(variable);
     }

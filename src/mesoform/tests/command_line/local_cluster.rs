@@ -46,11 +46,15 @@ struct Cluster {
 
 impl Cluster {
     fn start() -> Self {
-        let folder = Folder::with_inventory("");
+        Self::start_with("--data-dir data")
+    }
+
+    fn start_with(options: &str) -> Self {
+        let folder = Folder::empty();
         let names =
             ["quorum_client", "quorum_peer", "master", "master_agents", "agent", "scheduler"];
         let ports = BTreeMap::from(names.map(|name| (name, Port::reserve())));
-        let mut line = "up --data-dir data --output json".to_owned();
+        let mut line = format!("up {options} --output json");
         for (name, port) in &ports {
             line.push_str(&format!(" -e mesoform_{name}_port={}", port.address().port()));
         }
@@ -86,7 +90,13 @@ impl Cluster {
 
     /// An HTTP client that acts like a browser with the operator's certificate.
     fn browser(&self) -> Client {
-        let operator = PkiPaths::in_dir(&self.folder.path().join("data/operator"), "operator");
+        self.browser_of("data")
+    }
+
+    /// [`Self::browser`] for a cluster whose data is in another folder.
+    fn browser_of(&self, data: &str) -> Client {
+        let operator = self.folder.path().join(data).join("operator");
+        let operator = PkiPaths::in_dir(&operator, "operator");
         let identity = Identity::load(&operator).unwrap();
         let tls = identity.client_config(&[b"h2", b"http/1.1"]).unwrap();
         let builder = Client::builder().tls_backend_preconfigured((*tls).clone()).no_proxy();
@@ -173,4 +183,61 @@ fn status_without_inventory_shows_local_cluster() {
     assert_eq!(events[0]["cluster"], "local");
     let none = cluster.folder.call("status").expect_code(USAGE);
     assert!(none.stderr.contains("`mesoform up` creates one"), "{none:?}");
+}
+
+#[tokio::test]
+async fn commands_without_inventory_find_the_running_cluster() {
+    let cluster = Cluster::start_with("");
+    let (folder, client) = (&cluster.folder, cluster.browser_of("state/mesoform/local"));
+    let apps = format!("http://{}/v2/apps", cluster.address("scheduler"));
+    let starts = folder.path().join("starts");
+    let cmd = format!("echo $$ >>{}; exec sleep 600", starts.display());
+    let app = serde_json::json!({ "id": "/a", "cpus": 0.1, "mem": 32, "cmd": cmd });
+    assert_eq!(client.post(&apps).json(&app).send().await.unwrap().status(), StatusCode::CREATED);
+    let task_runs = async || {
+        while !folder.call("status").stdout.contains("1 TASK_RUNNING") {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), task_runs()).await.unwrap();
+
+    for (name, service) in [
+        ("zookeeper-equivalent", "quorum"),
+        ("master", "master"),
+        ("marathon", "scheduler"),
+        ("agent", "agent"),
+    ] {
+        let config = folder.path().join(format!("state/mesoform/local/etc/{service}.yml"));
+        let before = process_with_argument(&config);
+        let output = folder.call(&format!("restart {name}")).expect_code(0);
+        assert!(output.stderr.starts_with("note: using the cluster on this machine"), "{output:?}");
+        assert!(output.stdout.starts_with(&format!("the {service} was restarted")), "{output:?}");
+        assert_ne!(process_with_argument(&config), before, "{service}");
+    }
+    let pid = folder.read("starts");
+    assert_eq!(pid.lines().count(), 1, "the task was started once");
+    assert!(std::path::Path::new("/proc").join(pid.trim()).exists(), "the task still runs");
+    let document = folder.call("render --cloud-config").expect_code(0).stdout;
+    assert!(document.starts_with("#cloud-config"), "{document}");
+    assert!(!folder.path().join(".mesoform").exists(), "the document has the cluster's CA");
+
+    // Beside an inventory, only `status` takes the cluster on this machine.
+    folder.write("hosts.ini", b"[masters]\nm1 ansible_host=127.0.0.1 ansible_port=1\n");
+    let status = folder.call("status --output json");
+    assert_eq!(status.events()[0]["cluster"], "local");
+    assert!(status.stderr.contains("for other hosts, add `-i hosts.ini`"), "{status:?}");
+    let several = folder.call("restart master").expect_code(USAGE).stderr;
+    assert!(several.contains("`-i hosts.ini`") && several.contains("--data-dir"), "{several}");
+    let chosen = folder.call("restart master --data-dir state/mesoform/local --output json");
+    assert_eq!(chosen.expect_code(0).events()[0]["service"], "master");
+}
+
+/// The folder in `/proc` of the process with this argument.
+fn process_with_argument(argument: &std::path::Path) -> std::path::PathBuf {
+    let mut processes = std::fs::read_dir("/proc").unwrap().map(|entry| entry.unwrap().path());
+    let has_argument = |process: &std::path::PathBuf| {
+        let arguments = std::fs::read_to_string(process.join("cmdline")).unwrap_or_default();
+        arguments.split('\0').any(|word| argument.as_os_str() == word)
+    };
+    processes.find(has_argument).unwrap()
 }

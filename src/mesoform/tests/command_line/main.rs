@@ -6,6 +6,7 @@ mod binary;
 mod bundle;
 mod cloud_hosts;
 mod fetching;
+mod finding_the_cluster;
 mod hosts;
 mod input;
 mod joining;

@@ -103,7 +103,6 @@ fn render_errors_are_printed() {
     for (line, code, expected) in [
         ("render -i hosts.ini", USAGE, "--cloud-config"),
         ("render --plan --units -i hosts.ini", USAGE, "cannot be used with"),
-        ("render --plan", USAGE, "no inventory; use -i FILE"),
         ("render --plan -i hosts.ini --host nobody", REFUSED, "the cluster has no host \"nobody\""),
         (
             "render --ignition -i hosts.ini --limit-bytes 900",

@@ -42,7 +42,12 @@ fn help_texts_match_snapshots() {
 #[test]
 fn version_is_printed() {
     let version = mesoform("--version").expect_code(0).stdout;
-    assert_eq!(version, format!("mesoform {}\n", env!("CARGO_PKG_VERSION")));
+    let mut git = std::process::Command::new("git");
+    let head = git.args(["rev-parse", "HEAD"]).output().map(|it| it.stdout).unwrap_or_default();
+    let commit = std::str::from_utf8(&head).unwrap().get(..8).unwrap_or("unknown");
+    let start = format!("mesoform {} (commit {commit}, profile ", env!("CARGO_PKG_VERSION"));
+    let profile = version.strip_prefix(&start).and_then(|rest| rest.strip_suffix(")\n"));
+    assert!(matches!(profile, Some("dev" | "release" | "dist")), "{version}");
 }
 
 #[test]

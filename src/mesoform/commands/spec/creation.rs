@@ -1,25 +1,19 @@
-//! Hosts that are machines of a cloud provider: finds their addresses and host keys, and creates
-//! missing machines.
+//! Creates the missing machines of cloud providers for `up`, and logs in to them.
 
+use super::machines::{Machines, to_run_error};
+use super::{Scope, SpecBuilder, select_in};
+use crate::cli::InventoryOptions;
 use crate::exit::CommandError;
 use anyhow::{Context as _, bail};
 use mesoform_artifact::ExplicitBinaries;
-use mesoform_cluster::{ClusterSpec, HostSpec, RunError, RunEvent, RunObserver, resolve};
-use mesoform_inventory::{Host, Inventory};
-use mesoform_provider::{Device, Estimate, Fleet, FleetError, FleetMachines, State, Timing};
+use mesoform_cluster::{ClusterSpec, RunError, RunEvent, RunObserver};
+use mesoform_provider::{Estimate, Fleet, FleetError, FleetMachines, State};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Timeout for listing the machines after an error. The error may have been that the provider does
 /// not answer.
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The machines of a cluster.
-pub struct Machines {
-    pub fleet: Arc<Fleet>,
-    pub found: FleetMachines,
-}
 
 /// How `up` treats machines that are missing or failed.
 #[derive(Debug, Clone, Copy)]
@@ -29,59 +23,75 @@ pub struct CreationOptions {
     pub replace_failed: bool,
 }
 
-/// The result of [`Machines::create_missing`].
-pub struct CreationResult {
-    pub machines: Machines,
-    /// With `--check`: the number of machines that `up` would create.
+/// The hosts of `up` after their machines were created.
+pub struct CreatedScope {
+    /// The name of the cluster.
+    pub cluster: String,
+    /// With `--check`, excludes hosts whose machine is missing or new, since their changes cannot
+    /// be computed. `None` if no host remains.
+    pub scope: Option<Scope>,
+    /// With `--check`, the number of machines that would be created.
     pub to_create: usize,
 }
 
-impl Machines {
-    /// Finds the machines of the cluster at its providers. Returns `None` if no host of the inventory has a provider.
+/// The result of [`Machines::create_missing`].
+struct CreationResult {
+    machines: Machines,
+    /// With `--check`: the number of machines that `up` would create.
+    to_create: usize,
+}
+
+impl SpecBuilder {
+    /// Creates the missing machines, runs [`Self::select`], and logs in to the new machines.
+    /// `binaries` are the binaries from `--binary`.
     ///
     /// # Errors
-    /// The inventory has mistakes, or a provider cannot be asked.
-    pub async fn find(inventory: &Inventory) -> anyhow::Result<Option<Self>> {
-        if !Self::may_exist(inventory) {
-            return Ok(None);
+    /// Same as [`Self::select`], or machines cannot be created.
+    pub async fn create_machines(
+        mut self,
+        options: &InventoryOptions,
+        creation: CreationOptions,
+        binaries: &ExplicitBinaries,
+        observer: &dyn RunObserver,
+    ) -> anyhow::Result<CreatedScope> {
+        let mut to_create = 0;
+        if let Some(machines) = self.machines.take() {
+            let may_create = creation.replace_failed || !machines.found.missing().is_empty();
+            if may_create && !creation.check {
+                // Report mistakes in keys, passwords and `--limit` before creating machines that
+                // cost money.
+                select_in(&self.inventory, options)?;
+            }
+            let has_limit = options.limit.is_some();
+            let created = machines.create_missing(creation, has_limit, binaries, observer).await?;
+            if !creation.check {
+                created.machines.check_private_addresses(&self.inventory)?;
+            }
+            (self.machines, to_create) = (Some(created.machines), created.to_create);
         }
-        let Some(fleet) = Fleet::of(inventory, &resolve(inventory)?, Timing::default())? else {
-            return Ok(None);
+        let mut scope = self.select(options, observer)?;
+        let cluster = scope.spec.name.clone();
+        let scope = match scope.machines.take() {
+            None => Some(scope),
+            Some(machines) if creation.check => scope.without(&machines.not_comparable()),
+            Some(machines) => {
+                // Replaces the host keys of new machines.
+                let machines = machines.log_in(&scope.spec, observer).await?;
+                machines.put_host_keys(&mut scope.spec);
+                Some(Scope { machines: Some(machines), ..scope })
+            }
         };
-        let found = fleet.find().await.map_err(to_run_error)?;
-        Ok(Some(Self { fleet: Arc::new(fleet), found }))
+        Ok(CreatedScope { cluster, scope, to_create })
     }
+}
 
-    /// Whether the inventory sets a provider for a host.
-    pub fn may_exist(inventory: &Inventory) -> bool {
-        inventory.hosts().any(|host| host.var("mesoform_provider").is_some())
-    }
-
-    /// Converts the error of a command that changes several machines. The command may have failed
-    /// for one machine after changing others.
-    pub fn to_run_error(&self, error: FleetError) -> RunError {
-        match self.fleet.has_changed_machines() {
-            true => RunError::Failed(error.to_string()),
-            false => to_run_error(error),
-        }
-    }
-
-    /// Reports hosts without a machine, which the command ignores.
-    pub fn report_missing(&self, observer: &dyn RunObserver) {
-        if !self.found.missing().is_empty() {
-            let hosts = self.found.missing().join(", ");
-            let message =
-                format!("no machine exists for {hosts}; `mesoform up` creates what is missing");
-            observer.on_event(RunEvent::Notice { message });
-        }
-    }
-
+impl Machines {
     /// Creates the missing machines, and waits until all are running. `binaries` are the binaries
     /// from `--binary`.
     ///
     /// # Errors
     /// The provider refuses, a machine failed, or Ctrl-C.
-    pub async fn create_missing(
+    async fn create_missing(
         self,
         creation: CreationOptions,
         has_limit: bool,
@@ -169,7 +179,7 @@ impl Machines {
     }
 
     /// Hosts for which `--check` cannot compute changes, since their machine is missing or new.
-    pub fn not_comparable(&self) -> BTreeSet<String> {
+    fn not_comparable(&self) -> BTreeSet<String> {
         let missing = self.found.missing().iter().map(String::as_str);
         missing.chain(self.new_hosts()).map(str::to_owned).collect()
     }
@@ -179,11 +189,7 @@ impl Machines {
     ///
     /// # Errors
     /// A login failed, or Ctrl-C.
-    pub async fn log_in(
-        self,
-        spec: &ClusterSpec,
-        observer: &dyn RunObserver,
-    ) -> anyhow::Result<Self> {
+    async fn log_in(self, spec: &ClusterSpec, observer: &dyn RunObserver) -> anyhow::Result<Self> {
         let Self { fleet, found } = self;
         if found.hosts().all(|(_, _, device)| device.labels.keys.permanent.is_some()) {
             return Ok(Self { fleet, found });
@@ -193,60 +199,6 @@ impl Machines {
         let work = fleet.log_in(found, &connections, observer);
         let found = run_phase("log-in", "Log in to the new machines", observer, work).await?;
         Ok(Self { fleet, found })
-    }
-
-    /// Inventory lines with the machines' addresses, and with placeholders for hosts without an address.
-    pub fn inventory_lines(&self, inventory: &Inventory) -> String {
-        self.address_lines(inventory) + &self.found.placeholder_lines()
-    }
-
-    /// Inventory lines with the machines' addresses.
-    pub fn address_lines(&self, inventory: &Inventory) -> String {
-        self.found.inventory_lines(|name, device| {
-            inventory.host(name).map(|host| variables(host, device)).unwrap_or_default()
-        })
-    }
-
-    /// Adds the machines' host keys, which the provider stores as labels, to the connections in `spec`.
-    pub fn put_host_keys(&self, spec: &mut ClusterSpec) {
-        for (_, name, device) in self.found.hosts() {
-            let keys = device.labels.keys.accepted();
-            if let Some(host) = spec.hosts.iter_mut().find(|host| host.name == name) {
-                host.connection.host_keys = keys.into_iter().map(|key| key.to_openssh()).collect();
-            }
-        }
-    }
-
-    /// Refuses hosts that should use a private address but have none. Without this check, they
-    /// would use their public addresses.
-    ///
-    /// # Errors
-    /// There is such a host. The error names all of them.
-    pub fn check_private_addresses(&self, inventory: &Inventory) -> anyhow::Result<()> {
-        let hosts = self.found.hosts().filter(|(_, _, device)| device.private.is_none());
-        let hosts = hosts.map(|(_, host, _)| host);
-        let hosts: Vec<&str> =
-            hosts.filter(|host| inventory.host(host).is_some_and(uses_private_address)).collect();
-        if hosts.is_empty() {
-            return Ok(());
-        }
-        bail!(
-            "mesoform_network is private, but these machines have no private address: {}; attach them to a private network \
-             at the provider, or remove mesoform_network",
-            hosts.join(", ")
-        )
-    }
-
-    /// Replaces addresses that are not known yet with placeholders from the range reserved for
-    /// benchmarks (RFC 2544). `--check` can then compute the changes for the existing hosts, whose
-    /// settings contain the addresses of all other hosts.
-    pub fn put_placeholders(spec: &mut ClusterSpec) {
-        // `FleetMachines::placeholder_lines` gives this address to hosts whose address is unknown.
-        let is_unknown = |host: &&mut HostSpec| host.address == format!("{}.invalid", host.name);
-        for (number, host) in (1_u16..).zip(spec.hosts.iter_mut().filter(is_unknown)) {
-            let [high, low] = number.to_be_bytes();
-            host.address = format!("198.18.{high}.{low}");
-        }
     }
 
     /// Reports machines of the cluster that belong to no host of the inventory.
@@ -263,25 +215,6 @@ impl Machines {
             observer.on_event(RunEvent::Notice { message });
         }
     }
-}
-
-/// Variables for the host's line in an INI inventory, derived from its machine. Omits variables
-/// that the inventory sets.
-fn variables(host: &Host, device: &Device) -> String {
-    let mut text = String::new();
-    if ["ansible_user", "ansible_ssh_user"].iter().all(|name| host.var(name).is_none()) {
-        text.push_str(" ansible_user=root");
-    }
-    if let (true, Some(address)) = (uses_private_address(host), device.private) {
-        text.push_str(&format!(" mesoform_address={address}"));
-    }
-    text
-}
-
-/// Whether the other hosts reach this one at the private address of its machine.
-fn uses_private_address(host: &Host) -> bool {
-    let network = host.var("mesoform_network").and_then(|var| var.as_text());
-    network.is_some_and(|word| word == "private") && host.var("mesoform_address").is_none()
 }
 
 /// Runs `work` as a phase that is reported to `observer`, and stops it on Ctrl-C.
@@ -341,30 +274,6 @@ fn error_after_changes(error: &anyhow::Error, hosts: Option<Vec<String>>) -> Run
     match error.downcast_ref() {
         Some(RunError::Unreachable(_)) => RunError::Unreachable(cause + &costs),
         _ => RunError::Failed(cause + &costs),
-    }
-}
-
-/// Converts an error to `Failed` if machines may have changed, and to `Refused` otherwise. The two
-/// have different exit codes.
-pub fn to_run_error(error: FleetError) -> RunError {
-    let message = error.to_string();
-    match may_have_changed_machines(&error) {
-        true => RunError::Failed(message),
-        false => RunError::Refused(message),
-    }
-}
-
-fn may_have_changed_machines(error: &FleetError) -> bool {
-    match error {
-        FleetError::Failed(_)
-        | FleetError::UserDataFailed { .. }
-        | FleetError::NotReady { .. }
-        | FleetError::NotListed { .. }
-        | FleetError::StillQueued { .. }
-        | FleetError::Multiple(_) => true,
-        FleetError::Provider(error) => error.may_have_changed_machines(),
-        FleetError::OfHost { error, .. } => may_have_changed_machines(error),
-        _ => false,
     }
 }
 

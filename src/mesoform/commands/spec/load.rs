@@ -1,15 +1,15 @@
 //! Loads the inventory of a command.
 
-use super::play::prompt;
+use crate::commands::play::prompt;
 use crate::exit::CommandError;
 use crate::render;
-use mesoform_inventory::{
-    AnsibleSettings, ExtraVars, Inventory, LoadOptions, LoadResult, VaultPasswords,
-};
+use mesoform_inventory::{AnsibleSettings, ExtraVars, LoadOptions, LoadResult, VaultPasswords};
 use mesoform_playbook::{render_inventory, run_expressions};
 use mesoform_provider::counted_hosts;
 use std::path::PathBuf;
 use std::sync::OnceLock;
+
+pub const NO_INVENTORY: &str = "no inventory; use -i FILE, or -i 'h1,h2,' for a list of hosts";
 
 /// The vault passwords of Ansible's configuration. A command may read its inventory several times, and must
 /// ask for each password only once.
@@ -63,9 +63,7 @@ fn render_templates(mut loaded: LoadResult) -> LoadResult {
 /// There is no inventory, or a `mesoform_count` is invalid.
 pub fn load_as_written(options: &LoadOptions) -> anyhow::Result<LoadResult> {
     if options.sources.is_empty() {
-        let message = "no inventory; use -i FILE, or -i 'h1,h2,' for a list of hosts (only \
-            `mesoform up` and `mesoform status` work without one)";
-        return Err(CommandError::Usage(message.into()).into());
+        return Err(CommandError::Usage(NO_INVENTORY.into()).into());
     }
     let loaded = options.load("");
     match &loaded {
@@ -82,21 +80,6 @@ pub fn load_as_written(options: &LoadOptions) -> anyhow::Result<LoadResult> {
 ///
 /// # Errors
 /// Same as [`load_as_written`].
-pub fn load(sources: &[String], extra_vars: &[String]) -> anyhow::Result<LoadResult> {
-    Ok(render_templates(load_as_written(&load_options(sources, extra_vars)?)?))
-}
-
-/// Loads `inventory` again, with the hosts of `mesoform_count` and the lines `additional_lines` at its end.
-///
-/// # Errors
-/// The inventory is invalid. The error lists all mistakes.
-pub fn load_with(
-    inventory: &Inventory,
-    sources: &[String],
-    extra_vars: &[String],
-    additional_lines: &str,
-) -> anyhow::Result<Inventory> {
-    let lines = counted_hosts(inventory)? + additional_lines;
-    let loaded = load_rendered(&load_options(sources, extra_vars)?, &lines);
-    Ok(loaded.map_err(|(errors, _)| errors)?)
+pub(super) fn load(options: &LoadOptions) -> anyhow::Result<LoadResult> {
+    Ok(render_templates(load_as_written(options)?))
 }

@@ -1,7 +1,7 @@
 //! Passwords and keys from the command line and from Ansible's configuration, for logins to hosts.
 
-use super::play::prompt;
 use crate::cli::LoginOptions;
+use crate::commands::play::prompt;
 use crate::render;
 use anyhow::{anyhow, bail};
 use mesoform_cluster::ClusterSpec;
