@@ -49,7 +49,7 @@ fn checkout() -> anyhow::Result<Checkout> {
     else {
         bail!(
             "{} is installed, and {} is not in a checkout of mesoform; releases are built from \
-             source: run `cargo run --release -- bundle` in a checkout",
+             source: run `cargo run -- bundle` in a checkout",
             program.display(),
             current_dir.display()
         );

@@ -57,6 +57,6 @@ fn build_commands(arch: &str) -> String {
     let target = static_target(arch);
     match arch == std::env::consts::ARCH {
         true => format!("rustup target add {target} && cargo build --release --target {target}"),
-        false => format!("cargo run --release -- bundle --target {target}"),
+        false => format!("cargo run -- bundle --target {target}"),
     }
 }

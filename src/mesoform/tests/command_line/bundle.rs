@@ -10,7 +10,7 @@ fn bundle_needs_a_checkout() {
     let result = CommandOutput::of(command.arg("bundle").current_dir(folder.path()));
     let message = result.expect_code(REFUSED).stderr;
     assert!(message.contains("is installed"), "{message}");
-    assert!(message.contains("cargo run --release -- bundle"), "{message}");
+    assert!(message.contains("cargo run -- bundle"), "{message}");
 }
 
 #[test]
