@@ -46,16 +46,21 @@ fn agent_settings_without_containers_are_read() {
     assert_eq!(read.containers, ContainerSettings::default());
 }
 
-/// The fixtures are settings files that mesoform wrote at commit c2e32be. Never change them.
+/// The fixtures are settings files that mesoform wrote at these commits. Never change them.
 #[test]
-fn settings_of_the_release_are_read() {
+fn settings_of_the_releases_are_read() {
     // Unknown keys are errors, so a successful load shows that no key of the file was ignored.
-    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/c2e32be");
-    let agent: AgentSettings = load(&dir.join("agent.yml")).unwrap();
-    let master: MasterSettings = load(&dir.join("master.yml")).unwrap();
-    let quorum: QuorumSettings = load(&dir.join("quorum.yml")).unwrap();
-    let scheduler: SchedulerSettings = load(&dir.join("scheduler.yml")).unwrap();
-    assert_eq!([agent.cluster, master.cluster, quorum.cluster, scheduler.cluster], ["local"; 4]);
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures");
+    for (commit, name) in [("c2e32be", "local"), ("6e12f08e", "test")] {
+        let dir = fixtures.join(commit);
+        let agent: AgentSettings = load(&dir.join("agent.yml")).unwrap();
+        let master: MasterSettings = load(&dir.join("master.yml")).unwrap();
+        let quorum: QuorumSettings = load(&dir.join("quorum.yml")).unwrap();
+        let scheduler: SchedulerSettings = load(&dir.join("scheduler.yml")).unwrap();
+        assert_eq!([agent.cluster, master.cluster, quorum.cluster, scheduler.cluster], [name; 4]);
+    }
+    let renewal: CertificatesSettings = load(&fixtures.join("6e12f08e/certificates.yml")).unwrap();
+    assert_eq!(renewal.cluster, "test");
 }
 
 #[test]

@@ -168,20 +168,30 @@ mod tests {
         );
     }
 
-    /// The fixture is a folder that commit c2e32be wrote, without its keys and its password. The
-    /// fixture must never be changed.
+    /// The fixtures are folders that these commits wrote, without their keys and passwords. The
+    /// fixtures must never be changed.
     #[test]
-    fn certificates_written_by_an_earlier_release_are_read() {
-        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/c2e32be");
-        let operator_dir = OperatorDir::read(&dir, "local").unwrap();
-        assert_eq!(
-            operator_dir.fingerprint(),
-            "1901f584ae98d773be48a4e8e0c384bb9efde8db58eb745a3496d3c82533471a"
-        );
-        let views = operator_dir.certificates();
-        let roles: Vec<&str> = views.iter().map(|view| view.role.as_str()).collect();
-        assert_eq!(roles, ["operator", "ca"]);
-        assert!(views.iter().all(|view| view.error.is_none()), "{views:?}");
+    fn certificates_written_by_earlier_releases_are_read() {
+        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
+        for (commit, cluster, fingerprint) in [
+            (
+                "c2e32be",
+                "local",
+                "1901f584ae98d773be48a4e8e0c384bb9efde8db58eb745a3496d3c82533471a",
+            ),
+            (
+                "6e12f08e",
+                "test",
+                "0d080ec7a68ca52deb4a11af4cfe061f3a7398e3a4b7c338ae6af1b374ecd69a",
+            ),
+        ] {
+            let operator_dir = OperatorDir::read(&fixtures.join(commit), cluster).unwrap();
+            assert_eq!(operator_dir.fingerprint(), fingerprint);
+            let views = operator_dir.certificates();
+            let roles: Vec<&str> = views.iter().map(|view| view.role.as_str()).collect();
+            assert_eq!(roles, ["operator", "ca"]);
+            assert!(views.iter().all(|view| view.error.is_none()), "{views:?}");
+        }
     }
 
     #[test]

@@ -35,12 +35,17 @@ pub fn failures(dir: &Path) -> Vec<String> {
 mod tests {
     use super::*;
 
-    /// The fixture is a log that mesoform wrote at commit c2e32be. Never change it.
+    /// The fixtures are logs that mesoform wrote at these commits. Never change them.
     #[test]
-    fn log_of_the_release_is_read() {
-        let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("commands/status/fixtures/c2e32be");
-        let [failure] = &failures(&dir)[..] else { panic!("expected one failure") };
-        assert!(failure.contains("failed at a1: does not answer at 10.77.0.12:22"), "{failure}");
+    fn logs_of_the_releases_are_read() {
+        let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join("commands/status/fixtures");
+        for (commit, expected) in [
+            ("c2e32be", "failed at a1: does not answer at 10.77.0.12:22"),
+            ("6e12f08e", "failed at h2: no connection to 10.77.0.12:22"),
+        ] {
+            let [failure] = &failures(&fixtures.join(commit))[..] else { panic!("{commit}") };
+            assert!(failure.contains(expected), "{failure}");
+        }
     }
 
     #[test]

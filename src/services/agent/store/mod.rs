@@ -140,6 +140,7 @@ fn absolute(path: PathBuf) -> Result<PathBuf, DiskError> {
 mod tests {
     use super::*;
     use crate::disk::Stored;
+    use crate::engine::images::{Images, PulledImage};
     use crate::executor::{Exit, Outcome, TaskFile};
     use mesoform_mesos::{AgentId, CommandInfo, FrameworkInfo, TaskInfo};
     use std::path::Path;
@@ -192,12 +193,11 @@ mod tests {
         Some(read)
     }
 
-    /// The fixture is a `work_dir` that the released version (commit c2e32be) wrote. The fixture
-    /// must never be changed.
-    #[test]
-    fn state_written_by_the_released_version_is_read_without_loss() {
+    /// Reads the `work_dir` that a released commit wrote; these fixtures must never be changed. Returns
+    /// the state of each task, the number of its unacknowledged updates, and its outcome.
+    fn read_release(commit: &str) -> Vec<(TaskState, usize, Option<Outcome>)> {
         let (_dir, store, ..) = test_store();
-        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/c2e32be");
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures").join(commit);
         copy_folder(&fixture, &store.paths.work_dir);
         let state: AgentState = read_whole(&store.paths.agent_state()).unwrap();
         assert!(state.agent_id.is_some() && state.newest_leader().is_some(), "{state:?}");
@@ -215,12 +215,30 @@ mod tests {
             assert_eq!(read_whole::<Launch>(&dir.join("launch.json")), Some(launch));
             assert_eq!(read_whole::<Progress>(&dir.join("progress.json")), Some(progress));
         }
+        found
+    }
+
+    #[test]
+    fn state_of_release_c2e32be_is_read_whole() {
         let expected = [
             (TaskState::Failed, 1, Some(Outcome::Code(3))),
             (TaskState::Killed, 0, Some(Outcome::Signal(15))),
             (TaskState::Running, 0, None),
         ];
-        assert_eq!(found, expected);
+        assert_eq!(read_release("c2e32be"), expected);
+    }
+
+    /// The first and the last task have containers.
+    #[test]
+    fn state_of_release_6e12f08e_is_read_whole() {
+        let running = (TaskState::Running, 0, None);
+        let failed = (TaskState::Failed, 0, Some(Outcome::Code(3)));
+        assert_eq!(read_release("6e12f08e"), [failed, running, running]);
+        let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/6e12f08e");
+        let job = fixture.join("tasks/c865bb4d6eae8621");
+        assert_eq!(read_whole::<TaskFile>(&TaskFile::path(&job)).unwrap().format, 2);
+        assert_eq!(read_whole::<PulledImage>(&PulledImage::path(&job)).unwrap().name, "debian:12");
+        read_whole::<Images>(&fixture.join("images.json")).unwrap();
     }
 
     #[test]

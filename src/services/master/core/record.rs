@@ -32,19 +32,24 @@ impl AgentRecord {
 mod tests {
     use super::*;
 
-    /// Records of an earlier release must be read without losing a field. The fixture has the
-    /// record of one agent, before and after it became unreachable. The code of commit c2e32be
-    /// wrote the fixture, which must never be changed.
+    /// Records of earlier releases must be read without losing a field. Each fixture has the records
+    /// of a reachable and of an unreachable agent. The commit in its name wrote the fixture, which
+    /// must never be changed.
     #[test]
-    fn records_of_the_release_are_read_whole() {
-        let mut unreachable = Vec::new();
-        for line in include_str!("tests/fixtures/agents-c2e32be.jsonl").lines() {
-            let record = AgentRecord::parse(line.as_bytes()).unwrap();
-            let stored: serde_json::Value = serde_json::from_str(line).unwrap();
-            assert_eq!(serde_json::to_value(&record).unwrap(), stored);
-            unreachable.push(record.unreachable_since.is_some());
+    fn records_of_the_releases_are_read_whole() {
+        for fixture in [
+            include_str!("tests/fixtures/agents-c2e32be.jsonl"),
+            include_str!("tests/fixtures/agents-6e12f08e.jsonl"),
+        ] {
+            let mut unreachable = Vec::new();
+            for line in fixture.lines() {
+                let record = AgentRecord::parse(line.as_bytes()).unwrap();
+                let stored: serde_json::Value = serde_json::from_str(line).unwrap();
+                assert_eq!(serde_json::to_value(&record).unwrap(), stored);
+                unreachable.push(record.unreachable_since.is_some());
+            }
+            assert_eq!(unreachable, [false, true]);
         }
-        assert_eq!(unreachable, [false, true]);
     }
 
     #[test]

@@ -22,16 +22,19 @@ use tokio_util::sync::CancellationToken;
 const FILES: [&str; 3] = ["voter.json", "log.redb", "state.redb"];
 const LEASE: i64 = 7777;
 
+fn fixtures() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures")
+}
+
 fn fixture(format: u32) -> PathBuf {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
-    folder.join(format!("format-{format}"))
+    fixtures().join(format!("format-{format}"))
 }
 
 /// Unpacks a fixture into a member's data folder.
-fn unpack(format: u32, data: &Path) {
+fn unpack(fixture: &Path, data: &Path) {
     fs::create_dir_all(data).unwrap();
     for name in FILES {
-        let packed = fs::File::open(fixture(format).join(format!("{name}.gz"))).unwrap();
+        let packed = fs::File::open(fixture.join(format!("{name}.gz"))).unwrap();
         let mut bytes = Vec::new();
         GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();
         fs::write(data.join(name), bytes).unwrap();
@@ -48,7 +51,7 @@ async fn data_of_all_formats_is_read_and_upgraded() {
 async fn check_format(format: u32) {
     let mut cluster = Cluster::new(1).await;
     let data = cluster.settings(1).data_dir;
-    unpack(format, &data);
+    unpack(&fixture(format), &data);
     cluster.start(1).await;
     let mut client = cluster.client(1);
     client.ready().await;
@@ -73,9 +76,25 @@ async fn check_format(format: u32) {
 }
 
 #[tokio::test]
+async fn data_of_release_6e12f08e_is_read() {
+    let mut cluster = Cluster::new(1).await;
+    unpack(&fixtures().join("6e12f08e"), &cluster.settings(1).data_dir);
+    cluster.start(1).await;
+    let mut client = cluster.client(1);
+    client.ready().await;
+    let keys = RangeRequest { key: b("story/"), range_end: b("story0"), ..Default::default() };
+    let keys = client.kv.range(keys).await.unwrap().into_inner().kvs;
+    let found: Vec<_> = keys.iter().map(|key| (&key.value[..], key.version)).collect();
+    assert_eq!(found, [(&b"second"[..], 2), (&b"kept"[..], 1)]);
+    let app = client.get("/mesoform/scheduler/apps/shop/web").await.unwrap().unwrap();
+    assert!(app.contains("example/webapp:v1"), "{app}");
+    assert!(client.put("new", "v").await.unwrap() > 26, "the data ends at revision 26");
+}
+
+#[tokio::test]
 async fn older_version_refuses_newest_format() {
     let cluster = Cluster::new(1).await;
-    unpack(NEWEST_LEVEL, &cluster.settings(1).data_dir);
+    unpack(&fixture(NEWEST_LEVEL), &cluster.settings(1).data_dir);
     let tuning = Tuning { levels: LevelRange::up_to(NEWEST_LEVEL - 1), ..Tuning::default() };
     let bind = || TcpListener::bind("127.0.0.1:0");
     let (peer, client) = (bind().await.unwrap(), bind().await.unwrap());

@@ -98,11 +98,17 @@ async fn quorum_is_restored_from_a_backup() {
 }
 
 #[tokio::test]
-async fn backup_of_the_release_is_restored() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/c2e32be.backup");
+async fn backups_of_the_releases_are_restored() {
+    restore_fixture("c2e32be", (19, "local"), "exec sleep 600").await;
+    restore_fixture("6e12f08e", (26, "test"), "example/webapp:v1").await;
+}
+
+/// `origin` is the revision and the cluster of the backup; `in_app` is a part of an app's record.
+async fn restore_fixture(commit: &str, origin: (i64, &str), in_app: &str) {
+    let path = format!("{}/tests/fixtures/{commit}.backup", env!("CARGO_MANIFEST_DIR"));
     let mut backup = File::open(path).unwrap();
     let info = mesoform_quorum::check_backup(&mut backup).unwrap();
-    assert_eq!((info.format, info.revision, info.cluster.as_str()), (3, 19, "local"));
+    assert_eq!((info.format, (info.revision, info.cluster.as_str())), (3, origin));
 
     let mut cluster = Cluster::new(1).await;
     backup.rewind().unwrap();
@@ -113,7 +119,7 @@ async fn backup_of_the_release_is_restored() {
     client.ready().await;
     assert_eq!(client.get("story/a").await.unwrap().as_deref(), Some("second"));
     let app = client.get("/mesoform/scheduler/apps/shop/web").await.unwrap().unwrap();
-    assert!(app.contains("exec sleep 600"), "{app}");
+    assert!(app.contains(in_app), "{app}");
 }
 
 #[tokio::test]

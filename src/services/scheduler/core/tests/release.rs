@@ -1,19 +1,44 @@
-//! Checks that the records which the released version of mesoform has stored can still be read.
+//! Checks that the records which the released commits have stored can still be read. Each fixture has
+//! the scheduler's keys in the quorum: a key and its value on each line. Never change these files.
 
 use crate::core::State;
-use crate::records::{FRAMEWORK, app_key, deployment_key, encode, instance_key, version_key};
+use crate::records::{
+    FRAMEWORK, app_key, deployment_key, drained_key, encode, group_key, group_version_key,
+    instance_key, version_key,
+};
 use std::collections::BTreeMap;
 
-/// The scheduler's keys in the quorum, written by commit c2e32be: a key and its value on each line.
-/// The file must never be changed.
-const RECORDS: &str = include_str!("fixtures/c2e32be.txt");
+type Records = BTreeMap<String, String>;
 
 #[test]
-fn records_of_the_release_are_read_whole() {
-    let stored: BTreeMap<&str, &str> =
-        RECORDS.lines().map(|line| line.split_once(' ').unwrap()).collect();
-    let state = State::load(stored.iter().map(|(key, value)| (*key, value.as_bytes()))).unwrap();
+fn records_of_release_c2e32be_are_read_whole() {
+    let stored = parse(include_str!("fixtures/c2e32be.txt"));
+    let mut written = read_and_write(&stored);
+    // This release has no dependencies between apps, so its deployments have only the step 0.
+    for record in written.values_mut() {
+        *record = record.replace(",\"order\":0", "").replace(",\"reached\":0", "");
+    }
+    assert_eq!(written, stored);
+}
 
+/// The apps have containers, health checks, secrets and dependencies, which need format 2. There are
+/// also a group, its deployment, and a drained host.
+#[test]
+fn records_of_release_6e12f08e_are_read_whole() {
+    let stored = parse(include_str!("fixtures/6e12f08e.txt"));
+    assert!(stored["/mesoform/scheduler/apps/shop/web"].starts_with(r#"{"format":2,"#));
+    assert_eq!(read_and_write(&stored), stored);
+}
+
+fn parse(fixture: &str) -> Records {
+    let pairs = fixture.lines().map(|line| line.split_once(' ').unwrap());
+    pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+}
+
+/// Loads the records, and returns those that this version would write for the loaded state.
+fn read_and_write(stored: &Records) -> Records {
+    let records = stored.iter().map(|(key, value)| (key.as_str(), value.as_bytes()));
+    let state = State::load(records).unwrap();
     let framework_id = state.framework_id.as_deref().unwrap();
     let mut written = BTreeMap::from([(FRAMEWORK.to_owned(), encode(&framework_id))]);
     for app in state.apps.values() {
@@ -26,11 +51,16 @@ fn records_of_the_release_are_read_whole() {
         written.insert(instance_key(&instance.id), encode(&*instance));
     }
     for deployment in state.deployments().values() {
-        // The release has no dependencies between apps, so its deployments have only the step 0.
-        let record = encode(&**deployment).replace(",\"order\":0", "");
-        written.insert(deployment_key(&deployment.id), record.replace(",\"reached\":0", ""));
+        written.insert(deployment_key(&deployment.id), encode(&**deployment));
     }
-    let written: BTreeMap<&str, &str> =
-        written.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
-    assert_eq!(written, stored);
+    for group in state.groups.values() {
+        written.insert(group_key(&group.id), encode(&**group));
+    }
+    for version in state.group_versions.values() {
+        written.insert(group_version_key(version.version), encode(&**version));
+    }
+    for drained in state.drained.values() {
+        written.insert(drained_key(&drained.host), encode(&**drained));
+    }
+    written
 }
