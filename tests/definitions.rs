@@ -2,19 +2,10 @@
 
 use std::fs;
 
-use crate::base::repository;
-
-/// The files in the folder `guides` or `public`. Returns `None` and prints a message if the folder
-/// is missing; with CI=true the test fails.
+/// The files in the folder `guides` or `public`; `None` if the test is skipped.
 #[track_caller]
 pub fn definitions(folder: &str) -> Option<Vec<(String, String)>> {
-    let dir = repository().parent().unwrap().join("shared/apps").join(folder);
-    if !dir.is_dir() {
-        let missing = format!("{} is missing", dir.display());
-        assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "{missing}");
-        eprintln!("SKIPPED: {missing}");
-        return None;
-    }
+    let dir = mesoform_skip::shared(&format!("apps/{folder}"))?;
     let files = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     let json = files.filter(|path| path.extension().is_some_and(|extension| extension == "json"));
     let read = |path: std::path::PathBuf| {

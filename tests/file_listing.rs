@@ -11,12 +11,13 @@ pub struct FileListing {
 }
 
 /// Files that a running Debian changes itself: the journal, login records, timer stamps, private
-/// folders of services, and backups of the account files from `useradd` and `userdel`.
+/// folders of services, containerd's state, and backups of the account files from `useradd` and `userdel`.
 const CHANGED_BY_DEBIAN: &[&str] = &[
     "/var/log/journal/",
     "/var/log/lastlog",
     "/var/log/wtmp",
     "/var/log/btmp",
+    "/var/lib/containerd/",
     "/var/lib/systemd/",
     "/var/tmp/systemd-private-",
     "/tmp/systemd-private-",

@@ -38,8 +38,7 @@ impl Rig {
     /// failure.
     pub fn new(story: &str) -> Option<Self> {
         if !nix::unistd::geteuid().is_root() {
-            assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "the rig needs root");
-            eprintln!("SKIPPED {story}: the rig needs root");
+            mesoform_skip::skip_outside_ci("the rig needs root");
             return None;
         }
         cleanup::remove_abandoned_rigs();

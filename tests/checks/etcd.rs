@@ -15,8 +15,9 @@ pub fn is_installed() -> bool {
     if has("etcd") && has("etcdctl") {
         return true;
     }
-    assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "etcd or etcdctl is not in PATH");
-    eprintln!("SKIPPED: etcd or etcdctl is not in PATH (apt-get install etcd-server etcd-client)");
+    mesoform_skip::skip_outside_ci(
+        "etcd or etcdctl is not in PATH (apt-get install etcd-server etcd-client)",
+    );
     false
 }
 

@@ -11,7 +11,7 @@ use crate::wait::eventually;
 
 /// A Prism proxy in front of a fake cloud API. It refuses requests and responses that violate a
 /// published OpenAPI document. The environment variable `MESOFORM_PRISM` names the Prism
-/// executable. If the variable is not set, requests go directly to the fake API.
+/// executable. Without the variable or the document, requests go directly to the fake API.
 pub struct Prism {
     url: String,
     process: Option<Running>,
@@ -20,23 +20,23 @@ pub struct Prism {
 }
 
 impl Prism {
-    /// Listens on loopback. `document` is the path of the OpenAPI document in the folder `MESOFORM_SPECS`.
+    /// Listens on loopback. `document` is the path of the OpenAPI document in `../shared/specs`.
     pub fn on_loopback(fake: &str, document: &str) -> Self {
-        let Some(program) = program() else { return Self::direct(fake) };
+        let Some((program, document)) = find(document) else { return Self::direct(fake) };
         let port = Port::reserve();
         let address = port.address();
         let listens = || TcpStream::connect(address).is_ok();
-        let mut prism = Self::start(Command::new(program), address, fake, document, listens);
+        let mut prism = Self::start(Command::new(program), address, fake, &document, listens);
         prism._port = Some(port);
         prism
     }
 
     /// Listens on the operator's machine in a rig (the hosts and the network of a test).
     pub fn of_rig(rig: &Rig, port: u16, fake: &str, document: &str) -> Self {
-        let Some(program) = program() else { return Self::direct(fake) };
+        let Some((program, document)) = find(document) else { return Self::direct(fake) };
         let address = SocketAddr::from((OPERATOR, port));
         let listens = || rig.inside(move || TcpStream::connect(address).is_ok());
-        Self::start(rig.program(&program), address, fake, document, listens)
+        Self::start(rig.program(&program), address, fake, &document, listens)
     }
 
     fn direct(fake: &str) -> Self {
@@ -47,12 +47,12 @@ impl Prism {
         mut command: Command,
         address: SocketAddr,
         fake: &str,
-        document: &str,
+        document: &Path,
         listens: impl Fn() -> bool,
     ) -> Self {
         let (host, port) = (address.ip().to_string(), address.port().to_string());
         command.args(["proxy", "--errors", "--multiprocess", "false", "-h", &host, "-p", &port]);
-        let mut process = Running::start(command.arg(specs().join(document)).arg(fake));
+        let mut process = Running::start(command.arg(document).arg(fake));
         eventually("Prism listens", Duration::from_secs(180), || {
             assert!(process.is_running(), "Prism: {}{}", process.stdout(), process.stderr());
             listens()
@@ -74,13 +74,12 @@ impl Drop for Prism {
     }
 }
 
-fn program() -> Option<String> {
-    std::env::var("MESOFORM_PRISM").ok()
-}
-
-/// The folder with the published OpenAPI documents.
-fn specs() -> PathBuf {
-    let default = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../shared/specs");
-    let folder = std::env::var_os("MESOFORM_SPECS").map_or_else(default, PathBuf::from);
-    std::path::absolute(folder).unwrap()
+/// The Prism executable, and the path of the document.
+fn find(document: &str) -> Option<(String, PathBuf)> {
+    let document = mesoform_skip::shared(&format!("specs/{document}"))?;
+    let Ok(program) = std::env::var("MESOFORM_PRISM") else {
+        mesoform_skip::skip("MESOFORM_PRISM is not set, so Prism checks no requests");
+        return None;
+    };
+    Some((program, document))
 }

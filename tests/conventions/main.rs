@@ -13,6 +13,7 @@ mod documents;
 mod layers;
 mod markdown;
 mod modules;
+mod skips;
 mod variables;
 
 use std::process::Command;

@@ -1,10 +1,14 @@
 #!/bin/sh
-# Builds the static binary of the released commit into `target`, and prints its path. If it is already built, this only
-# prints the path. It needs the commit in the repository, and Rust's musl target.
+# release.sh COMMIT: builds the static binary of a released commit into `target`, and prints its path. If it is already
+# built, this only prints the path. It needs the commit in the repository, and Rust's musl target.
 set -eu
 
-commit=c2e32be
-version=0.1.0
+commit=${1:?which release? c2e32be or 6e12f08e}
+# The version that the binary prints.
+case $commit in
+c2e32be | 6e12f08e) version=0.1.0 ;;
+*) echo "$commit is not a release: add it to $0" >&2; exit 1 ;;
+esac
 triple=$(uname -m)-unknown-linux-musl
 here=$(cd "$(dirname "$0")/../.." && pwd)
 home=$here/target/oracles/release-$commit

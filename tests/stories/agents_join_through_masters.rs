@@ -10,7 +10,7 @@ use crate::boots_from_user_data::has_joined;
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
-fn agents_join_through_masters() {
+fn agents_join_through_masters_long() {
     // Not `Rig::with_binary`, since the agents must download the binary.
     let Some(rig) = Rig::new("agents_join_through_masters") else { return };
     let master = rig.host("m1");

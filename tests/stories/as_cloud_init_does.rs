@@ -21,7 +21,7 @@ const NO_DEFAULT_MODULES: &str =
     "users: []\ndisable_root: true\ngrowpart: {mode: 'off'}\nresize_rootfs: false\n";
 
 #[test]
-fn as_cloud_init_does() {
+fn as_cloud_init_does_long() {
     let Some(rig) = Rig::new("as_cloud_init_does") else { return };
     let rules = rules();
     let mut failures = Vec::new();

@@ -15,7 +15,7 @@ const THREE_HOSTS: &str = "[masters]\nh1 zoo_id=1\nh2 zoo_id=2\nh3 zoo_id=3\n\n[
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
-fn unreachable_and_unauthorized_hosts_are_refused() {
+fn unreachable_and_unauthorized_hosts_are_refused_long() {
     let Some(rig) = Rig::new("unreachable_and_unauthorized_hosts_are_refused") else { return };
     let hosts @ [h1, h2, h3] = &rig.hosts(["h1", "h2", "h3"]);
     let before = files(hosts);
@@ -223,7 +223,7 @@ fn unsuitable_host_is_refused() {
 
 /// A disk runs out of inodes during `up`, while `df` still shows free space.
 #[test]
-fn up_continues_after_a_full_disk() {
+fn up_continues_after_a_full_disk_long() {
     let Some(rig) = Rig::new("up_continues_after_a_full_disk") else { return };
     let h1 = rig.host("h1");
     let cluster = rig.cluster("[masters]\nh1\n\n[agents]\nh1\n");

@@ -43,7 +43,7 @@ fn ten_hosts(rig: &Rig, first: usize) -> [Host; 10] {
 /// Three hosts have problems with the download from the first host: `bare` has neither curl nor
 /// wget, `isolated` is disconnected, and `corrupting` receives modified data.
 #[test]
-fn binary_reaches_hosts_with_download_problems() {
+fn binary_reaches_hosts_with_download_problems_long() {
     let Some(rig) = Rig::new("binary_reaches_hosts_with_download_problems") else { return };
     let hosts @ [_, bare, isolated, corrupting, ..] =
         &rig.hosts(["h1", "bare", "isolated", "corrupting", "h5", "h6"]);
@@ -81,7 +81,7 @@ fn binary_reaches_hosts_with_download_problems() {
 }
 
 #[test]
-fn host_that_serves_the_binary_dies() {
+fn host_that_serves_the_binary_dies_long() {
     let Some(rig) = Rig::new("host_that_serves_the_binary_dies") else { return };
     let hosts = &rig.hosts(["h1", "h2", "h3", "h4", "h5", "h6"]);
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:6]\n");

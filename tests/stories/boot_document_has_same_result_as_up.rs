@@ -26,7 +26,7 @@ const UNITS: &str = "systemctl list-unit-files --no-legend --plain 'mesoform*' |
     grep -v ^mesoform-run- | sort";
 
 #[test]
-fn boot_document_has_same_result_as_up() {
+fn boot_document_has_same_result_as_up_long() {
     let Some(rig) = Rig::new("boot_document_has_same_result_as_up") else { return };
     let [h1, h2] = ["h1", "h2"].map(|name| rig.cloud_host(name));
     let h3 = rig.unbooted_host("h3");

@@ -93,7 +93,7 @@ fn su_and_doas_work(
 }
 
 #[test]
-fn password_authentication_works() {
+fn password_authentication_works_long() {
     let Some(rig) = Rig::new("password_authentication_works") else { return };
     let host = rig.host("h1");
     for method in [
@@ -175,7 +175,7 @@ fn uploaded_binary_runs_as_root() {
 }
 
 #[test]
-fn failed_host_is_detected() {
+fn failed_host_is_detected_long() {
     let Some(rig) = Rig::new("failed_host_is_detected") else { return };
     let host = rig.host("h1");
     refused_connections_are_retried(&rig, &host);
@@ -222,7 +222,7 @@ fn refused_connections_are_retried(rig: &Rig, host: &Host) {
 
 /// Uses a host on which each call of sudo takes some time.
 #[test]
-fn slow_sudo_is_called_once() {
+fn slow_sudo_is_called_once_long() {
     let Some(rig) = Rig::with_binary("slow_sudo_is_called_once") else { return };
     let host = rig.host("h1");
     let slow = "#!/bin/sh\necho called >>/root/calls\n[ ! -e /root/slow ] || sleep 6\nexec /usr/bin/real \"$@\"\n";

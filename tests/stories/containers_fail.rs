@@ -14,7 +14,7 @@ const TASKS: &str = "/var/lib/mesoform/agent/tasks";
 const IMAGES: &str = "/var/lib/mesoform/agent/images.json";
 
 #[test]
-fn containers_fail() {
+fn containers_fail_long() {
     let Some(rig) = Rig::with_binary("containers_fail") else { return };
     let registry = &mut rig.start_registry();
     let [host] = &rig.docker_hosts(["h1"]);

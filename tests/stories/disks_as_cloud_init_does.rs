@@ -46,7 +46,7 @@ struct Machine {
 }
 
 #[test]
-fn disks_as_cloud_init_does() {
+fn disks_as_cloud_init_does_long() {
     let Some(rig) = Rig::new("disks_as_cloud_init_does") else { return };
     let mut failures = Vec::new();
     for document in documents() {

@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(240);
 const PAUSE: Duration = Duration::from_millis(200);
 
 #[test]
-fn faults() {
+fn faults_long() {
     let Some(rig) = Rig::with_binary("faults") else { return };
     let seed = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed: u64 = seed.unwrap_or_else(rand::random);

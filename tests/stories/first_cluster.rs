@@ -36,7 +36,7 @@ fn first_cluster() {
 
 /// An inventory in the style of existing Mesos playbooks.
 #[test]
-fn first_cluster_of_masters_and_separate_agents() {
+fn first_cluster_of_masters_and_separate_agents_long() {
     let Some(rig) = Rig::with_binary("first_cluster_of_masters_and_separate_agents") else {
         return;
     };

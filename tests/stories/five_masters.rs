@@ -1,5 +1,5 @@
 //! With five voters (servers of the key-value store), the cluster survives the loss of two. A part
-//! of the test `first_cluster_of_masters_and_separate_agents`.
+//! of the test `first_cluster_of_masters_and_separate_agents_long`.
 
 use mesoform_tests::{Cluster, Host};
 

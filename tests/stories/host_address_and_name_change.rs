@@ -1,5 +1,5 @@
 //! One host gets a new address, another one a new name. `up` updates the cluster without losing
-//! data. A part of the test `two_operators_at_once`.
+//! data. A part of the test `two_operators_at_once_long`.
 
 use mesoform_tests::{Cluster, Host, Rig};
 

@@ -19,7 +19,7 @@ const WRONG_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAILIG2T/B0l0gaqj3puu510tu9N1OkQ4znY3LYuEm5zCF";
 
 #[test]
-fn hosts_are_created() {
+fn hosts_are_created_long() {
     let Some(rig) = Rig::with_binary("hosts_are_created") else { return };
     let hosts = ["m1", "m2", "m3"].map(|name| rig.cloud_host(name));
     let metal = Metal::of_rig(&rig, PORT, &hosts);
@@ -140,7 +140,7 @@ fn host_is_reinstalled(cluster: &Cluster<'_>, host: &Host) {
 }
 
 #[test]
-fn hosts_are_created_despite_errors() {
+fn hosts_are_created_despite_errors_long() {
     let Some(rig) = Rig::with_binary("hosts_are_created_despite_errors") else { return };
     let host = rig.cloud_host("m1");
     let metal = Metal::of_rig(&rig, PORT, std::slice::from_ref(&host));

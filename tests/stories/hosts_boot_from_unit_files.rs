@@ -14,7 +14,7 @@ const UP_STEPS: [&str; 4] =
     ["create certificate ", "create credential ", "start unit ", "restart unit "];
 
 #[test]
-fn hosts_boot_from_unit_files() {
+fn hosts_boot_from_unit_files_long() {
     let Some(rig) = Rig::new("hosts_boot_from_unit_files") else { return };
     let hosts = ["h1", "h2", "h3"].map(|name| rig.unbooted_host(name));
     let address = format!("{}:8000", rig.operator_address());

@@ -13,7 +13,7 @@ const BOOT_INTERVAL: Duration = Duration::from_secs(15);
 const SERVICES: [&str; 3] = ["quorum", "master", "scheduler"];
 
 #[test]
-fn hosts_boot_minutes_apart() {
+fn hosts_boot_minutes_apart_long() {
     let Some(rig) = Rig::with_binary("hosts_boot_minutes_apart") else { return };
     let mut hosts = rig.hosts(["h1", "h2", "h3"]);
     // With a short re-registration timeout for agents, the tasks of the last host are replaced sooner.

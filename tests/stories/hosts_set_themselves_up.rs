@@ -7,7 +7,7 @@ use mesoform_tests::clouds::Metal;
 const PORT: u16 = 4010;
 
 #[test]
-fn hosts_set_themselves_up() {
+fn hosts_set_themselves_up_long() {
     let Some(rig) = Rig::new("hosts_set_themselves_up") else { return };
     let hosts = ["m1", "m2", "m3"].map(|name| rig.cloud_host(name));
     let metal = Metal::of_rig(&rig, PORT, &hosts);

@@ -69,7 +69,7 @@ fn local_cluster() {
 
 /// Runs the example with the release for aarch64, which runs by emulation.
 #[test]
-fn local_cluster_on_aarch64() {
+fn local_cluster_on_aarch64_long() {
     let Some(rig) = Rig::new("local_cluster_on_aarch64") else { return };
     let user = User::with_aarch64(&rig);
     user.run("./mesoform --version").expect_success().expect_output("mesoform ");

@@ -6,8 +6,7 @@ use std::path::PathBuf;
 
 use mesoform_tests::{Host, Rig};
 
-const PLAYBOOK: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/playbooks/mesos-2014/playbook.yml");
+const PLAYBOOK: &str = "playbooks/mesos-2014/playbook.yml";
 
 /// The playbook's inventory `hosts.sample`, with the test hosts.
 const INVENTORY: &str =
@@ -66,7 +65,9 @@ python3 -m zipfile -c consul/0.4.1_web_ui.zip dist
 "#;
 
 #[test]
-fn mesos_playbook_runs_unchanged() {
+fn mesos_playbook_runs_unchanged_long() {
+    let Some(playbook) = mesoform_skip::shared(PLAYBOOK) else { return };
+    let playbook = playbook.to_str().unwrap();
     let Some(rig) = Rig::with_binary("mesos_playbook_runs_unchanged") else { return };
     let hosts @ [h1, h2] = &rig.hosts(["h1", "h2"]);
     rig.write_inventory(INVENTORY);
@@ -80,7 +81,7 @@ fn mesos_playbook_runs_unchanged() {
 
     // Skip the tag `java`: Oracle's Java was in an archive for Ubuntu only.
     let play = |extra_args: &[&str]| {
-        let args = ["play", PLAYBOOK, "-i", "cluster.ini", "-M", "modules", "--skip-tags", "java"];
+        let args = ["play", playbook, "-i", "cluster.ini", "-M", "modules", "--skip-tags", "java"];
         let downloads = [
             "-e",
             "consul_download=http://archive.example/consul/0.4.1_linux_amd64.zip",

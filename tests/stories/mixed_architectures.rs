@@ -4,7 +4,7 @@ use mesoform_tests::{App, Rig};
 use serde_json::json;
 
 #[test]
-fn mixed_architectures() {
+fn mixed_architectures_long() {
     let Some(rig) = Rig::new("mixed_architectures") else { return };
     let _others = rig.hosts(["h1", "h2"]);
     let arm = rig.aarch64_host("arm");

@@ -90,7 +90,7 @@ fn backup_and_restore() {
 }
 
 #[test]
-fn majority_lost_for_good() {
+fn majority_lost_for_good_long() {
     let Some(rig) = Rig::with_binary("majority_lost_for_good") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let web = cluster.create_web("/web", 3);
@@ -293,7 +293,7 @@ fn two_quorums(rig: &Rig, cluster: &Cluster<'_>, hosts: &[Host; 3]) {
 
 /// The two remaining voters cannot reach each other, and one of them has more data.
 #[test]
-fn forced_quorum_refuses_older_voter() {
+fn forced_quorum_refuses_older_voter_long() {
     let Some(rig) = Rig::with_binary("forced_quorum_refuses_older_voter") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let [h1, h2, h3] = &hosts;

@@ -40,7 +40,7 @@ fn old_clients_with_a_password() {
 }
 
 #[test]
-fn old_clients_without_a_password() {
+fn old_clients_without_a_password_long() {
     let Some(rig) = Rig::with_binary("old_clients_without_a_password") else { return };
     let host = rig.host("h1");
     let cluster = rig

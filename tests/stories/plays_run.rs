@@ -146,7 +146,7 @@ fn plays_run() {
 
 /// The disconnected host completes its tasks, and the other host is not affected.
 #[test]
-fn connection_breaks_during_a_play() {
+fn connection_breaks_during_a_play_long() {
     let Some(rig) = Rig::with_binary("connection_breaks_during_a_play") else { return };
     let [h1, h2] = rig.hosts(["h1", "h2"]);
     rig.write_inventory("[web]\nh1\nh2\n");
@@ -191,7 +191,7 @@ fn plays_continue_after_a_lost_connection() {
 }
 
 #[test]
-fn play_manages_containers() {
+fn play_manages_containers_long() {
     let Some(rig) = Rig::with_binary("play_manages_containers") else { return };
     let _registry = rig.start_registry();
     let [h1] = rig.docker_hosts(["h1"]);

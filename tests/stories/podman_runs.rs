@@ -19,7 +19,7 @@ const INVENTORY: &str = "[mesos_masters]\nh1\n\n[mesos_slaves]\nh1\n\n[mesos_sla
     mesoform_docker_registries={'insecure': ['10.77.0.1:5001'], 'mirrors': ['http://10.77.0.1:5000']}\n";
 
 #[test]
-fn podman_runs() {
+fn podman_runs_long() {
     let Some(rig) = Rig::with_binary("podman_runs") else { return };
     let (registry, private) = (rig.start_registry(), rig.start_private_registry());
     let host = rig.podman_host("h1");

@@ -20,7 +20,7 @@ const KILL_WINDOW_LINES: usize = 14;
 const PRUNED_INVENTORY: &str = "[quorum]\nh1\n\n[masters]\nh1\n\n[agents]\nh1\nh2\n";
 
 #[test]
-fn prune_is_killed() {
+fn prune_is_killed_long() {
     let Some(rig) = Rig::with_binary("prune_is_killed") else { return };
     let seed = std::env::var("MESOFORM_SEED").ok().and_then(|seed| seed.parse().ok());
     let seed: u64 = seed.unwrap_or_else(rand::random);

@@ -105,7 +105,7 @@ impl Refusals {
 }
 
 #[test]
-fn quorum_restart_keeps_writes() {
+fn quorum_restart_keeps_writes_long() {
     let Some(rig) = Rig::with_binary("quorum_restart_keeps_writes") else { return };
     let (hosts, cluster) = three_hosts_with_all_services(&rig);
     let old_pids: Vec<_> = hosts.iter().map(|host| host.service("quorum").pid()).collect();

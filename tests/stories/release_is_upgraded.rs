@@ -1,15 +1,16 @@
-//! A cluster of the released version is upgraded, and the scripts of its operator keep working.
-//! `MESOFORM_RELEASE_BIN` is the binary of the release, which `tests/oracles/release.sh` builds.
+//! A cluster of each released version is upgraded, and the scripts of its operator keep working.
+//! `tests/run --upgrade` runs only these stories.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use mesoform_tests::{App, Cluster, Host, Rig, Run, eventually};
+use mesoform_tests::{App, Cluster, Host, Rig, Run, eventually, released_binary};
 use serde_json::{Value, json};
 
 use crate::down_leaves_nothing::{expect_bare, list_bare_host};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
+const INVENTORY: &str = "[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n";
 
 /// The routes that return JSON, by the ports of masters, agents and schedulers.
 const ROUTES: &[(u16, &str)] = &[
@@ -41,7 +42,7 @@ const ROUTES: &[(u16, &str)] = &[
     (8080, "/mesoform/status"),
 ];
 
-/// Fields of the release that the current version omits on purpose, since clients fail on them.
+/// Fields of c2e32be that the current version omits on purpose, since clients fail on them.
 const REMOVED_FIELDS: &[&str] = &[
     // This field was always empty, and clients cannot parse an empty `pid`.
     ".frameworks[].pid",
@@ -63,17 +64,59 @@ const TRANSIENT_FIELDS: &[&str] = &[
 type Mesoform<'a> = &'a dyn Fn(&[&str]) -> Run;
 
 #[test]
-fn release_is_upgraded() {
-    let Some((rig, binary)) = rig_and_release("release_is_upgraded") else { return };
+fn release_c2e32be_is_upgraded_long() {
+    let Some(rig) = Rig::new("release_c2e32be_is_upgraded") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3"]);
+    let processes = || hosts.iter().flat_map(Host::web_server_tasks).count();
+    upgrade(&rig, "c2e32be", &hosts, App::web("/shop/web", 3), processes);
+}
+
+#[test]
+fn release_6e12f08e_is_upgraded_with_containers_long() {
+    let Some(rig) = Rig::new("release_6e12f08e_is_upgraded") else { return };
+    let _registry = rig.start_registry();
+    let hosts = rig.docker_hosts(["h1", "h2", "h3"]);
+    let mut web = App::web_in_container("/shop/web", 3);
+    web["healthChecks"] = App::web_with_check("/shop/web", 3)["healthChecks"].take();
+    let count = |host: &Host| host.run("docker ps -q").expect_success().text().lines().count();
+    let containers = || hosts.iter().map(count).sum();
+    upgrade(&rig, "6e12f08e", &hosts, web, containers);
+    assert_eq!(containers(), 0);
+}
+
+#[test]
+fn commands_and_flags_of_the_releases_exist_long() {
+    let Some(rig) = Rig::new("commands_and_flags_of_the_releases_exist") else { return };
+    let current = commands_and_flags(&|args: &[&str]| rig.mesoform(args), &[]);
+    for commit in ["c2e32be", "6e12f08e"] {
+        let binary = released_binary(commit);
+        let release = commands_and_flags(&|args: &[&str]| rig.run(&binary, args), &[]);
+        for known in ["--version", "up", "up -i", "up --inventory", "render --limit-bytes"] {
+            assert!(release.contains(known), "{known} was not found in the help: {release:#?}");
+        }
+        let missing: Vec<&String> = release.difference(&current).collect();
+        assert!(missing.is_empty(), "the help does not list {missing:#?} of {commit}");
+    }
+}
+
+/// The release `commit` runs the app `web`; the tested binary upgrades the cluster, and removes it.
+/// `count_on_hosts` counts the instances of `web` that run, without asking the cluster.
+fn upgrade(
+    rig: &Rig,
+    commit: &str,
+    hosts: &[Host; 3],
+    web: Value,
+    count_on_hosts: impl Fn() -> usize,
+) {
+    let binary = released_binary(commit);
     let bare = hosts.each_ref().map(list_bare_host);
-    let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");
+    let cluster = rig.cluster(INVENTORY);
     let inventory = cluster.inventory().display().to_string();
     let release = |args: &[&str]| rig.run(&binary, &[args, &["-i", &inventory]].concat());
     let current = |args: &[&str]| cluster.run(args);
 
     release(&["up"]).expect_success();
-    let web = create_apps(&cluster);
+    let web = create_apps(&cluster, web);
     let tasks = web.expect_responding(3);
     eventually("only the deployment of /waiting is left", TIMEOUT, || {
         get(&cluster, "/v2/deployments").as_array().is_some_and(|all| all.len() == 1)
@@ -82,10 +125,10 @@ fn release_is_upgraded() {
         cluster.etcdctl(&hosts.each_ref(), &["put", key, value]).expect_success();
     }
     let credentials = cluster.credentials();
-    let keys = read_keys(&cluster, &hosts);
+    let keys = read_keys(&cluster, hosts);
     let apps = get(&cluster, "/v2/apps");
     let deployments = get(&cluster, "/v2/deployments");
-    let fields = json_fields(&cluster, &hosts, &release);
+    let fields = json_fields(&cluster, hosts, &release);
     rig.log(&format!("the release runs, and returns {} fields", fields.len()));
 
     let prober = web.probe(&tasks);
@@ -94,7 +137,7 @@ fn release_is_upgraded() {
     assert_eq!(web.expect_responding(3), tasks);
     prober.expect_all_answered();
     assert_eq!(cluster.credentials(), credentials);
-    assert_eq!(read_keys(&cluster, &hosts), keys);
+    assert_eq!(read_keys(&cluster, hosts), keys);
     for (path, before) in [("/v2/apps", &apps), ("/v2/deployments", &deployments)] {
         expect_none(&format!("values of {path} have changed"), || {
             changed_values(before, &get(&cluster, path), "")
@@ -103,13 +146,13 @@ fn release_is_upgraded() {
     cluster.up().expect_success().expect_output("0 changes on 3 hosts");
     rig.log("the cluster is upgraded");
 
-    // Start a new task. The release does not store the statuses of a task, so after the upgrade
+    // Start a new task. c2e32be does not store the statuses of a task, so after the upgrade
     // only a new task has the fields of statuses.
     web.scale(4).expect_status(200);
     let scaled = web.expect_responding(4);
     assert!(tasks.iter().all(|task| scaled.contains(task)), "{tasks:?} were replaced: {scaled:?}");
     expect_none("fields of the release are missing", || {
-        let present = json_fields(&cluster, &hosts, &current);
+        let present = json_fields(&cluster, hosts, &current);
         fields.difference(&present).filter(|field| is_required(field)).cloned().collect()
     });
 
@@ -120,9 +163,7 @@ fn release_is_upgraded() {
     // The upgraded agents can stop tasks whose executors still run the release's binary.
     web.scale(1).expect_status(200);
     web.expect_responding(1);
-    eventually("the other tasks have ended", TIMEOUT, || {
-        hosts.iter().flat_map(Host::web_server_tasks).count() == 1
-    });
+    eventually("the other tasks have ended", TIMEOUT, || count_on_hosts() == 1);
 
     cluster.down().expect_success();
     for (host, bare) in hosts.iter().zip(&bare) {
@@ -130,36 +171,11 @@ fn release_is_upgraded() {
     }
 }
 
-#[test]
-fn commands_and_flags_of_the_release_exist() {
-    let Some((rig, binary)) = rig_and_release("commands_and_flags_of_the_release_exist") else {
-        return;
-    };
-    let release = commands_and_flags(&|args: &[&str]| rig.run(&binary, args), &[]);
-    for known in ["--version", "up", "up -i", "up --inventory", "render --limit-bytes"] {
-        assert!(release.contains(known), "{known} was not found in the help: {release:#?}");
-    }
-    let current = commands_and_flags(&|args: &[&str]| rig.mesoform(args), &[]);
-    let missing: Vec<&String> = release.difference(&current).collect();
-    assert!(missing.is_empty(), "the help does not list {missing:#?}");
-}
-
-/// A rig and the path of the release's binary; `None` if the test is skipped.
-fn rig_and_release(story: &str) -> Option<(Rig, String)> {
-    let Ok(binary) = std::env::var("MESOFORM_RELEASE_BIN") else {
-        assert!(std::env::var_os("MESOFORM_LONG").is_none(), "MESOFORM_RELEASE_BIN is not set");
-        println!("SKIPPED {story}: MESOFORM_RELEASE_BIN is not set");
-        return None;
-    };
-    Some((Rig::new(story)?, binary))
-}
-
 /// Creates an app that fits on no agent, so that there is a deployment and an item in the queue.
-/// Returns a second app, with three instances. Its id creates the group `/shop`: the release has
+/// Returns a second app, from the definition `web`. Its id creates the group `/shop`: c2e32be has
 /// no other way to create a group.
-fn create_apps<'a>(cluster: &'a Cluster<'_>) -> App<'a> {
+fn create_apps<'a>(cluster: &'a Cluster<'_>, mut web: Value) -> App<'a> {
     cluster.create_app("/waiting", &json!({ "cmd": "sleep 1000", "cpus": 1000 }));
-    let mut web = App::web("/shop/web", 3);
     web["env"] = json!({ "COLOUR": "blue" });
     web["labels"] = json!({ "team": "shop" });
     web["constraints"] = json!([["hostname", "GROUP_BY"]]);

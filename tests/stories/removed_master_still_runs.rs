@@ -7,7 +7,7 @@ use crate::suggested_commands::{commands_for, run_mesoform};
 use crate::voters::leading_host;
 
 #[test]
-fn removed_master_still_runs() {
+fn removed_master_still_runs_long() {
     let Some(rig) = Rig::with_binary("removed_master_still_runs") else { return };
     let hosts = rig.hosts(["h1", "h2", "h3", "h4"]);
     let cluster_of = |hosts: &str| rig.cluster(&format!("[mesos_masters]\n{hosts}\n"));

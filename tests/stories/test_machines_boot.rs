@@ -8,7 +8,7 @@ use mesoform_tests::{Request, Rig, Run, eventually};
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[test]
-fn test_machines_boot() {
+fn test_machines_boot_long() {
     let Some(rig) = Rig::new("test_machines_boot") else { return };
     let started = Instant::now();
     let [h1, h2, h3] = rig.hosts(["h1", "h2", "h3"]);
@@ -60,7 +60,7 @@ fn test_machines_boot() {
 
 /// Images and packages come from the operator's machine, without internet access.
 #[test]
-fn hosts_run_containers() {
+fn hosts_run_containers_long() {
     let Some(rig) = Rig::new("hosts_run_containers") else { return };
     let (_registry, _packages) = (rig.start_registry(), rig.serve_packages());
     let bare = rig.container_host("bare");

@@ -23,7 +23,7 @@ systemctl daemon-reload";
 const RESUME_AGENT: &str = "rm -r /run/systemd/system/mesoform-agent.service.d && systemctl daemon-reload && rm /run/delayed";
 
 #[test]
-fn two_operators_at_once() {
+fn two_operators_at_once_long() {
     let Some(rig) = Rig::with_binary("two_operators_at_once") else { return };
     let hosts @ [h1, _, _] = &rig.hosts(["h1", "h2", "h3"]);
     let cluster = rig.cluster("[masters]\nh[1:3]\n\n[agents]\nh[1:3]\n");

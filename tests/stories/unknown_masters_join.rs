@@ -10,7 +10,7 @@ use crate::boots_from_user_data::has_joined;
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 #[test]
-fn unknown_masters_join() {
+fn unknown_masters_join_long() {
     // Not `Rig::with_binary`, since the hosts must download the binary.
     let Some(rig) = Rig::new("unknown_masters_join") else { return };
     let address = format!("{}:8000", rig.operator_address());

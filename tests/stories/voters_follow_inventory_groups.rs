@@ -9,7 +9,7 @@ use crate::quorum_grows_and_shrinks::expect_voters;
 const ROLES: &str = "[masters]\nh1\n\n[agents]\nh1\nh2\nh3\n";
 
 #[test]
-fn voters_follow_inventory_groups_only_on_request() {
+fn voters_follow_inventory_groups_only_on_request_long() {
     let Some(rig) = Rig::with_binary("voters_follow_inventory_groups_only_on_request") else {
         return;
     };

@@ -192,7 +192,8 @@ fn lists_look_as_in_ansible() {
 /// its roles.
 #[test]
 fn public_playbooks_list_their_tasks() {
-    let public = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/playbooks/mesos-2014");
+    let Some(public) = mesoform_skip::shared("playbooks/mesos-2014") else { return };
+    let public = public.display();
     let folder = Folder::with_inventory("");
     let list = |playbook: &str| {
         let line = format!("play {public}/{playbook} -i {public}/hosts.sample --list-tasks");

@@ -186,9 +186,8 @@ fn users_are_managed_with_busybox() {
 
 #[test]
 fn files_belong_to_created_user() {
-    // Only root can change owners.
     if !nix::unistd::geteuid().is_root() {
-        return;
+        return mesoform_skip::skip("only root can change owners");
     }
     let test_host = TestHost::new();
     let ownership = Ownership::new("mesoform", "mesoform", 0o4750);

@@ -16,9 +16,8 @@ fn only_trusted_links_are_followed() {
     fs::set_permissions(&root, PermissionsExt::from_mode(0o755)).unwrap();
     write().unwrap();
     fs::set_permissions(&root, PermissionsExt::from_mode(0o777)).unwrap();
-    // The folder's mode matters only when running as root.
     if !nix::unistd::geteuid().is_root() {
-        return;
+        return mesoform_skip::skip("the mode of the folder matters only to root");
     }
     let error = write().unwrap_err().to_string();
     assert!(error.contains("is a link that users other than root could have created"), "{error}");

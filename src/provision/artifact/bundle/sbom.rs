@@ -76,10 +76,10 @@ mod tests {
             Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/oracles/cyclonedx.sh");
         let installation = Command::new(script).output().unwrap();
         if !installation.status.success() {
-            let is_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-            assert!(!is_ci, "{}", String::from_utf8_lossy(&installation.stderr));
-            eprintln!("NOT VALIDATED: the CycloneDX project's validator cannot be installed");
-            return;
+            eprintln!("{}", String::from_utf8_lossy(&installation.stderr));
+            return mesoform_skip::skip_outside_ci(
+                "the validator of CycloneDX cannot be installed",
+            );
         }
         let program = String::from_utf8(installation.stdout).unwrap();
         let mut command = Command::new(program.trim());

@@ -184,8 +184,7 @@ mod tests {
         let mut targets = Target::STATIC.into_iter();
         let target = targets.find(|target| target.arch == std::env::consts::ARCH).unwrap();
         if let Some(missing) = Tools::find(&checkout, &[target]).missing(&[target]) {
-            assert!(!std::env::var("CI").is_ok_and(|ci| ci == "true"), "{missing:?}");
-            eprintln!("SKIPPED: this machine does not have {}", missing.what);
+            mesoform_skip::skip_outside_ci(format!("this machine does not have {}", missing.what));
             return None;
         }
         let package = "name = \"mesoform\"\nversion = \"1.0.0\"\n";

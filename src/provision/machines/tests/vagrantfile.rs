@@ -16,10 +16,9 @@ fn has_vagrant() -> bool {
     let script = repository("tests/oracles/vagrant.sh");
     let output = Command::new(&script).output();
     let found = output.as_ref().is_ok_and(|output| output.status.success());
-    let in_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-    assert!(found || !in_ci, "{}: {output:?}", script.display());
     if !found {
-        eprintln!("NOT RUN: Vagrant cannot be installed here");
+        eprintln!("{output:?}");
+        mesoform_skip::skip_outside_ci("Vagrant cannot be installed");
     }
     found
 }

@@ -46,8 +46,7 @@ fn unsafe_writes_change_files_that_cannot_be_replaced() {
         .and_then(|()| mount(none, "/", none, MsFlags::MS_REC | MsFlags::MS_PRIVATE, none))
         .and_then(|()| mount(Some(&path), &path, none, MsFlags::MS_BIND, none));
     if mounted.is_err() {
-        eprintln!("NOT RUN: this needs the right to mount");
-        return;
+        return mesoform_skip::skip("this needs the right to mount");
     }
     let add = |line: &str, unsafe_writes: bool| {
         run("lineinfile", json!({ "path": path, "line": line, "unsafe_writes": unsafe_writes }))

@@ -157,8 +157,7 @@ fn recorded() -> BTreeMap<String, Value> {
 #[test]
 fn results_match_the_recorded_results_of_ansible() {
     if !nix::unistd::geteuid().is_root() {
-        eprintln!("NOT RUN: the recorded owners of files are root");
-        return;
+        return mesoform_skip::skip("the recorded owners of files are root");
     }
     let programs = tempfile::tempdir().unwrap();
     fakes::write(PROGRAMS, programs.path());
@@ -196,15 +195,13 @@ fn results_match_the_recorded_results_of_ansible() {
 fn recorded_results_match_ansible() {
     let records = std::env::var_os("MESOFORM_RECORD_ANSWERS").is_some();
     if !records && std::env::var_os("MESOFORM_LONG").is_none() {
-        return;
+        return mesoform_skip::skip("run only with --long");
     }
     let script = data_folder().join("../../../../tests/oracles/ansible.sh");
     let installation = Command::new(&script).output().unwrap();
     if !installation.status.success() {
-        let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-        assert!(!ci, "{} did not install Ansible: {installation:?}", script.display());
-        eprintln!("NOT RUN: Ansible, with which modules are compared, cannot be installed here");
-        return;
+        eprintln!("{installation:?}");
+        return mesoform_skip::skip_outside_ci("ansible-core cannot be installed");
     }
     let ansible_folder = PathBuf::from(String::from_utf8(installation.stdout).unwrap().trim());
     let mut python = Command::new(ansible_folder.join("python"));

@@ -7,9 +7,14 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// Whether slow tests are enabled. The tests that run Ansible take about a minute.
+/// Whether slow tests are enabled; otherwise, reports the test as skipped. The tests that run Ansible
+/// take about a minute.
 pub fn is_long_run() -> bool {
-    std::env::var_os("MESOFORM_LONG").is_some()
+    let is_long = std::env::var_os("MESOFORM_LONG").is_some();
+    if !is_long {
+        mesoform_skip::skip("run only with --long");
+    }
+    is_long
 }
 
 /// Runs a script of `tests/oracles`, and returns the path that it prints.
@@ -26,11 +31,7 @@ fn install(script: &str, args: &[&str]) -> Result<PathBuf, String> {
 /// The folder with the programs of ansible-core. If ansible-core cannot be installed, panics in CI
 /// and returns `None` elsewhere.
 pub fn programs() -> Option<PathBuf> {
-    let installed = install("ansible.sh", &[]).inspect_err(|error| {
-        assert!(std::env::var("CI").as_deref() != Ok("true"), "{error}");
-        eprintln!("NOT RUN: {error}");
-    });
-    installed.ok()
+    install("ansible.sh", &[]).inspect_err(|error| mesoform_skip::skip_outside_ci(error)).ok()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,7 +50,7 @@ impl Version {
     pub fn install(self) -> Option<Ansible> {
         let old = |number: &str| {
             let installed = install("old_ansible.sh", &[number]);
-            installed.inspect_err(|error| eprintln!("NOT RUN: {error}")).ok()
+            installed.inspect_err(|error| mesoform_skip::skip(error)).ok()
         };
         let program = match self {
             Self::V1_9 => old("1.9.6")?,

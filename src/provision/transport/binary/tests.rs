@@ -77,7 +77,7 @@ async fn output_with_download_tool(tool: Option<&str>) -> Option<(String, String
     std::fs::create_dir(&tools).unwrap();
     for name in TOOLS.iter().copied().chain(tool) {
         let Some(program) = find(name) else {
-            eprintln!("skipped: there is no {name} here");
+            mesoform_skip::skip(format!("{name} is not installed"));
             return None;
         };
         symlink(program, tools.join(name)).unwrap();

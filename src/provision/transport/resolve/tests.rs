@@ -139,8 +139,7 @@ async fn ssh_config_is_used() {
     let options =
         TargetOptions { name: "web".to_owned(), ssh_arguments: args, ..TargetOptions::default() };
     if std::process::Command::new("ssh").arg("-V").output().is_err() {
-        eprintln!("skipped: OpenSSH is not installed");
-        return;
+        return mesoform_skip::skip("OpenSSH is not installed");
     }
     let target = options.resolve().await.unwrap();
     assert_eq!(

@@ -28,8 +28,7 @@ const COMMON: &str = "\nHost *\n User last\n IdentityFile /last\n UserKnownHosts
 #[tokio::test]
 async fn files_are_evaluated_like_openssh() {
     if std::process::Command::new("ssh").arg("-V").output().is_err() {
-        eprintln!("skipped: OpenSSH is not installed");
-        return;
+        return mesoform_skip::skip("OpenSSH is not installed");
     }
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join(name).display().to_string();

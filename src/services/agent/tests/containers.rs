@@ -243,8 +243,7 @@ async fn forbidden_containers_do_not_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn folders_in_the_sandbox_are_not_mounted_by_their_path() {
     if !nix::unistd::geteuid().is_root() {
-        // The executor mounts these folders for the engine, which only root can do.
-        return;
+        return mesoform_skip::skip("only root can mount folders for the engine");
     }
     let mut harness = harness().await;
     harness.engine.add_image("app:latest");

@@ -128,7 +128,7 @@ fn a_failed_start_reports_the_cause() {
 #[test]
 fn a_task_runs_as_its_user() {
     if !nix::unistd::geteuid().is_root() {
-        return; // Only root can switch users.
+        return mesoform_skip::skip("only root can switch users");
     }
     let mut task = Task::shell(
         "id -un > who; id -G > groups; echo again > /dev/stdout; grep NoNewPrivs /proc/self/status",
@@ -157,7 +157,7 @@ fn run_as_nobody(task: &mut Task) {
 #[test]
 fn the_task_can_write_to_all_folders_that_are_created_for_its_volumes() {
     if !nix::unistd::geteuid().is_root() {
-        return; // Only root can mount volumes.
+        return mesoform_skip::skip("only root can mount volumes");
     }
     let mut task = Task::shell("touch a/file c/file c/d/file && ls a/b");
     run_as_nobody(&mut task);

@@ -19,9 +19,8 @@ impl Ansible {
         let output = Command::new(&script).output();
         let found = output.as_ref().is_ok_and(|output| output.status.success());
         if !found {
-            let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-            assert!(!ci, "{} did not find Ansible: {output:?}", script.display());
-            eprintln!("NOT RUN: Ansible is missing, so inventories are not compared");
+            eprintln!("{output:?}");
+            mesoform_skip::skip_outside_ci("ansible-core cannot be installed");
             return None;
         }
         let programs = String::from_utf8(output.unwrap().stdout).unwrap();

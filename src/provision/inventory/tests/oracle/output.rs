@@ -31,15 +31,12 @@ fn list_output_is_identical() {
     }
 }
 
-/// The inventories in `../shared/inputs`. If the folder is missing, the test is not run; in CI, it fails.
+/// The inventories in `../shared/inputs`.
 #[test]
 fn output_for_inventories_of_users_is_identical() {
+    let Some(inputs) = mesoform_skip::shared("inputs") else { return };
     let Some(ansible) = Ansible::find() else { return };
-    let inputs = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/inputs");
-    let Ok(cases) = std::fs::read_dir(&inputs) else {
-        assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "{} is missing", inputs.display());
-        return eprintln!("NOT RUN: {} is missing", inputs.display());
-    };
+    let cases = std::fs::read_dir(&inputs).unwrap();
     let files = cases.filter_map(|case| case.unwrap().path().join("hosts.ini").canonicalize().ok());
     let sources: Vec<String> = files.map(|file| file.to_str().unwrap().to_owned()).collect();
     assert!(!sources.is_empty(), "{} has no inventories", inputs.display());

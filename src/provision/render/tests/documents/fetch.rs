@@ -1,7 +1,7 @@
 //! Runs the shell command that downloads the binary at the first boot: it retries, and checks the
 //! hash.
 
-use crate::support::{report_skipped, script};
+use crate::support::script;
 use mesoform_plan::paths::BINARY_LINK;
 use mesoform_plan::{PackageManager, Plan, Step, sha256_hex};
 use mesoform_render::{BootConfig, Compressor, RenderContext};
@@ -70,7 +70,7 @@ fn unit_of_host_with(binary: &Path, url: &str, units: &[&str]) -> String {
 #[test]
 fn download_unit_verifies_binary() {
     if Command::new("curl").arg("--version").output().is_err() {
-        return report_skipped("curl");
+        return mesoform_skip::skip_outside_ci("curl is not installed");
     }
     let url = serve(&[
         ("503 Busy", "not yet"),

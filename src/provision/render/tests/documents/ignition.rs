@@ -1,9 +1,7 @@
 //! Applies rendered Ignition documents to a folder with the real Ignition, and compares the result
 //! with the plan.
 
-use crate::support::{
-    Cluster, EXTRA_FILES_AND_UNITS, LOWEST_LIMIT, THREE_MASTERS, programs, report_skipped,
-};
+use crate::support::{Cluster, EXTRA_FILES_AND_UNITS, LOWEST_LIMIT, THREE_MASTERS, programs};
 use mesoform_plan::Ownership;
 use mesoform_render::{BootConfig, Dialect};
 use std::collections::BTreeMap;
@@ -26,9 +24,7 @@ const IMAGE_FILES: [(&str, &str); 6] = [
 fn ignition_result_matches_plan() {
     let Some(programs) = programs() else { return };
     if fs::metadata("/proc/self").unwrap().uid() != 0 {
-        return report_skipped(
-            "the permission to create users, which Ignition needs (run as root),",
-        );
+        return mesoform_skip::skip_outside_ci("only root can create users, as Ignition does");
     }
     for (inventory, host, limit) in [
         (THREE_MASTERS, "m2.example.org", None),

@@ -3,7 +3,7 @@
 
 use crate::support::{
     ALL_FORMATS, CONTAINER_ENGINES, Cluster, EXTRA_FILES_AND_UNITS, FIVE_MASTERS, LOWEST_LIMIT,
-    ONE_HOST, THREE_MASTERS, programs, published_schema, report_skipped,
+    ONE_HOST, THREE_MASTERS, programs,
 };
 use mesoform_render::{BootConfig, Dialect, Entry, tree};
 use serde_json::Value;
@@ -27,7 +27,9 @@ fn expect_success(mut command: Command, text: &str) {
 /// The schema does not allow unknown modules, which cloud-init ignores.
 #[test]
 fn documents_match_published_schema() {
-    let Some(file) = published_schema("cloud-init/schema-cloud-config-v1.json") else { return };
+    let Some(file) = mesoform_skip::shared("specs/cloud-init/schema-cloud-config-v1.json") else {
+        return;
+    };
     let schema: Value = serde_json::from_str(&fs::read_to_string(file).unwrap()).unwrap();
     let validator = jsonschema::draft4::new(&schema).unwrap();
     let unknown = serde_json::json!({ "hostnam": "h" });
@@ -127,7 +129,7 @@ fn create_units_and_programs(boot: &BootConfig, root: &Path) {
 #[test]
 fn systemd_accepts_units() {
     if Command::new("systemd-analyze").arg("--version").output().is_err() {
-        return report_skipped("systemd-analyze");
+        return mesoform_skip::skip_outside_ci("systemd-analyze is not installed");
     }
     for (inventory, host) in [
         (THREE_MASTERS, "m1.example.org"),

@@ -172,33 +172,14 @@ pub fn script(unit: &str) -> String {
     script.replace("\\\n", " ").replace("%%", "%").replace("$$", "$")
 }
 
-/// Prints that a test is skipped because `what` is missing. In CI this is a failure.
-pub fn report_skipped(what: &str) {
-    let is_ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-    assert!(!is_ci, "{what} is missing");
-    eprintln!("SKIPPED: {what} is missing");
-}
-
 /// Folder with cloud-init and Ignition.
 pub fn programs() -> Option<PathBuf> {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/oracles/boot.sh");
     let output = Command::new(&script).output().unwrap();
     if !output.status.success() {
         eprintln!("{}", String::from_utf8_lossy(&output.stderr));
-        report_skipped("a folder with Debian's cloud-init and Ignition");
+        mesoform_skip::skip_outside_ci("cloud-init and Ignition cannot be downloaded");
         return None;
     }
     Some(PathBuf::from(String::from_utf8(output.stdout).unwrap().trim()).join("bin"))
-}
-
-/// The file of a published schema.
-pub fn published_schema(name: &str) -> Option<PathBuf> {
-    let default_folder = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/specs");
-    let folder = std::env::var_os("MESOFORM_SPECS").map_or_else(default_folder, PathBuf::from);
-    let file = folder.join(name);
-    if !file.is_file() {
-        report_skipped(&format!("{} (MESOFORM_SPECS names the folder)", file.display()));
-        return None;
-    }
-    Some(file)
 }

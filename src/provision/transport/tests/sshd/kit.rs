@@ -37,8 +37,7 @@ impl Sshd {
     /// Starts sshd with host keys of these types and additional configuration lines.
     pub fn start(kinds: &[&str], options: &str) -> Option<Self> {
         let Some(binary) = find_program("sshd") else {
-            assert_ne!(std::env::var("CI").as_deref(), Ok("true"), "sshd is not installed");
-            eprintln!("skipped: sshd is not installed (Debian: openssh-server)");
+            mesoform_skip::skip_outside_ci("sshd is not installed (Debian: openssh-server)");
             return None;
         };
         let dir = TempDir::new().unwrap();

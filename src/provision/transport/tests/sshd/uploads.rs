@@ -117,8 +117,7 @@ async fn damaged_cache_is_used_only_once() {
 #[tokio::test]
 async fn full_disk_is_reported_with_path() {
     if current_user() != "root" {
-        eprintln!("skipped: needs root for a small file system");
-        return;
+        return mesoform_skip::skip("only root can mount a small file system");
     }
     let dir = TempDir::new().unwrap();
     let small = dir.path().join("small");

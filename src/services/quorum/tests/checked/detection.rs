@@ -132,7 +132,7 @@ async fn wrong_reads_and_writes_are_detected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn wrong_watch_events_are_detected() {
+async fn wrong_watch_events_are_detected_long() {
     let faults = [
         (ServerFault::SkippedEvent, &[Rule::WatchComplete][..]),
         (ServerFault::DoubledEvent, &[Rule::WatchUnique]),
@@ -152,7 +152,7 @@ async fn early_lease_expiry_is_detected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn missing_lease_expiry_is_detected() {
+async fn missing_lease_expiry_is_detected_long() {
     let mut results = Vec::new();
     // In a short run on a slow machine, there may be no lease.
     while results.len() < MAX_RUNS {

@@ -1,19 +1,9 @@
 //! App and group definitions from guides and public repositories, in a folder next to the project.
 
-use std::path::{Path, PathBuf};
-
-/// The files in `folder` (`guides` or `public`) by name. A missing folder is reported, and is an
-/// error in CI.
+/// The files in `folder` (`guides` or `public`) by name; none if the test is skipped.
 pub fn files(folder: &str) -> Vec<(String, String)> {
-    let default_folder = || Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../../shared/apps");
-    let all = std::env::var_os("MESOFORM_APPS").map_or_else(default_folder, PathBuf::from);
-    let folder = all.join(folder);
-    let Ok(entries) = std::fs::read_dir(&folder) else {
-        let ci = std::env::var("CI").is_ok_and(|ci| ci == "true");
-        assert!(!ci, "{} is missing (MESOFORM_APPS names the folder)", folder.display());
-        eprintln!("SKIPPED: {} is missing", folder.display());
-        return Vec::new();
-    };
+    let Some(folder) = mesoform_skip::shared(&format!("apps/{folder}")) else { return Vec::new() };
+    let entries = std::fs::read_dir(&folder).unwrap();
     let mut files: Vec<(String, String)> = entries
         .map(|entry| entry.unwrap())
         .map(|entry| {

@@ -22,7 +22,7 @@ impl SmallFileSystem {
 
     fn mount_with_options(folder: &Path, options: &str) -> Option<Self> {
         if !nix::unistd::geteuid().is_root() {
-            eprintln!("NOT TESTED: only root can mount a small file system");
+            mesoform_skip::skip("only root can mount a small file system");
             return None;
         }
         fs::create_dir_all(folder).unwrap();

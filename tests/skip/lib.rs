@@ -1,0 +1,91 @@
+//! Reports tests that cannot run here, and finds the third-party files that some tests read.
+//!
+//! A test that returns early counts as passed. So it calls a function of this crate first, which
+//! adds a line to the file in `MESOFORM_SKIPPED`. `tests/run` lists these lines in its summary.
+
+#![allow(
+    clippy::unwrap_used,
+    clippy::print_stderr,
+    reason = "a library for tests, in which a panic is a failure"
+)]
+
+use std::env;
+use std::fmt::Display;
+use std::fs::OpenOptions;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+/// Reports that the current test, or a part of it, does not run.
+pub fn skip(reason: impl Display) {
+    let (test, reason) = (current_test(), reason.to_string().replace(['\t', '\n'], " "));
+    eprintln!("SKIPPED {test}: {reason}");
+    if let Some(path) = env::var_os("MESOFORM_SKIPPED") {
+        let mut file = OpenOptions::new().create(true).append(true).open(path).unwrap();
+        // A single write, since other tests append at the same time.
+        file.write_all(format!("{test}\t{reason}\n").as_bytes()).unwrap();
+    }
+}
+
+/// Like [`skip`], for a program or a permission that CI must have: with `CI=true`, the test fails.
+#[track_caller]
+pub fn skip_outside_ci(reason: impl Display) {
+    assert!(!env::var("CI").is_ok_and(|ci| ci == "true"), "{reason}");
+    skip(reason);
+}
+
+/// The path of a third-party file or folder in `../shared`, or in the folder that `MESOFORM_SHARED`
+/// names. That folder is no part of the repository: without it, this skips the test, also in CI.
+///
+/// # Panics
+/// The folder exists, but does not contain `path`.
+#[track_caller]
+pub fn shared(path: &str) -> Option<PathBuf> {
+    let folder = env::var_os("MESOFORM_SHARED").unwrap_or_else(|| "../shared".into());
+    // Tests run in the folders of their crates, but a relative path starts at the repository.
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let found = find_in(&repository.join(&folder), path);
+    if found.is_none() {
+        skip(format_args!("the folder {} is missing", folder.display()));
+    }
+    found
+}
+
+#[track_caller]
+fn find_in(folder: &Path, path: &str) -> Option<PathBuf> {
+    if !folder.try_exists().unwrap() {
+        return None;
+    }
+    let path = folder.canonicalize().unwrap().join(path);
+    assert!(path.exists(), "{} is missing", path.display());
+    Some(path)
+}
+
+/// The package and the name of the test. Cargo's test harness names each thread after its test.
+fn current_test() -> String {
+    let thread = || std::thread::current().name().unwrap_or("a test").to_owned();
+    let test = env::var("NEXTEST_TEST_NAME").unwrap_or_else(|_| thread());
+    match env::var("CARGO_PKG_NAME") {
+        Ok(package) => format!("{package} {test}"),
+        Err(_) => test,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_missing_folder_gives_no_path() {
+        let dir = tempfile::tempdir().unwrap();
+        let folder = dir.path().canonicalize().unwrap().join("files");
+        assert_eq!(find_in(&folder, "apps"), None);
+        std::fs::create_dir_all(folder.join("apps")).unwrap();
+        assert_eq!(find_in(&folder, "apps"), Some(folder.join("apps")));
+    }
+
+    #[test]
+    #[should_panic(expected = "/apps is missing")]
+    fn missing_file_in_the_folder_is_a_failure() {
+        find_in(tempfile::tempdir().unwrap().path(), "apps");
+    }
+}
