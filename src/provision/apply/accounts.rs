@@ -1,5 +1,6 @@
 use crate::rootfs::{OwnerIds, RootFs};
 use crate::{ApplyError, Result};
+use mesoform_hostfiles::{groups, users};
 use mesoform_plan::Ownership;
 use nix::unistd::{Gid, Group, Uid, User};
 use std::collections::BTreeMap;
@@ -19,11 +20,14 @@ pub struct Accounts {
 
 impl Accounts {
     pub fn read(tree: &RootFs) -> Result<Self> {
-        let table = |path: &str| -> Result<Table> {
-            Ok(Table::parse(&tree.text(Path::new(path), MAX_FILE)?.unwrap_or_default()))
-        };
-        let (users, groups) = (table("/etc/passwd")?, table("/etc/group")?);
-        Ok(Self { users, groups, uses_nss: tree.is_system_root() })
+        let text = |path| tree.text(Path::new(path), MAX_FILE).map(Option::unwrap_or_default);
+        Ok(Self::parse(&text("/etc/passwd")?, &text("/etc/group")?, tree.is_system_root()))
+    }
+
+    fn parse(passwd: &str, group: &str, uses_nss: bool) -> Self {
+        let users = Table::new(users(passwd).map(|user| (user.name, user.uid)));
+        let groups = Table::new(groups(group).map(|group| (group.name, group.gid)));
+        Self { users, groups, uses_nss }
     }
 
     /// Looks in `/etc/passwd`, as `useradd` and `userdel` do.
@@ -99,15 +103,11 @@ struct Table {
 }
 
 impl Table {
-    /// Both files have lines of the form `name:password:id:…`.
-    fn parse(text: &str) -> Self {
+    fn new(entries: impl Iterator<Item = (String, u32)>) -> Self {
         let mut table = Self::default();
-        for line in text.lines() {
-            let mut fields = line.split(':');
-            let (Some(name), Some(number)) = (fields.next(), fields.nth(1)) else { continue };
-            let Ok(number) = number.parse::<u32>() else { continue };
-            table.ids_by_name.entry(name.to_owned()).or_insert(number);
-            table.names_by_id.entry(number).or_insert_with(|| name.to_owned());
+        for (name, id) in entries {
+            table.ids_by_name.entry(name.clone()).or_insert(id);
+            table.names_by_id.entry(id).or_insert(name);
         }
         table
     }
@@ -119,9 +119,9 @@ mod tests {
 
     #[test]
     fn first_of_several_names_is_used() {
-        let users = Table::parse("root:x:0:0::/root:/bin/sh\nadmin:x:0:0::/root:/bin/sh\n");
-        let groups = Table::parse("wheel:x:10:\nbroken\nadm:x:10:\nwheel:x:11:\n");
-        let accounts = Accounts { users, groups, uses_nss: false };
+        let users = "root:x:0:0::/root:/bin/sh\nadmin:x:0:0::/root:/bin/sh\n";
+        let groups = "wheel:x:10:\nbroken\nadm:x:10:\nwheel:x:11:\n";
+        let accounts = Accounts::parse(users, groups, false);
         assert_eq!(accounts.user_name(0), "root");
         assert_eq!(accounts.group_name(10), "wheel");
         let ids = accounts.owner_ids(&Ownership::new("admin", "wheel", 0)).unwrap();

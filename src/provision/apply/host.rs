@@ -1,5 +1,6 @@
 use crate::Result;
 use crate::commands::{CommandRunner, SystemCommands};
+use crate::package_runner::PackageRunner;
 use crate::rootfs::RootFs;
 use crate::systemd::Systemd;
 use std::path::Path;
@@ -14,9 +15,6 @@ pub struct Host {
     /// How long to wait while another process holds the package manager's lock.
     pub(crate) package_lock_timeout: Duration,
 }
-
-/// The same limit that mesoform passes to apt as `DPkg::Lock::Timeout`.
-const PACKAGE_LOCK_TIMEOUT: Duration = Duration::from_secs(300);
 
 impl Host {
     /// This machine.
@@ -36,7 +34,7 @@ impl Host {
     }
 
     fn new(tree: RootFs, commands: Box<dyn CommandRunner>) -> Self {
-        let package_lock_timeout = PACKAGE_LOCK_TIMEOUT;
+        let package_lock_timeout = PackageRunner::DEFAULT.lock_timeout;
         Self { tree, commands, needs_reload: false, package_lock_timeout }
     }
 

@@ -16,6 +16,7 @@
 //! - `documents`: the interface to the crates that apply `#cloud-config` documents and playbooks.
 //! - `join`, `renewal`: install new certificates without a session.
 //! - `commands`: runs other programs. `rootfs`: accesses files, and follows no untrusted symlinks.
+//! - `package_runner`: waits for the locks of package managers, and repairs dpkg.
 //! - `failures`: the error messages.
 
 mod accounts;
@@ -32,6 +33,7 @@ mod lock;
 mod machine;
 mod machine_for_host;
 mod observe;
+mod package_runner;
 mod plan_changes;
 mod plan_secrets;
 mod renewal;
@@ -53,6 +55,7 @@ pub use job::job;
 pub use join::JoiningHost;
 pub use local::apply_local;
 pub use machine::{Machine, UnitCommand, UnitStatus};
+pub use package_runner::{PackageRunner, PackageStep};
 pub use plan_secrets::{CertifiedKey, PlanSecrets};
 pub use renewal::{CertificateRenewal, RenewalResult, RenewedCertificate, write_renewal_results};
 pub use rootfs::{OwnerIds, RootFs};

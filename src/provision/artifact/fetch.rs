@@ -2,6 +2,7 @@
 
 use crate::checkout::BuildEvent;
 use crate::{ArtifactError, elf};
+use mesoform_download::{ClientSettings, Proxies, cause};
 use reqwest::{Client, Response, Url};
 use sha2::{Digest, Sha256};
 use std::fs::{self, DirBuilder};
@@ -36,25 +37,19 @@ impl ReleaseServer {
         arch: &str,
         on_event: &(dyn Fn(BuildEvent) + Sync),
     ) -> Result<PathBuf, ArtifactError> {
-        let client = Client::builder().https_only(true);
-        self.download_from(client, arch, on_event)
-            .await
-            .map_err(|cause| ArtifactError::Fetch { url: self.url.clone(), cause })
+        let error = |cause| ArtifactError::Fetch { url: self.url.clone(), cause };
+        let settings = ClientSettings::new(Proxies::of_this_process(), IDLE_TIMEOUT);
+        let client = settings.build(|client| client.https_only(true));
+        let client = client.map_err(|cause| error(cause.to_string()))?;
+        self.download_from(client, arch, on_event).await.map_err(error)
     }
 
     async fn download_from(
         &self,
-        client: reqwest::ClientBuilder,
+        client: Client,
         arch: &str,
         on_event: &(dyn Fn(BuildEvent) + Sync),
     ) -> Result<PathBuf, String> {
-        // reqwest needs a TLS provider. This has no effect if the process has already installed one.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let client = client
-            .connect_timeout(IDLE_TIMEOUT)
-            .read_timeout(IDLE_TIMEOUT)
-            .build()
-            .map_err(cause_of)?;
         let url = Url::parse(&self.url).map_err(|error| error.to_string())?;
         let name = url.path_segments().and_then(|mut parts| parts.next_back()).unwrap_or_default();
         let sums = url.join(CHECKSUMS).map_err(|error| error.to_string())?;
@@ -96,9 +91,9 @@ async fn get(
     report: &(dyn Fn(usize) + Sync),
 ) -> Result<Vec<u8>, String> {
     let response = client.get(url).send().await.and_then(Response::error_for_status);
-    let mut response = response.map_err(cause_of)?;
+    let mut response = response.map_err(|error| cause(&error))?;
     let mut content = Vec::new();
-    while let Some(piece) = response.chunk().await.map_err(cause_of)? {
+    while let Some(piece) = response.chunk().await.map_err(|error| cause(&error))? {
         content.extend_from_slice(&piece);
         if content.len() as u64 > max_bytes {
             return Err(format!("it has more than {max_bytes} bytes"));
@@ -106,10 +101,6 @@ async fn get(
         report(content.len());
     }
     Ok(content)
-}
-
-fn cause_of(error: reqwest::Error) -> String {
-    mesoform_errors::cause(&error.without_url())
 }
 
 /// Writes to a folder that only the current user can change.
@@ -159,7 +150,8 @@ mod tests {
 
     async fn download(url: &str, cache: &Path) -> Result<PathBuf, String> {
         let remote = ReleaseServer { url: url.to_owned(), cache: cache.to_owned() };
-        remote.download_from(Client::builder().no_proxy(), "x86_64", &|_| {}).await
+        let client = ClientSettings::new(Proxies::default(), IDLE_TIMEOUT).build(|client| client);
+        remote.download_from(client.unwrap(), "x86_64", &|_| {}).await
     }
 
     fn binary() -> Vec<u8> {
@@ -191,7 +183,7 @@ mod tests {
         let cache = tempfile::tempdir().unwrap();
         let script = b"#!/bin/sh\n".to_vec();
         for (files, message) in [
-            (vec![(NAME, binary())], "SHA256SUMS: HTTP status client error (404"),
+            (vec![(NAME, binary())], "SHA256SUMS: status 404 Not Found"),
             (vec![(CHECKSUMS, Vec::new()), (NAME, binary())], "does not contain"),
             (vec![(CHECKSUMS, sums(b"x")), (NAME, binary())], "its checksum differs"),
             (vec![(CHECKSUMS, sums(&script)), (NAME, script)], "not a static binary for x86_64"),

@@ -2,25 +2,18 @@
 
 use crate::error::Result;
 use crate::{Argument, Arguments, ModuleError, System, text_of};
+use mesoform_download::{ClientSettings, Proxies, Trust};
 use percent_encoding::percent_decode_str;
-use reqwest::redirect::Policy;
-use reqwest::{Client, Method, NoProxy, Proxy, RequestBuilder, Response};
-use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use reqwest::{Method, RequestBuilder, Response};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{Read as _, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Maximum size of a response that is kept in memory.
 const MAX_RESPONSE: usize = 64 * 1024 * 1024;
-const MAX_REDIRECTS: usize = 10;
 
 /// The arguments of all modules that send HTTP requests.
 pub const REQUEST_ARGUMENTS: &[Argument] = &[
@@ -81,47 +74,14 @@ pub struct HttpResponse {
     pub length: u64,
 }
 
-/// The proxies that `http_proxy`, `https_proxy` and `no_proxy` name.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Proxies {
-    http: Option<String>,
-    https: Option<String>,
-    bypass_list: Option<String>,
-}
-
-impl Proxies {
-    /// The task's `environment` overrides the environment of this process. An empty value in the
-    /// task disables the proxy.
-    fn new(environment: &[(String, String)]) -> Self {
-        let value = |name: &str| {
-            let from_task =
-                environment.iter().rev().find(|(key, _)| key.eq_ignore_ascii_case(name));
-            let from_process = || {
-                [name.to_owned(), name.to_uppercase()].iter().find_map(|n| std::env::var(n).ok())
-            };
-            from_task
-                .map(|(_, value)| value.clone())
-                .or_else(from_process)
-                .filter(|value| !value.is_empty())
-        };
-        Self {
-            http: value("http_proxy"),
-            https: value("https_proxy"),
-            bypass_list: value("no_proxy"),
-        }
-    }
-
-    /// Converts the proxies to `reqwest`'s type.
-    fn for_reqwest(&self) -> reqwest::Result<Vec<Proxy>> {
-        let bypass_list = || self.bypass_list.as_deref().and_then(NoProxy::from_string);
-        let url = |text: &String| match text.contains("://") {
-            true => text.clone(),
-            false => format!("http://{text}"),
-        };
-        let http = self.http.iter().map(|proxy| Proxy::http(url(proxy)));
-        let https = self.https.iter().map(|proxy| Proxy::https(url(proxy)));
-        http.chain(https).map(|proxy| Ok(proxy?.no_proxy(bypass_list()))).collect()
-    }
+/// The task's `environment` overrides the environment of this process. An empty value in the
+/// task disables the proxy. As in Ansible, `all_proxy` has no effect.
+fn proxies(environment: &[(String, String)]) -> Proxies {
+    Proxies::from_env(|name| {
+        let from_task = environment.iter().rfind(|(key, _)| key.eq_ignore_ascii_case(name));
+        let value = from_task.map(|(_, value)| value.clone()).or_else(|| std::env::var(name).ok());
+        value.filter(|_| !name.eq_ignore_ascii_case("all_proxy"))
+    })
 }
 
 impl Request {
@@ -139,7 +99,7 @@ impl Request {
             validates_certificates: true,
             authorities: None,
             identity: None,
-            proxies: Proxies::new(&system.environment),
+            proxies: proxies(&system.environment),
             socket: None,
         }
     }
@@ -225,43 +185,39 @@ impl Request {
         &self,
         write: &mut dyn FnMut(&[u8]) -> std::io::Result<()>,
     ) -> std::result::Result<HttpResponse, String> {
-        let timed_out =
-            |_| format!("The read operation timed out after {} s", self.timeout.as_secs());
-        let sent = tokio::time::timeout(self.timeout, self.request_builder()?.send())
-            .await
-            .map_err(timed_out)?;
-        let mut response = sent.map_err(|error| cause(&error))?;
+        let failure = |error: reqwest::Error| match error.is_timeout() {
+            true => format!("The read operation timed out after {} s", self.timeout.as_secs()),
+            false => cause(&error),
+        };
+        let mut response = self.request_builder()?.send().await.map_err(failure)?;
         let mut result = without_body(&response);
-        loop {
-            let part =
-                tokio::time::timeout(self.timeout, response.chunk()).await.map_err(timed_out)?;
-            match part.map_err(|error| cause(&error))? {
-                Some(part) => {
-                    result.length += part.len() as u64;
-                    write(&part).map_err(|error| error.to_string())?;
-                }
-                None => return Ok(result),
-            }
+        while let Some(part) = response.chunk().await.map_err(failure)? {
+            result.length += part.len() as u64;
+            write(&part).map_err(|error| error.to_string())?;
         }
+        Ok(result)
     }
 
     fn request_builder(&self) -> std::result::Result<RequestBuilder, String> {
-        let policy = match self.follows_redirects {
-            true => Policy::limited(MAX_REDIRECTS),
-            false => Policy::none(),
+        let settings = ClientSettings {
+            proxies: self.proxies.clone(),
+            trust: match self.validates_certificates {
+                true => self.authorities.clone().map_or(Trust::Host, Trust::File),
+                false => Trust::Any,
+            },
+            identity: self.identity.clone(),
+            connect_timeout: self.timeout,
+            read_timeout: self.timeout,
+            follows_redirects: self.follows_redirects,
         };
-        let mut client = Client::builder()
-            .tls_backend_preconfigured(self.tls_config()?)
-            .redirect(policy)
-            .user_agent("ansible-httpget")
-            .no_proxy();
-        for proxy in self.proxies.for_reqwest().map_err(|error| cause(&error))? {
-            client = client.proxy(proxy);
-        }
-        if let Some(socket) = &self.socket {
-            client = client.unix_socket(socket.clone());
-        }
-        let client = client.build().map_err(|error| cause(&error))?;
+        let client = settings.build(|client| {
+            let client = client.user_agent("ansible-httpget");
+            match &self.socket {
+                Some(socket) => client.unix_socket(socket.clone()),
+                None => client,
+            }
+        });
+        let client = client.map_err(|error| error.to_string())?;
         let method =
             Method::from_bytes(self.method.as_bytes()).map_err(|error| error.to_string())?;
         let mut request = client.request(method, &self.url);
@@ -282,43 +238,6 @@ impl Request {
             None => request,
         })
     }
-
-    fn tls_config(&self) -> std::result::Result<ClientConfig, String> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
-        let builder =
-            builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
-        let builder = match self.validates_certificates {
-            true => builder.with_root_certificates(self.root_certificates()?),
-            false => {
-                let any = Arc::new(AnyCertificate(provider));
-                builder.dangerous().with_custom_certificate_verifier(any)
-            }
-        };
-        let Some((certificate, key)) = &self.identity else {
-            return Ok(builder.with_no_client_auth());
-        };
-        let chain = certificates(certificate)?;
-        let key = PrivateKeyDer::from_pem_file(key)
-            .map_err(|error| format!("cannot read the key {}: {error}", key.display()))?;
-        builder.with_client_auth_cert(chain, key).map_err(|error| error.to_string())
-    }
-
-    fn root_certificates(&self) -> std::result::Result<RootCertStore, String> {
-        let mut roots = RootCertStore::empty();
-        let found = match &self.authorities {
-            Some(file) => certificates(file)?,
-            None => rustls_native_certs::load_native_certs().certs,
-        };
-        roots.add_parsable_certificates(found);
-        Ok(roots)
-    }
-}
-
-/// The certificates in a PEM file.
-fn certificates(file: &Path) -> std::result::Result<Vec<CertificateDer<'static>>, String> {
-    let found = CertificateDer::pem_file_iter(file).and_then(|found| found.collect());
-    found.map_err(|error| format!("cannot read the certificates in {}: {error}", file.display()))
 }
 
 fn read_file(
@@ -335,47 +254,6 @@ fn read_file(
         }
     }
     Ok(HttpResponse { status: 200, reason: "OK".to_owned(), length, ..HttpResponse::default() })
-}
-
-/// For `validate_certs: no`: accepts any certificate if the server has its private key.
-#[derive(Debug)]
-struct AnyCertificate(Arc<CryptoProvider>);
-
-impl ServerCertVerifier for AnyCertificate {
-    fn verify_server_cert(
-        &self,
-        _certificate: &CertificateDer<'_>,
-        _intermediates: &[CertificateDer<'_>],
-        _name: &ServerName<'_>,
-        _ocsp: &[u8],
-        _now: UnixTime,
-    ) -> std::result::Result<ServerCertVerified, rustls::Error> {
-        Ok(ServerCertVerified::assertion())
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> std::result::Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.0.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.0.signature_verification_algorithms.supported_schemes()
-    }
 }
 
 /// Copies the status, URL and headers of a response. The body is left empty.
@@ -404,15 +282,18 @@ fn cause(error: &reqwest::Error) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::Proxies;
+    use super::{Proxies, proxies};
 
     #[test]
     fn proxy_variables_of_the_task_have_priority() {
-        let environment = [("HTTP_PROXY", "p:3128"), ("https_proxy", ""), ("no_proxy", "a,.b")];
-        let environment = environment.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        let proxies = Proxies::new(&environment);
-        assert_eq!(proxies.http.as_deref(), Some("p:3128"));
-        assert_eq!((&proxies.https, proxies.bypass_list.as_deref()), (&None, Some("a,.b")));
-        assert_eq!(proxies.for_reqwest().unwrap().len(), 1);
+        let task = [
+            ("HTTP_PROXY", "p:3128"),
+            ("https_proxy", ""),
+            ("all_proxy", "q"),
+            ("no_proxy", "a,.b"),
+        ];
+        let task = task.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let expected = serde_json::json!({ "http": "p:3128", "except": "a,.b" });
+        assert_eq!(proxies(&task), serde_json::from_value::<Proxies>(expected).unwrap());
     }
 }

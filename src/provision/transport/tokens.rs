@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::LazyLock;
 
+use mesoform_hostfiles::{User, users};
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 
 /// The values of tokens for one host (ssh_config(5), "TOKENS").
@@ -84,7 +85,7 @@ impl Tokens {
 pub(crate) fn tilde(text: &str) -> String {
     let Some(rest) = text.strip_prefix('~') else { return text.to_owned() };
     let (name, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
-    let folder = if name.is_empty() { Some(home()) } else { home_of(|user, _| user == name) };
+    let folder = if name.is_empty() { Some(home()) } else { home_of(|user| user.name == name) };
     folder.map_or_else(|| text.to_owned(), |folder| folder + path)
 }
 
@@ -109,29 +110,22 @@ fn variables(text: &str) -> String {
 /// The home folder of this user in /etc/passwd, as in OpenSSH. `$HOME` is only a fallback.
 fn home() -> String {
     static HOME: LazyLock<String> = LazyLock::new(|| {
-        let own_uid = uid().to_string();
+        let own_uid = uid();
         // Users of a directory service such as LDAP are not in /etc/passwd.
-        home_of(|_, uid| uid == own_uid)
+        home_of(|user| user.uid == own_uid)
             .unwrap_or_else(|| std::env::home_dir().unwrap_or_default().display().to_string())
     });
     HOME.clone()
 }
 
 /// The home folder of the user for whom `is_wanted` returns true. See [`find_user`].
-fn home_of(is_wanted: impl Fn(&str, &str) -> bool) -> Option<String> {
-    find_user(is_wanted).map(|[_, home]| home)
+fn home_of(is_wanted: impl Fn(&User) -> bool) -> Option<String> {
+    find_user(is_wanted).map(|user| user.home)
 }
 
-/// The name and the home folder of the first user in /etc/passwd for whom `is_wanted` returns true.
-/// `is_wanted` receives the name and the uid of each user.
-fn find_user(is_wanted: impl Fn(&str, &str) -> bool) -> Option<[String; 2]> {
-    let users = std::fs::read_to_string("/etc/passwd").ok()?;
-    users.lines().find_map(|line| {
-        let mut fields = line.split(':');
-        let (name, uid) = (fields.next()?, fields.nth(1)?);
-        let home = fields.nth(2)?;
-        is_wanted(name, uid).then(|| [name.to_owned(), home.to_owned()])
-    })
+/// The first user in /etc/passwd for whom `is_wanted` returns true.
+fn find_user(is_wanted: impl Fn(&User) -> bool) -> Option<User> {
+    users(&String::from_utf8_lossy(&std::fs::read("/etc/passwd").ok()?)).find(is_wanted)
 }
 
 /// The shell in which OpenSSH runs `ProxyCommand` and `Match exec`.
@@ -147,11 +141,10 @@ pub(crate) fn local_user() -> String {
 
 /// Returns the user name from /etc/passwd, or else the numeric uid.
 fn user_name(uid: u32) -> String {
-    let number = uid.to_string();
-    match find_user(|_, uid| uid == number) {
-        Some([name, _]) => name,
+    match find_user(|user| user.uid == uid) {
+        Some(user) => user.name,
         None if uid == 0 => "root".to_owned(),
-        None => number,
+        None => uid.to_string(),
     }
 }
 

@@ -3,22 +3,19 @@
 use crate::error::format_bytes;
 use crate::retry::RetrySchedule;
 use crate::{Cause, FetchError, Limits, Proxies};
+use mesoform_download::{ClientSettings, MAX_REDIRECTS, is_certificate_error};
 use reqwest::header::{
     CONTENT_RANGE, ETAG, HeaderMap, HeaderName, IF_MODIFIED_SINCE, IF_NONE_MATCH, IF_RANGE,
     LAST_MODIFIED, RANGE, RETRY_AFTER,
 };
-use reqwest::{Client, ClientBuilder, RequestBuilder, Response, StatusCode, Url};
-use rustls::{ClientConfig, RootCertStore};
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use serde::{Deserialize, Serialize};
-use std::error::Error;
 use std::io::{self, SeekFrom};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::fs::File;
 use tokio::io::{AsyncSeekExt as _, AsyncWriteExt as _};
 
-const MAX_REDIRECTS: usize = 10;
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Minimum time between two progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 
@@ -26,8 +23,6 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
 pub struct Downloader {
     client: Client,
     limits: Limits,
-    /// Whether the host has root certificates. Without them, all HTTPS connections fail.
-    has_roots: bool,
 }
 
 /// The server's information about a file, to check later whether the file has changed.
@@ -65,30 +60,9 @@ struct Transfer {
 
 impl Downloader {
     pub fn new(proxies: &Proxies, limits: Limits) -> Result<Self, FetchError> {
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        let has_roots = !roots.is_empty();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .map_err(|error| FetchError::Client(error.to_string()))?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        // Ignore the proxy variables in the executor's environment.
-        let builder = Client::builder().no_proxy();
-        let client = proxies
-            .list()?
-            .into_iter()
-            .fold(builder, ClientBuilder::proxy)
-            .tls_backend_preconfigured(tls)
-            .referer(false)
-            .redirect(reqwest::redirect::Policy::limited(MAX_REDIRECTS))
-            .user_agent("mesoform")
-            .connect_timeout(CONNECT_TIMEOUT.min(limits.read_timeout))
-            .read_timeout(limits.read_timeout)
-            .build()
-            .map_err(|error| FetchError::Client(root_cause(&error)))?;
-        Ok(Self { client, limits, has_roots })
+        let client =
+            ClientSettings::new(proxies.clone(), limits.read_timeout).build(|client| client);
+        Ok(Self { client: client.map_err(FetchError::Client)?, limits })
     }
 
     /// Downloads `url` into the empty `file`, unless `cached` is still the server's current
@@ -182,16 +156,9 @@ impl Downloader {
 
     /// Classifies an error of the HTTP client as permanent or temporary.
     fn failure(&self, error: reqwest::Error) -> Failure {
-        let cause = root_cause(&error);
+        let cause = mesoform_download::cause(&error);
         if is_certificate_error(&error) {
-            let problem = if self.has_roots {
-                "the host does not trust its certificate"
-            } else {
-                "this host has no CA certificates: install the package ca-certificates"
-            };
-            return Failure::Permanent(Cause::Certificate {
-                cause: format!("{problem} ({cause})"),
-            });
+            return Failure::Permanent(Cause::Certificate { cause });
         }
         if error.is_redirect() {
             let cause =
@@ -297,36 +264,18 @@ fn range_start(response: &Response) -> Option<u64> {
     range.strip_prefix("bytes ")?.split_once('-')?.0.parse().ok()
 }
 
-/// The root cause. Skips the top-level error, whose message contains the URL and so possibly a password.
-fn root_cause(error: &(dyn Error + 'static)) -> String {
-    error.source().map_or_else(|| "the request failed".to_owned(), mesoform_errors::cause)
-}
-
-fn is_certificate_error(error: &(dyn Error + 'static)) -> bool {
-    let is_invalid =
-        |error: Option<&rustls::Error>| matches!(error, Some(rustls::Error::InvalidCertificate(_)));
-    mesoform_errors::chain(error).any(|error| {
-        let wrapped = error.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
-        is_invalid(error.downcast_ref()) || is_invalid(wrapped.and_then(|e| e.downcast_ref()))
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[tokio::test]
     async fn a_connect_timeout_is_reported_as_a_connection_failure() {
-        let limits = Limits::default();
-        let mut downloader = Downloader::new(&Proxies::default(), limits).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()
-            .unwrap()
-            .with_root_certificates(RootCertStore::empty())
-            .with_no_client_auth();
-        let client = Client::builder().no_proxy().tls_backend_preconfigured(tls);
-        downloader.client = client.connect_timeout(Duration::from_millis(50)).build().unwrap();
+        let settings = ClientSettings {
+            connect_timeout: Duration::from_millis(50),
+            ..ClientSettings::new(Proxies::default(), Duration::from_secs(60))
+        };
+        let client = settings.build(|client| client).unwrap();
+        let downloader = Downloader { client, limits: Limits::default() };
         // This server never answers, so the TLS handshake does not end.
         let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("https://{}/x", server.local_addr().unwrap());

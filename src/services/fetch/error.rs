@@ -7,8 +7,8 @@ use thiserror::Error;
 pub enum FetchError {
     #[error("{}", lines(.0))]
     Invalid(Vec<InvalidItem>),
-    #[error("cannot create the HTTP client: {0}")]
-    Client(String),
+    #[error("cannot create the agent's HTTP client: {0}")]
+    Client(mesoform_download::ClientError),
     #[error("cannot use {}: {source}", path.display())]
     Directory { path: PathBuf, source: io::Error },
     #[error("{uri}: {cause}")]

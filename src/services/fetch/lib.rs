@@ -4,8 +4,7 @@
 //!   it in `fetcher`.
 //! - `download`: downloads a file over HTTP, and resumes after errors. `cache`: files that several
 //!   tasks use.
-//! - `unpack`: archives. To support another compression, add its magic number in
-//!   `unpack/decode.rs`.
+//! - `unpack`: writes the entries of archives, within the limits of the task.
 //! - `sandbox`: writes files with the permissions of the task's user, and only below the sandbox.
 
 mod cache;
@@ -13,7 +12,6 @@ mod download;
 mod error;
 mod fetcher;
 mod limits;
-mod proxies;
 mod retry;
 mod root_dir;
 mod sandbox;
@@ -23,4 +21,4 @@ mod unpack;
 pub use error::{Cause, FetchError, InvalidItem};
 pub use fetcher::{Fetcher, Item, Settings};
 pub use limits::Limits;
-pub use proxies::Proxies;
+pub use mesoform_download::Proxies;

@@ -2,15 +2,13 @@
 
 use crate::commands::{CommandLine, CommandResult, CommandRunner};
 use crate::observe::packages::find_manager;
+use crate::package_runner::{PackageError, PackageRunner, PackageStep};
 use crate::{ApplyError, Host, Result};
 use mesoform_plan::{Event, Failure, PackageManager, PackageNames};
 use std::time::{Duration, Instant};
 
 /// Time limit for all commands together; networks and disks may be slow.
 const INSTALL_TIMEOUT: Duration = Duration::from_secs(3600);
-/// Interval for retries while another package manager holds the lock.
-const RETRY_INTERVAL: Duration =
-    if cfg!(test) { Duration::from_millis(1) } else { Duration::from_secs(3) };
 /// Minimum interval between two progress events.
 const REPORT_INTERVAL: Duration = Duration::from_millis(500);
 /// Output lines that a failure shows.
@@ -57,20 +55,8 @@ impl Installer<'_> {
     fn install(&mut self, packages: &[String]) -> Result<()> {
         // Continue if the update fails, since the installation may succeed with old package lists.
         // If the installation fails, too, its error includes the errors of the update.
-        let update_result = self.call(self.manager.program(), self.manager.update_arguments())?;
-        let arguments = self.manager.install_arguments(packages);
-        let mut install_result = self.call(self.manager.program(), arguments.clone())?;
-        if install_result.code != Some(0)
-            && PackageError::from_output(&install_result.stdout) == Some(PackageError::Interrupted)
-        {
-            // Repair the packages of an installation that was killed.
-            let repair_result = self
-                .call("dpkg", vec!["--force-confold".into(), "--configure".into(), "-a".into()])?;
-            install_result = match repair_result.code {
-                Some(0) => self.call(self.manager.program(), arguments.clone())?,
-                _ => repair_result,
-            };
-        }
+        let update_result = self.call(&self.manager.update_arguments())?;
+        let install_result = self.call(&self.manager.install_arguments(packages))?;
         if install_result.code == Some(0) {
             if update_result.code != Some(0) {
                 let cause = last_error(&update_result.stdout).unwrap_or("the cause is unknown");
@@ -83,120 +69,39 @@ impl Installer<'_> {
         Err(ApplyError::Step { failure: failure(command, &update_result, &install_result) })
     }
 
-    /// Runs a command, and retries while another package manager holds the lock. In the result, `stdout`
-    /// also has the lines of stderr.
-    fn call(&mut self, program: &str, arguments: Vec<String>) -> Result<CommandResult> {
+    /// Runs the package manager. In the result, `stdout` also has the lines of stderr.
+    fn call(&mut self, arguments: &[String]) -> Result<CommandResult> {
+        let runner = PackageRunner { lock_timeout: self.lock_timeout, repairs_dpkg: true };
+        runner.run(
+            |step| match step {
+                PackageStep::Command => self.follow(self.manager.program(), arguments),
+                PackageStep::Repair { program, args } => self.follow(program, args),
+            },
+            |done| (done.code != Some(0)).then(|| done.stdout.clone()),
+        )
+    }
+
+    /// Runs a program once, and reports its progress.
+    fn follow(&mut self, program: &str, arguments: &[impl AsRef<str>]) -> Result<CommandResult> {
         let (name, value) = PackageManager::ENVIRONMENT;
-        let started = Instant::now();
-        loop {
-            let remaining = self.deadline.saturating_duration_since(Instant::now());
-            let call = CommandLine::new(program, &[])
-                .with_args(&arguments)
-                .with_env(name, value)
-                .with_timeout(remaining);
-            let (on_event, last_report) = (&mut *self.on_event, &mut self.last_report);
-            let done = self.commands.follow(&call, &mut |line| {
-                if last_report.is_none_or(|last_report| last_report.elapsed() >= REPORT_INTERVAL) {
-                    *last_report = Some(Instant::now());
-                    on_event(Event::Progress { text: line.to_owned() });
-                }
-            })?;
-            let locked = done.code != Some(0)
-                && PackageError::from_output(&done.stdout) == Some(PackageError::Locked);
-            if !locked || started.elapsed() >= self.lock_timeout {
-                return Ok(done);
+        let call = CommandLine::new(program, &[])
+            .with_args(arguments)
+            .with_env(name, value)
+            .with_timeout(self.deadline.saturating_duration_since(Instant::now()));
+        let (on_event, last_report) = (&mut *self.on_event, &mut self.last_report);
+        let done = self.commands.follow(&call, &mut |line| {
+            if last_report.is_none_or(|last_report| last_report.elapsed() >= REPORT_INTERVAL) {
+                *last_report = Some(Instant::now());
+                on_event(Event::Progress { text: line.to_owned() });
             }
+        })?;
+        if done.code != Some(0)
+            && PackageError::from_output(&done.stdout) == Some(PackageError::Locked)
+        {
             let text = last_error(&done.stdout).unwrap_or("waiting for another package manager");
-            (self.on_event)(Event::Progress { text: format!("waiting: {text}") });
-            std::thread::sleep(RETRY_INTERVAL);
+            on_event(Event::Progress { text: format!("waiting: {text}") });
         }
-    }
-}
-
-/// Reasons why an installation fails.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum PackageError {
-    Locked,
-    Interrupted,
-    DiskFull,
-    Network,
-    UnmetDependencies,
-    UnknownPackage,
-}
-
-/// Error strings of the package managers, by priority: an unreachable mirror also causes errors about
-/// unknown packages.
-const ERROR_TEXTS: [(PackageError, &[&str]); 6] = [
-    (
-        PackageError::Locked,
-        &[
-            "Could not get lock",
-            "Unable to acquire the dpkg frontend lock",
-            "Unable to lock",
-            "holding the yum lock",
-        ],
-    ),
-    (PackageError::Interrupted, &["dpkg was interrupted"]),
-    (PackageError::DiskFull, &["No space left", "enough free space", "more space needed"]),
-    (
-        PackageError::Network,
-        &[
-            "Could not resolve",
-            "failure resolving",
-            "Could not connect",
-            "Unable to connect",
-            "Network is unreachable",
-            "No route to host",
-            "Connection timed out",
-            "Connection refused",
-            "connection timed out",
-            "Curl error",
-            "Failed to download metadata",
-            "Cannot find a valid baseurl",
-            "temporary error",
-            "network error",
-            "Failed to fetch",
-        ],
-    ),
-    (
-        PackageError::UnmetDependencies,
-        &["Unmet dependencies", "unmet dependencies", "held broken packages"],
-    ),
-    (
-        PackageError::UnknownPackage,
-        &[
-            "Unable to locate package",
-            "no installation candidate",
-            "No match for argument",
-            "Unable to find a match",
-            "No package ",
-            "unable to select packages",
-        ],
-    ),
-];
-
-impl PackageError {
-    fn from_output(output: &str) -> Option<Self> {
-        let matches_output = |(_, patterns): &&(Self, &[&str])| {
-            patterns.iter().any(|pattern| output.contains(pattern))
-        };
-        ERROR_TEXTS.iter().find(matches_output).map(|(kind, _)| *kind)
-    }
-
-    fn remedy(self) -> &'static str {
-        match self {
-            Self::Locked => "wait until that process ends, then run the same command again",
-            Self::Interrupted => "run `dpkg --configure -a` on the host",
-            Self::DiskFull => "free some space (see `df -h`)",
-            Self::Network => {
-                "check that the host reaches the mirrors of its distribution (DNS, routes, \
-                 proxy), or install the packages by hand"
-            }
-            Self::UnmetDependencies => "run `apt-get --fix-broken install` on the host",
-            Self::UnknownPackage => {
-                "check the package sources of the host, or install the packages by hand"
-            }
-        }
+        Ok(done)
     }
 }
 

@@ -1,7 +1,8 @@
 use super::SEARCH_PATH;
 use super::guard::CommandGuard;
 use crate::{CloudInitError, Command, Result};
-use mesoform_apply::ChildProcess;
+use mesoform_apply::{ChildProcess, PackageRunner, PackageStep};
+use mesoform_plan::ResourceKind;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -28,6 +29,24 @@ impl CommandExecutor {
     }
 
     pub fn run(&mut self, command: &Command) -> Result<()> {
+        let failure = match command.resource {
+            ResourceKind::Package => PackageRunner::DEFAULT.run(
+                |step| match step {
+                    PackageStep::Command => self.run_once(command),
+                    PackageStep::Repair { program, args } => {
+                        self.run_once(&command.clone().program(program, args))
+                    }
+                },
+                Option::clone,
+            )?,
+            _ => self.run_once(command)?,
+        };
+        let Some(cause) = failure else { return Ok(()) };
+        Err(CloudInitError::Command { command: command.title(), cause, log: self.log.clone() })
+    }
+
+    /// Returns the exit status and the last lines of output, unless the exit code is 0.
+    fn run_once(&mut self, command: &Command) -> Result<Option<String>> {
         let mut log = self.open().map_err(CloudInitError::io("writing", &self.log))?;
         let old_length = log.metadata().map_or(0, |found| found.len());
         let path = self.log.clone();
@@ -58,18 +77,14 @@ impl CommandExecutor {
             return Err(failed(format!("did not end within {} s", command.timeout.as_secs())));
         };
         if status.success() {
-            return Ok(());
+            return Ok(None);
         }
         let output = last_lines(&mut log, old_length).unwrap_or_default();
         let exit_reason = match status.code() {
             Some(code) => format!("exited with code {code}"),
             None => "was killed".to_owned(),
         };
-        Err(failed(if output.is_empty() {
-            exit_reason
-        } else {
-            format!("{exit_reason}: {output}")
-        }))
+        Ok(Some(if output.is_empty() { exit_reason } else { format!("{exit_reason}: {output}") }))
     }
 
     fn notify_guard(&mut self, action: impl FnOnce(&mut CommandGuard)) {
@@ -108,4 +123,36 @@ fn last_lines(log: &mut File, old_length: u64) -> io::Result<String> {
     let text = String::from_utf8_lossy(&bytes);
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim().is_empty()).collect();
     Ok(lines[lines.len().saturating_sub(LAST_LINES)..].join(" / "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mesoform_plan::ChangeKind;
+    use std::os::unix::fs::PermissionsExt as _;
+
+    #[test]
+    fn only_package_commands_wait_for_locks_and_repair_dpkg() {
+        let apt_get = "echo apt-get >>\"$PATH/calls\"
+            [ -e \"$PATH/free\" ] || { : >\"$PATH/free\"; echo 'E: Could not get lock'; exit 100; }
+            [ -e \"$PATH/repaired\" ] || { echo 'E: dpkg was interrupted'; exit 100; }";
+        let dpkg = "echo dpkg >>\"$PATH/calls\"; : >\"$PATH/repaired\"";
+        for (resource, is_success, calls) in [
+            (ResourceKind::Package, true, "apt-get\napt-get\ndpkg\napt-get\n"),
+            (ResourceKind::Command, false, "apt-get\n"),
+        ] {
+            let folder = tempfile::tempdir().unwrap();
+            let path = |name: &str| folder.path().join(name);
+            for (name, script) in [("apt-get", apt_get), ("dpkg", dpkg)] {
+                fs::write(path(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+                fs::set_permissions(path(name), fs::Permissions::from_mode(0o755)).unwrap();
+            }
+            let command = Command::new(ChangeKind::Install, resource, "jq")
+                .program("apt-get", &["install", "jq"])
+                .with_env("PATH", folder.path().to_str().unwrap());
+            let result = CommandExecutor::new(path("log")).run(&command);
+            assert_eq!(result.is_ok(), is_success, "{result:?}");
+            assert_eq!(fs::read_to_string(path("calls")).unwrap(), calls);
+        }
+    }
 }

@@ -1,5 +1,6 @@
 use crate::Result;
 use crate::host::HostReader;
+use mesoform_hostfiles::OsRelease;
 use std::path::Path;
 
 /// The distribution of a host.
@@ -24,15 +25,10 @@ impl Distro {
     /// # Errors
     /// The state of the host cannot be read.
     pub fn of(reader: &dyn HostReader) -> Result<Self> {
-        let mut text = reader.text(Path::new("/etc/os-release"))?;
-        if text.is_none() {
-            text = reader.text(Path::new("/usr/lib/os-release"))?;
-        }
-        let text = text.unwrap_or_default();
-        let value = |name: &str| {
-            let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
-            line.unwrap_or_default().trim_matches(['"', '\'']).to_lowercase()
-        };
+        let text =
+            OsRelease::PATHS.iter().find_map(|path| reader.text(Path::new(path)).transpose());
+        let release = OsRelease::parse(&text.transpose()?.unwrap_or_default());
+        let value = |name| release.get(name).unwrap_or_default().to_lowercase();
         let (id, like) = (value("ID"), value("ID_LIKE"));
         let has_systemd = reader.exists(Path::new("/run/systemd/system"));
         Ok(Self { family: family(&id, &like), id, has_systemd })

@@ -3,69 +3,16 @@
 use crate::fields::Fields;
 use crate::host::HostReader;
 use crate::{Action, FileAction, Owner, Result};
+use mesoform_hostfiles::AuthorizedKey;
 use std::path::{Path, PathBuf};
-
-/// An entry of `authorized_keys`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Key {
-    options: String,
-    kind: String,
-    base64: String,
-    comment: String,
-}
-
-impl Key {
-    fn parse(line: &str) -> Option<Self> {
-        let line = line.trim();
-        if line.is_empty() || line.starts_with('#') {
-            return None;
-        }
-        Self::parse_without_options(line).or_else(|| {
-            let (options, rest) = line.split_at(options_length(line));
-            let key = Self::parse_without_options(rest.trim_start())?;
-            Some(Self { options: options.to_owned(), ..key })
-        })
-    }
-
-    fn parse_without_options(line: &str) -> Option<Self> {
-        let mut parts = line.splitn(3, char::is_whitespace);
-        let (kind, base64) = (parts.next()?, parts.next()?);
-        let is_kind = ["rsa", "dsa", "ecdsa", "ed25519"].contains(&kind)
-            || ["ssh-", "ecdsa-", "sk-"].iter().any(|prefix| kind.starts_with(prefix));
-        let comment = parts.next().unwrap_or_default().trim().to_owned();
-        let (kind, base64) = (kind.to_owned(), base64.to_owned());
-        is_kind.then_some(Self { options: String::new(), kind, base64, comment })
-    }
-
-    fn line(&self) -> String {
-        let parts = [&self.options, &self.kind, &self.base64, &self.comment];
-        let parts: Vec<&str> =
-            parts.into_iter().map(String::as_str).filter(|p| !p.is_empty()).collect();
-        parts.join(" ")
-    }
-}
-
-/// Returns the length of the options at the start of a line. They end at the first space outside of
-/// quotes.
-fn options_length(line: &str) -> usize {
-    let (mut quoted, mut escaped) = (false, false);
-    for (at, c) in line.char_indices() {
-        match c {
-            '"' if !escaped => quoted = !quoted,
-            ' ' | '\t' if !quoted => return at,
-            _ => {}
-        }
-        escaped = c == '\\' && !escaped;
-    }
-    line.len()
-}
 
 /// Reads `ssh_authorized_keys`. Strings that are not keys are errors; cloud-init ignores them.
 pub fn read(fields: &mut Fields<'_>) -> Vec<String> {
     let Some(node) = fields.node("ssh_authorized_keys") else { return Vec::new() };
     let keys = fields.texts("ssh_authorized_keys").unwrap_or_default();
     for (number, key) in keys.iter().enumerate() {
-        if Key::parse(key).is_none() || key.trim().contains('\n') {
+        let is_key = AuthorizedKey::parse(key).is_some_and(|key| key.has_valid_options());
+        if !is_key || key.trim().contains('\n') {
             let cause = format!(
                 "{}[{number}] is not a public key",
                 fields.location_of("ssh_authorized_keys")
@@ -135,10 +82,10 @@ fn authorized_keys_file(config: &str, user: &str, home: &str) -> PathBuf {
 }
 
 fn merged(old: &str, keys: &[String], options: Option<&str>) -> String {
-    let mut new: Vec<Key> = Vec::new();
-    for key in keys.iter().filter_map(|key| Key::parse(key)) {
+    let mut new: Vec<AuthorizedKey> = Vec::new();
+    for key in keys.iter().filter_map(|key| AuthorizedKey::parse(key)) {
         let options = options.map_or(key.options, str::to_owned);
-        let key = Key { options, ..key };
+        let key = AuthorizedKey { options, ..key };
         if !new.contains(&key) {
             new.push(key);
         }
@@ -146,17 +93,18 @@ fn merged(old: &str, keys: &[String], options: Option<&str>) -> String {
     let mut text = String::new();
     let mut add = |line: &str| text.extend([line, "\n"]);
     for line in old.lines() {
-        let existing = Key::parse(line);
-        let same =
-            |key: &Key| existing.as_ref().is_some_and(|existing| existing.base64 == key.base64);
+        let existing = AuthorizedKey::parse(line);
+        let same = |key: &AuthorizedKey| {
+            existing.as_ref().is_some_and(|existing| existing.base64 == key.base64)
+        };
         let replacement = new.iter().find(|key| same(key)).cloned();
         match replacement {
-            Some(replacement) if options.is_none() => add(&replacement.line()),
+            Some(replacement) if options.is_none() => add(&replacement.to_string()),
             _ => add(line),
         }
         new.retain(|key| !same(key));
     }
-    new.iter().for_each(|key| add(&key.line()));
+    new.iter().for_each(|key| add(&key.to_string()));
     text
 }
 

@@ -5,6 +5,7 @@ use crate::fields::{Fields, items, wrong_type};
 use crate::host::{HostReader, PathKind};
 use crate::yaml::{Node, Value};
 use crate::{Action, Command, FileAction, Owner, Result};
+use mesoform_hostfiles::{Mount, unescape_mount_field};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
@@ -145,10 +146,10 @@ impl Mounts {
         let default_fields: FstabFields =
             default_fields.iter().map(|field| field.map(str::to_owned)).collect();
         let defaults = self.defaults.as_ref().unwrap_or(&default_fields);
-        let other_lines: Vec<&str> = old.lines().filter(|line| !line.contains(MARKER)).collect();
-        let has_entry = |name: &str| {
-            other_lines.iter().any(|line| line.split_whitespace().next() == Some(name))
-        };
+        let other_lines = old.lines().filter(|line| !line.contains(MARKER));
+        let others: Vec<Mount> = other_lines.filter_map(Mount::from_fstab_line).collect();
+        let has_entry =
+            |name: &str| others.iter().any(|other| other.source == unescape_mount_field(name));
         let mut lines: Vec<FstabFields> = Vec::new();
         let mut requested_devices = BTreeSet::new();
         for line in &self.lines {

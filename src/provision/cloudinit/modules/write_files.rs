@@ -6,7 +6,7 @@ use crate::yaml::{Node, Value};
 use crate::{Action, FileAction, Owner, Result};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use flate2::read::MultiGzDecoder;
+use mesoform_archives::gunzip;
 use std::collections::BTreeMap;
 use std::io::Read as _;
 use std::path::{Component, Path};
@@ -174,7 +174,7 @@ fn base64(bytes: &[u8]) -> Result<Vec<u8>, String> {
 
 fn unpack(bytes: &[u8], bytes_left: &mut u64) -> Result<Vec<u8>, String> {
     let mut unpacked = Vec::new();
-    let read = MultiGzDecoder::new(bytes).take(*bytes_left + 1).read_to_end(&mut unpacked);
+    let read = gunzip(bytes).take(*bytes_left + 1).read_to_end(&mut unpacked);
     match read {
         Ok(length) if length as u64 > *bytes_left => {
             *bytes_left = 0;

@@ -1,6 +1,7 @@
 //! Control groups of a machine. The machine's systemd needs groups of its own, and the groups
 //! identify the processes of the machine.
 
+use mesoform_hostfiles::Mount;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use std::fs;
@@ -75,13 +76,12 @@ impl ControlGroups {
 }
 
 fn hierarchies() -> Vec<PathBuf> {
-    let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let hierarchy = |line: &str| {
-        let mut fields = line.split(' ').skip(1);
-        let (path, kind) = (fields.next()?, fields.next()?);
-        matches!(kind, "cgroup" | "cgroup2").then(|| PathBuf::from(path))
-    };
-    mounts.lines().filter_map(hierarchy).collect()
+    let is_hierarchy = |mount: &Mount| matches!(mount.kind.as_str(), "cgroup" | "cgroup2");
+    Mount::current()
+        .into_iter()
+        .filter(is_hierarchy)
+        .map(|mount| mount.mount_point.into())
+        .collect()
 }
 
 /// A new cpuset group of cgroup v1 accepts processes only after its processors are set.

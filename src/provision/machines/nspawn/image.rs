@@ -3,6 +3,7 @@
 use super::{DEBOOTSTRAP, TAR};
 use crate::program::{CommandResult, run_with_progress};
 use crate::{Event, MachineError, Report};
+use mesoform_hostfiles::Mount;
 use nix::fcntl::{Flock, FlockArg};
 use nix::mount::{MntFlags, umount2};
 use sha2::{Digest, Sha256};
@@ -124,8 +125,8 @@ async fn create(
 
 /// Removes an image whose creation was interrupted. A killed debootstrap leaves file systems such as /proc mounted in it.
 fn remove_incomplete(image: &Path) -> Result<(), MachineError> {
-    let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let points = mounts.lines().filter_map(|line| line.split(' ').nth(1)).map(Path::new);
+    let mounts = Mount::current();
+    let points = mounts.iter().map(|mount| Path::new(&mount.mount_point));
     let inside: Vec<&Path> = points.filter(|point| point.starts_with(image)).collect();
     // Unmount in reverse order, since mounts may be nested.
     for point in inside.into_iter().rev() {

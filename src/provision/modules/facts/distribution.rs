@@ -1,11 +1,11 @@
 use super::{Facts, file_text};
+use mesoform_hostfiles::OsRelease;
 use serde_json::json;
-use std::collections::BTreeMap;
 
 /// The distribution, the kernel and the architecture.
 pub fn facts() -> Facts {
-    let release = settings(&file_text("/etc/os-release"));
-    let value = |name: &str| release.get(name).cloned().unwrap_or_default();
+    let release = OsRelease::of_this_host();
+    let value = |name: &str| release.get(name).unwrap_or_default().to_owned();
     let id = value("ID");
     let name = distribution_name(&id, &value("NAME"));
     let version = match id.as_str() {
@@ -48,10 +48,8 @@ pub fn facts() -> Facts {
 }
 
 fn lsb(name: &str, version: &str, codename: &str, description: &str) -> serde_json::Value {
-    let lsb_release = settings(&file_text("/etc/lsb-release"));
-    let value = |key: &str, default: &str| {
-        lsb_release.get(key).cloned().unwrap_or_else(|| default.to_owned())
-    };
+    let lsb_release = OsRelease::parse(&file_text("/etc/lsb-release"));
+    let value = |key: &str, default: &str| lsb_release.get(key).unwrap_or(default).to_owned();
     let release = value("DISTRIB_RELEASE", version);
     json!({
         "id": value("DISTRIB_ID", name),
@@ -84,15 +82,6 @@ fn release_version(text: &str) -> Option<String> {
     Some(version.split('.').take(2).collect::<Vec<_>>().join("."))
 }
 
-/// Parses `NAME="value"` lines.
-fn settings(text: &str) -> BTreeMap<String, String> {
-    let pair = |line: &str| {
-        let (name, value) = line.split_once('=')?;
-        Some((name.trim().to_owned(), value.trim().trim_matches(['"', '\'']).to_owned()))
-    };
-    text.lines().filter_map(pair).collect()
-}
-
 /// Extracts `bookworm` from `12 (bookworm)`.
 fn in_parentheses(text: &str) -> Option<String> {
     Some(text.split_once('(')?.1.split_once(')')?.0.to_owned())
@@ -122,8 +111,8 @@ fn distribution_name(id: &str, name: &str) -> String {
 
 /// The family of this host's distribution, such as `Debian`.
 pub fn os_family() -> &'static str {
-    let release = settings(&file_text("/etc/os-release"));
-    let value = |name: &str| release.get(name).map(String::as_str).unwrap_or_default();
+    let release = OsRelease::of_this_host();
+    let value = |name: &str| release.get(name).unwrap_or_default();
     family(value("ID"), value("ID_LIKE"))
 }
 

@@ -1,4 +1,5 @@
 use super::{Facts, file_text};
+use mesoform_hostfiles::Mount;
 use nix::sys::statvfs::{Statvfs, statvfs};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -14,8 +15,7 @@ pub fn facts(timeout: Duration) -> Facts {
     facts.extend(memory());
     facts.extend(processors());
     facts.extend(dmi());
-    let table = file_text("/proc/self/mounts");
-    facts.insert("mounts".into(), mounts(&table, timeout, statvfs));
+    facts.insert("mounts".into(), mounts(Mount::current(), timeout, statvfs));
     let cmdline: serde_json::Map<String, Value> = file_text("/proc/cmdline")
         .split_whitespace()
         .map(|word| match word.split_once('=') {
@@ -122,19 +122,20 @@ fn dmi() -> Facts {
     facts
 }
 
-/// The mounts of devices and network file systems in `table`, the text of `/proc/self/mounts`.
+/// The mounts of devices and network file systems in `table`.
 /// `measure` reads their sizes. A size is omitted if it is not known within `timeout`, since
 /// `statvfs` blocks while the server of a network file system is unreachable.
-fn mounts(table: &str, timeout: Duration, measure: fn(&str) -> nix::Result<Statvfs>) -> Value {
+fn mounts(
+    table: Vec<Mount>,
+    timeout: Duration,
+    measure: fn(&str) -> nix::Result<Statvfs>,
+) -> Value {
     let mut mounts = Vec::new();
-    for line in table.lines() {
-        let fields: Vec<&str> = line.split(' ').collect();
-        let [device, point, kind, options, ..] = fields[..] else { continue };
+    for Mount { source: device, mount_point: point, kind, options } in table {
         // As in Ansible, other mounts such as `/proc` are left out.
         if !device.starts_with('/') && !device.contains(":/") || kind == "none" {
             continue;
         }
-        let point = point.replace("\\040", " ");
         let mount = json!({ "device": device, "mount": point, "fstype": kind, "options": options });
         let (send, size) = channel();
         // If the thread cannot start, the size of the mount is omitted.
@@ -203,6 +204,7 @@ mod tests {
             },
             point => statvfs(point),
         };
+        let table = table.lines().filter_map(Mount::from_fstab_line).collect();
         let mounts = mounts(table, Duration::from_millis(200), measure);
         let points: Vec<&Value> = mounts.as_array().unwrap().iter().map(|m| &m["mount"]).collect();
         assert_eq!(points, ["/data", "/"]);

@@ -39,9 +39,9 @@ struct PackageManager<'a> {
 }
 
 impl PackageManager<'_> {
-    /// A command that changes something.
-    fn command(&self, args: &[&str]) -> Command {
-        Command::new(self.program).args(&self.options).args(args)
+    /// Runs a command that changes something.
+    fn run(&self, args: &[&str], system: &System) -> Result<Output> {
+        system.change_packages(&Command::new(self.program).args(&self.options).args(args), None)
     }
 
     fn apply(&self, arguments: &Arguments, system: &System) -> Result<Outcome> {
@@ -49,7 +49,7 @@ impl PackageManager<'_> {
         task_names.retain(|name| !name.is_empty());
         let state = arguments.value("state");
         let refresh_output = match arguments.flag("update_cache") {
-            true => Some(system.run_change(&self.command(self.refresh))?),
+            true => Some(self.run(self.refresh, system)?),
             false => None,
         };
         // Do not pass `*` to the package manager, which would install or remove all packages.
@@ -59,7 +59,7 @@ impl PackageManager<'_> {
         if !upgrades_all {
             return self.change_packages(&names, &state, refresh_output, system);
         }
-        let text = system.run_change(&self.command(self.upgrade))?.text();
+        let text = self.run(self.upgrade, system)?.text();
         let changed = system.check || !self.is_unchanged(&text);
         if names.is_empty() {
             return Ok(Outcome::new(changed).with("stdout", text).with("packages", task_names));
@@ -113,7 +113,7 @@ impl PackageManager<'_> {
             (_, "latest") => self.update,
             _ => self.install,
         };
-        let output = system.run_change(&self.command(&[verb, &names_to_change].concat()))?;
+        let output = self.run(&[verb, &names_to_change].concat(), system)?;
         let text = output.text();
         let changed = system.check || is_change_certain || !self.is_unchanged(&text);
         let action = if is_removal { "removed" } else { "installed" };

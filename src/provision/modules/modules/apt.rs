@@ -132,7 +132,8 @@ impl Module for Apt {
         outcome.changed |= (updated || arguments.flag("clean")) && !has_other_work;
         if arguments.flag("autoclean") || arguments.flag("clean") {
             let verb = if arguments.flag("clean") { "clean" } else { "autoclean" };
-            let output = system.run_change(&Command::new("apt-get").args(["-y", verb]))?;
+            let command = Command::new("apt-get").args(["-y", verb]);
+            let output = system.change_packages(&command, arguments.integer("lock_timeout"))?;
             // `autoclean` prints each package file that it deletes.
             outcome.changed |= output.text().contains("Del ");
         }

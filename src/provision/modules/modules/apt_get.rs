@@ -1,7 +1,6 @@
 //! Runs `apt-get` for tasks, and updates its package lists.
 
 use crate::error::Result;
-use crate::system::CHANGE_TIMEOUT;
 use crate::{Arguments, Command, ModuleError, Output, System};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -67,11 +66,11 @@ pub fn apt_get(
         .args(names.iter().map(|name| apt_get_name(name)))
         .env("DEBIAN_FRONTEND", "noninteractive")
         .env("DEBIAN_PRIORITY", "critical")
-        .env("LC_ALL", "C")
-        .timeout(CHANGE_TIMEOUT);
+        .env("LC_ALL", "C");
+    let run = || system.run_package_manager(&command, Some(wait));
     let output = match arguments.integer("policy_rc_d").filter(|_| !system.check) {
-        Some(code) => with_policy_rc_d(code, || system.run(&command))?,
-        None => system.run(&command)?,
+        Some(code) => with_policy_rc_d(code, run)?,
+        None => run()?,
     };
     if !output.is_success() {
         let stderr = output.error_text();
@@ -161,7 +160,7 @@ pub fn update_cache(arguments: &Arguments, system: &System) -> Result<bool> {
     // Without this option, apt-get keeps old lists and succeeds if it cannot reach a server.
     let command = update_command(arguments).args(["-o", "APT::Update::Error-Mode=any"]);
     system
-        .run_change(&command)
+        .change_packages(&command, arguments.integer("lock_timeout"))
         .map_err(|error| ModuleError::new(format!("Failed to update apt cache: {error}")))?;
     Ok(true)
 }

@@ -4,6 +4,7 @@ use crate::error::Result;
 use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Pattern, System};
+use mesoform_hostfiles::OsRelease;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -208,17 +209,14 @@ fn trust_ppa(
 
 /// The line of a source file for `ppa:owner/name`. `archive` is the part after `ppa:`.
 fn ppa_source_line(archive: &str, arguments: &Arguments) -> Result<String> {
-    let release = std::fs::read_to_string("/etc/os-release").unwrap_or_default();
-    let value = |name: &str| {
-        let line = release.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
-        line.map(|value| value.trim_matches('"').to_owned())
-    };
-    if value("ID").as_deref() != Some("ubuntu") {
+    let release = OsRelease::of_this_host();
+    if release.get("ID") != Some("ubuntu") {
         let message =
             format!("ppa:{archive} works only on Ubuntu; write the source as 'deb URL ...'");
         return Err(ModuleError::new(message));
     }
-    let codename = arguments.text("codename").or_else(|| value("VERSION_CODENAME"));
+    let codename =
+        arguments.text("codename").or_else(|| release.get("VERSION_CODENAME").map(str::to_owned));
     let (owner, name) = split_ppa(archive);
     let codename = codename.unwrap_or_default();
     Ok(format!("deb https://ppa.launchpadcontent.net/{owner}/{name}/ubuntu {codename} main"))

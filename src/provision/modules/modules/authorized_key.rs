@@ -2,6 +2,7 @@ use crate::error::Result;
 use crate::http::Request;
 use crate::system::{Attributes, Mode};
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, System};
+use mesoform_hostfiles::AuthorizedKey as Key;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -108,56 +109,6 @@ impl Module for AuthorizedKey {
     }
 }
 
-/// A line of `authorized_keys`: `options type key comment`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Key {
-    options: String,
-    kind: String,
-    key: String,
-    comment: String,
-}
-
-const KEY_TYPE_PREFIXES: [&str; 4] = ["ssh-", "ecdsa-", "sk-ssh-", "sk-ecdsa-"];
-
-impl Key {
-    fn parse(line: &str) -> Option<Self> {
-        let begins_with_type =
-            |rest: &str| KEY_TYPE_PREFIXES.iter().any(|kind| rest.starts_with(kind));
-        // Options can precede the type. Quoted values may contain spaces and escaped quotes. A line
-        // that begins with the type is not searched for the end of the options, since its comment
-        // may look like a key type: `ssh-key-2024-01-01`.
-        let searched = if begins_with_type(line) { "" } else { line };
-        let (mut start, mut is_quoted, mut is_escaped) = (0, false, false);
-        for (at, c) in searched.char_indices() {
-            let was_escaped = std::mem::take(&mut is_escaped);
-            match c {
-                '\\' => is_escaped = !was_escaped,
-                '"' if !was_escaped => is_quoted = !is_quoted,
-                ' ' | '\t' if !is_quoted && begins_with_type(&line[at + 1..]) => {
-                    start = at + 1;
-                    break;
-                }
-                _ => {}
-            }
-        }
-        let (kind, rest) = line[start..].split_once(char::is_whitespace)?;
-        let rest = rest.trim();
-        let (key, comment) = rest.split_once(char::is_whitespace).unwrap_or((rest, ""));
-        begins_with_type(kind).then(|| Self {
-            options: line[..start].trim().to_owned(),
-            kind: kind.to_owned(),
-            key: key.to_owned(),
-            comment: comment.trim().to_owned(),
-        })
-    }
-
-    fn line(&self) -> String {
-        let words = [&self.options, &self.kind, &self.key, &self.comment];
-        let words: Vec<&str> = words.iter().map(|w| w.as_str()).filter(|w| !w.is_empty()).collect();
-        words.join(" ") + "\n"
-    }
-}
-
 /// Returns the text `old` with the wanted keys added or updated, or removed for `state: absent`.
 /// With `state: present`, `exclusive` removes all other lines.
 fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
@@ -165,20 +116,20 @@ fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
     let mut new = String::new();
     let mut missing: Vec<&Key> = wanted.iter().collect();
     for line in old.split_inclusive('\n') {
-        let Some(existing) = Key::parse(line.trim()) else {
+        let Some(existing) = Key::parse(line) else {
             if !exclusive {
                 new.push_str(line);
             }
             continue;
         };
-        match (missing.iter().position(|key| key.key == existing.key), state) {
+        match (missing.iter().position(|key| key.base64 == existing.base64), state) {
             (Some(_), "absent") => {}
             (Some(at), _) => {
                 let key = missing.remove(at);
                 let is_same = key.options == existing.options && key.kind == existing.kind;
                 let is_same =
                     is_same && (key.comment == existing.comment || key.comment.is_empty());
-                new.push_str(&if is_same { line.to_owned() } else { key.line() });
+                new.push_str(&if is_same { line.to_owned() } else { format!("{key}\n") });
             }
             (None, _) if exclusive => {}
             (None, _) => new.push_str(line),
@@ -188,7 +139,7 @@ fn edited(old: &str, wanted: &[Key], state: &str, exclusive: bool) -> String {
         if !missing.is_empty() && !new.is_empty() && !new.ends_with('\n') {
             new.push('\n');
         }
-        missing.iter().for_each(|key| new.push_str(&key.line()));
+        missing.iter().for_each(|key| new.push_str(&format!("{key}\n")));
     }
     new
 }
@@ -222,8 +173,7 @@ mod tests {
         assert_eq!(edited(odd, &[key("ssh-rsa BBB b")], "present", not_exclusive), odd);
         let added = format!("{odd}\nssh-rsa C c\n");
         assert_eq!(edited(odd, &[key("ssh-rsa \t C  c")], "present", not_exclusive), added);
-        assert!(Key::parse("no key").is_none());
-        assert_eq!(key("ssh-rsa A ssh-key-2024-01-01").comment, "ssh-key-2024-01-01");
-        assert_eq!(key(r#"command="echo \"a ssh-b\"" ssh-rsa A"#).key, "A");
+        let disabled = "# ssh-rsa AAA a\n";
+        assert_eq!(edited(disabled, &[key("ssh-rsa AAA")], "absent", not_exclusive), disabled);
     }
 }

@@ -70,8 +70,11 @@ impl Module for Dnf {
         let options = options(arguments);
         let command =
             |args: &[&str]| Command::new(program).args(["-y", "-q"]).args(&options).args(args);
+        let run_change = |args: &[&str]| {
+            system.change_packages(&command(args), arguments.integer("lock_timeout"))
+        };
         if arguments.flag("update_cache") {
-            system.run_change(&command(&["makecache"]))?;
+            run_change(&["makecache"])?;
         }
         if let Some(what) = arguments.text("list") {
             let found = dnf_list::list(&what, program == "yum", &command, system)?;
@@ -146,11 +149,11 @@ impl Module for Dnf {
                 return Ok(Outcome::new(changed).with("results", json!(words)).with("rc", 0));
             }
             for (verb, names) in change.into_iter().chain(update) {
-                system.run_change(&command(&[&[verb], names].concat()))?;
+                run_change(&[&[verb], names].concat())?;
             }
         }
         if names.is_empty() && arguments.flag("autoremove") {
-            system.run_change(&command(&["autoremove"]))?;
+            run_change(&["autoremove"])?;
         }
         let after = package_list(&root, system)?;
         let installed = after.difference(&before).map(|name| format!("Installed: {name}"));

@@ -1,11 +1,12 @@
 //! A client for the Docker Engine API, which Podman also implements.
 
 use crate::error::Result;
-use crate::http::{Proxies, Request};
+use crate::http::Request;
 use crate::system::{CHANGE_TIMEOUT, expand_path};
 use crate::{Argument, Arguments, Command, ModuleError, System, text_of};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
+use mesoform_download::Proxies;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use std::path::PathBuf;

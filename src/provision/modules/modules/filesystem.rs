@@ -2,6 +2,7 @@ use crate::error::Result;
 use crate::{
     Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, split_words,
 };
+use mesoform_hostfiles::Mount;
 use std::path::Path;
 
 /// Creates, grows or removes the file system on a device.
@@ -222,12 +223,10 @@ fn device_size(path: &Path, system: &System) -> Result<u64> {
 
 fn mount_point(path: &Path) -> Option<String> {
     let resolved_path = std::fs::canonicalize(path).ok()?;
-    let mounts = std::fs::read_to_string("/proc/self/mounts").ok()?;
-    mounts.lines().find_map(|line| {
-        let (device, rest) = line.split_once(' ')?;
-        let is_match = std::fs::canonicalize(device).is_ok_and(|device| device == resolved_path);
-        is_match.then(|| rest.split(' ').next().unwrap_or_default().replace("\\040", " "))
-    })
+    let is_match = |mount: &Mount| {
+        std::fs::canonicalize(&mount.source).is_ok_and(|device| device == resolved_path)
+    };
+    Mount::current().into_iter().find(is_match).map(|mount| mount.mount_point)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 use crate::error::Result;
 use crate::system::Attributes;
 use crate::{Argument, Arguments, Command, Module, ModuleError, Outcome, Rule, System, text_of};
+use mesoform_hostfiles::{self as hostfiles, escape_mount_field};
 use serde_json::{Map, Value};
 use std::path::Path;
 
@@ -170,36 +171,16 @@ impl Entry {
     fn fields(&self) -> [String; 6] {
         let all =
             [&self.source, &self.mount_point, &self.kind, &self.options, &self.dump, &self.passno];
-        all.map(|field| escaped(field))
+        all.map(|field| escape_mount_field(field))
     }
 
     /// Whether a line is for the same mount point. Swap entries share a mount point, so their source must match too.
     fn is_for(&self, line: &str) -> bool {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let [source, mount_point, kind, ..] = fields[..] else { return false };
-        let is_same = unescaped(mount_point) == self.mount_point && !source.starts_with('#');
-        is_same && (kind != "swap" || self.source.is_empty() || unescaped(source) == self.source)
+        hostfiles::Mount::from_fstab_line(line).is_some_and(|other| {
+            other.mount_point == self.mount_point
+                && (other.kind != "swap" || self.source.is_empty() || other.source == self.source)
+        })
     }
-}
-
-const ESCAPES: [(char, &str); 4] =
-    [('\\', "\\134"), (' ', "\\040"), ('\t', "\\011"), ('\n', "\\012")];
-
-fn escaped(text: &str) -> String {
-    let escape = |c: char| ESCAPES.iter().find(|(plain, _)| *plain == c).map(|(_, code)| *code);
-    text.chars().fold(String::new(), |mut out, c| {
-        match escape(c) {
-            Some(code) => out.push_str(code),
-            None => out.push(c),
-        }
-        out
-    })
-}
-
-fn unescaped(text: &str) -> String {
-    // Unescape the backslash (`\134`) last, since it could otherwise form a new escape sequence.
-    let codes = ESCAPES.iter().rev();
-    codes.fold(text.to_owned(), |text, (plain, code)| text.replace(code, &plain.to_string()))
 }
 
 /// The file `/etc/fstab`, or the one that the task names.
@@ -264,12 +245,8 @@ fn edited(text: &str, entry: &Entry, is_wanted: bool) -> String {
 
 /// The device or other source that is mounted at a path.
 fn mounted_source(mount_point: &str) -> Option<String> {
-    let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
-    let fields = mounts.lines().rev().map(|line| line.split(' ').map(unescaped));
-    fields
-        .filter_map(|mut fields| Some((fields.next()?, fields.next()?)))
-        .find(|(_, existing)| existing == mount_point)
-        .map(|(source, _)| source)
+    let mut mounts = hostfiles::Mount::current().into_iter();
+    mounts.rfind(|mount| mount.mount_point == mount_point).map(|mount| mount.source)
 }
 
 /// Changes the options of a mounted file system. `defaults` means the options in fstab or, if the mount point has no
@@ -330,15 +307,4 @@ fn mount_ephemeral(entry: &Entry, system: &mut System) -> Result<bool> {
         }
     }
     Ok(true)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::{escaped, unescaped};
-
-    #[test]
-    fn blanks_are_escaped_in_fstab() {
-        assert_eq!(escaped("/a b\\c"), "/a\\040b\\134c");
-        assert_eq!(unescaped("/a\\040b\\134c"), "/a b\\c");
-    }
 }

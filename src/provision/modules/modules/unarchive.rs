@@ -1,4 +1,4 @@
-use super::archive_file::{Archive, Content, Entry, MAX_ARCHIVE, Owner, read_entries};
+use super::archive_file::{Archive, Content, Entry, MAX_ARCHIVE, read_entries};
 use super::find::Glob;
 use crate::argument::FILE_ATTRIBUTES;
 use crate::error::Result;
@@ -7,6 +7,7 @@ use crate::system::{
     Attributes, FileKind, FileState, Mode, System, expand_path, file_id, set_file_times, time_spec,
 };
 use crate::{Argument, Arguments, Module, ModuleError, Outcome, Rule};
+use mesoform_archives::Owner;
 use nix::sys::time::TimeSpec;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -65,9 +66,13 @@ impl Module for Unarchive {
         let outcome = Outcome::new(true)
             .with("dest", arguments.display_path("dest"))
             .with("src", source.clone());
-        let Some(archive) = open_archive(&source, arguments, system)? else { return Ok(outcome) };
+        let Some(mut archive) = open_archive(&source, arguments, system)? else {
+            return Ok(outcome);
+        };
+        // Verify the whole archive first. After a partial extraction, `creates` would skip the next attempt.
+        read_entries(&mut *archive, &mut |_| Ok(()))?;
         let mut unpacker = Unpacker::new(dest, arguments, system)?;
-        let handler = read_entries(archive, &mut |entry| unpacker.unpack(entry))?;
+        let handler = read_entries(&mut *archive, &mut |entry| unpacker.unpack(entry))?;
         unpacker.set_folder_attributes()?;
         let outcome = Outcome { changed: unpacker.changed, ..outcome }.with("handler", handler);
         Ok(match arguments.flag("list_files") {

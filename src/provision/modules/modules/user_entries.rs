@@ -110,9 +110,9 @@ const EXPIRY_FIELD: usize = 7;
 
 /// A field of a user's line in `/etc/shadow`, counted from 0.
 pub fn shadow_field(name: &str, field: usize, system: &System) -> Option<String> {
-    let text = String::from_utf8(system.read(Path::new("/etc/shadow")).ok()??).ok()?;
-    let line = text.lines().find(|line| line.split(':').next() == Some(name))?;
-    line.split(':').nth(field).map(str::to_owned)
+    let file = system.read(Path::new("/etc/shadow")).ok()??;
+    mesoform_hostfiles::shadow_field(&String::from_utf8_lossy(&file), name, field)
+        .map(str::to_owned)
 }
 
 /// When the account expires, in the format of [`expiry`]. `None` if `/etc/shadow` cannot be read.

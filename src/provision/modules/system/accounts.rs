@@ -2,6 +2,7 @@ use super::{Command, MAX_OUTPUT, System};
 use crate::ModuleError;
 use crate::error::Result;
 use mesoform_apply::ChildProcess;
+use mesoform_hostfiles::{User as Account, groups, users};
 use nix::unistd::{Gid, Group, Uid, User};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,22 +13,11 @@ use std::time::Duration;
 /// Timeout for `getent`, since a directory service such as LDAP may not respond.
 const GETENT_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A user of this machine.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Account {
-    pub name: String,
-    pub uid: u32,
-    pub gid: u32,
-    pub comment: String,
-    pub home: String,
-    pub shell: String,
-}
-
 /// The user of this process, from `/etc/passwd` or a directory service.
 pub fn current_user() -> Option<Account> {
     let uid = nix::unistd::geteuid();
     let local = User::from_uid(uid).ok().flatten().map(account);
-    local.or_else(|| parse_account(&directory_entry("passwd", uid.as_raw())?))
+    local.or_else(|| users(&directory_entry("passwd", uid.as_raw())?).next())
 }
 
 /// Looks up a UID or GID with `getent`, which also queries directory services. Runs the program without
@@ -79,42 +69,26 @@ pub fn group_name(gid: u32) -> Option<String> {
     local.or_else(|| directory_name("group", gid))
 }
 
-/// Parses a line of `/etc/passwd` or `getent passwd`.
-fn parse_account(line: &str) -> Option<Account> {
-    let fields: Vec<&str> = line.trim().split(':').collect();
-    let [name, _, uid, gid, comment, home, shell] = fields[..] else { return None };
-    Some(Account {
-        name: name.to_owned(),
-        uid: uid.parse().ok()?,
-        gid: gid.parse().ok()?,
-        comment: comment.to_owned(),
-        home: home.to_owned(),
-        shell: shell.to_owned(),
-    })
-}
-
 impl System {
     /// The user with this name, from `/etc/passwd` or a directory service.
     pub fn account(&self, name: &str) -> Option<Account> {
-        local_user(name).or_else(|| parse_account(&self.getent("passwd", name)?))
+        local_user(name).or_else(|| users(&self.getent("passwd", name)?).next())
     }
 
     /// The user with this name in `/etc/passwd`. Unlike [`local_user`], this never asks a directory service, not even
     /// through the cache of `nscd`.
     pub fn local_account(&self, name: &str) -> Option<Account> {
         let passwd = self.read(Path::new("/etc/passwd")).ok()??;
-        let text = String::from_utf8_lossy(&passwd);
-        let mut accounts = text.lines().filter_map(parse_account);
-        accounts.find(|account| account.name == name)
+        users(&String::from_utf8_lossy(&passwd)).find(|account| account.name == name)
     }
 
     /// The id of the group with this name in `/etc/group`. Like [`Self::local_account`], this
     /// function never queries a directory service.
     pub fn local_group_id(&self, name: &str) -> Option<u32> {
-        let groups = self.read(Path::new("/etc/group")).ok()??;
-        let text = String::from_utf8_lossy(&groups);
-        let mut lines = text.lines().map(|line| line.split(':').collect::<Vec<&str>>());
-        lines.find(|fields| fields[0] == name)?.get(2)?.parse().ok()
+        let file = self.read(Path::new("/etc/group")).ok()??;
+        groups(&String::from_utf8_lossy(&file))
+            .find(|group| group.name == name)
+            .map(|group| group.gid)
     }
 
     /// The ids of all groups of a user, including those in a directory service. `None` if they are unknown.
@@ -154,7 +128,7 @@ impl System {
     /// The id of the group with this name, from `/etc/group` or a directory service.
     pub fn group_id(&self, name: &str) -> Option<u32> {
         let known = Group::from_name(name).ok().flatten().map(|group| group.gid.as_raw());
-        let from_directory = || self.getent("group", name)?.split(':').nth(2)?.parse().ok();
+        let from_directory = || Some(groups(&self.getent("group", name)?).next()?.gid);
         known.or_else(from_directory)
     }
 }
@@ -171,8 +145,7 @@ mod tests {
     #[test]
     fn getent_and_local_files_return_the_same_account() {
         let root = directory_entry("passwd", 0).unwrap();
-        assert_eq!(parse_account(&root), local_user("root"));
-        assert_eq!(parse_account("joe:x:7:8\n"), None);
+        assert_eq!(users(&root).next(), local_user("root"));
         let system = System::new().unwrap();
         assert_eq!(system.local_account("root"), local_user("root"));
         assert_eq!(system.local_account("roo"), None);

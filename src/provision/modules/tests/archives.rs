@@ -210,3 +210,28 @@ fn archives_of_all_formats_can_be_unpacked() {
         assert!(!folder.path().join("out/site/archive").exists(), "{format}");
     }
 }
+
+#[test]
+fn an_archive_with_two_frames_is_unpacked_whole_or_not_at_all() {
+    let mut archive = Builder::new(Vec::new());
+    for name in ["a", "b"] {
+        let mut header = Header::new_gnu();
+        header.set_mode(0o644);
+        header.set_size(4);
+        archive.append_data(&mut header, name, &b"text"[..]).unwrap();
+    }
+    let archive = archive.into_inner().unwrap();
+    // The first frame ends between the files.
+    let frames = [&archive[..1024], &archive[1024..]].map(|part| {
+        ruzstd::encoding::compress_to_vec(part, ruzstd::encoding::CompressionLevel::Fastest)
+    });
+    for (count, is_complete) in [(1, false), (2, true)] {
+        let folder = folder();
+        let path = |name: &str| folder.path().join(name);
+        fs::write(path("a.tar.zst"), frames[..count].concat()).unwrap();
+        let unpack = json!({ "src": path("a.tar.zst"), "dest": path("out"), "remote_src": true });
+        let result = run("unarchive", unpack);
+        assert_eq!(result.get("failed") != Some(&json!(true)), is_complete, "{result:?}");
+        assert_eq!(["out/a", "out/b"].map(|name| path(name).exists()), [is_complete; 2]);
+    }
+}

@@ -27,7 +27,13 @@ fn run(module: &str, arguments: Value) -> (Map<String, Value>, String) {
 }
 
 fn run_call(call: Call) -> (Map<String, Value>, String) {
+    run_with_errors(call, &[])
+}
+
+/// The first calls of the package manager fail, each with one of `errors`.
+fn run_with_errors(call: Call, errors: &[&str]) -> (Map<String, Value>, String) {
     let home = tempfile::tempdir().unwrap();
+    fs::write(home.path().join("errors"), errors.join("\n")).unwrap();
     fakes::write(PACKAGES, home.path());
     fs::write(home.path().join("installed"), INSTALLED).unwrap();
     fs::write(home.path().join("available"), AVAILABLE).unwrap();
@@ -231,5 +237,39 @@ fn wildcard_name_upgrades_packages_but_never_installs_all() {
     ] {
         let arguments = json!({ "name": name, "state": state });
         assert_eq!(changes(module, arguments.clone()), commands, "{module} {arguments}");
+    }
+}
+
+const LOCKED: &str = "E: Could not get lock /var/lib/apt/lists/lock. It is held by process 7 (apt)";
+const INTERRUPTED: &str = "E: dpkg was interrupted, you must manually run 'dpkg --configure -a'";
+
+#[test]
+fn package_managers_wait_for_locks_and_repair_dpkg() {
+    let zypper_locked = "System management is locked by the application with pid 7 (zypper).";
+    for (module, arguments, error, commands) in [
+        ("apt", json!({ "update_cache": true }), LOCKED, "apt-get update"),
+        ("zypper", json!({ "name": "jq", "state": "absent" }), zypper_locked, "zypper"),
+    ] {
+        let (result, log) = run_with_errors(super::call(module, arguments), &[error, error]);
+        assert_eq!(result["changed"], true, "{result:?}");
+        assert_eq!(log.matches(commands).count(), 3, "{log}");
+    }
+    let call = super::call("apt", json!({ "name": "git" }));
+    let (result, log) = run_with_errors(call, &[INTERRUPTED]);
+    assert_eq!(result["changed"], true, "{result:?}");
+    let repair = "dpkg --force-confold --configure -a";
+    assert_eq!(log, format!("apt-get install git\n{repair}\napt-get install git\n"));
+}
+
+#[test]
+fn apt_fails_at_once_if_it_may_not_wait_or_repair() {
+    let not_root = "E: Unable to acquire the dpkg frontend lock (/var/lib/dpkg/lock-frontend), \
+                    are you root?";
+    for (error, lock_timeout, check) in
+        [(LOCKED, 0, false), (not_root, 60, false), (INTERRUPTED, 60, true)]
+    {
+        let call = super::call("apt", json!({ "name": "git", "lock_timeout": lock_timeout }));
+        let (result, log) = run_with_errors(Call { check, ..call }, &[error]);
+        assert_eq!((&result["failed"], &log[..]), (&json!(true), "apt-get install git\n"));
     }
 }

@@ -2,7 +2,7 @@
 
 use super::records::Record;
 use crate::{ClusterIdentity, Facts, LastRun, PlanError, PortListener};
-use std::collections::BTreeMap;
+use mesoform_hostfiles::OsRelease;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -13,7 +13,7 @@ const DISKS: [&str; 2] = ["/opt", "/var/lib"];
 #[derive(Default)]
 pub struct System {
     facts: Facts,
-    os: BTreeMap<String, String>,
+    os: OsRelease,
     disks: Vec<u64>,
 }
 
@@ -25,7 +25,7 @@ impl System {
             "time" => facts.epoch_ms = epoch_ms(record)?,
             "uid" => facts.uid = number(record)?,
             "systemd" => facts.systemd = leading_number(record.rest),
-            "os" => self.os.extend(assignment(record.rest)),
+            "os" => self.os.add_line(record.rest),
             "mem" => facts.mem_total_mib = number::<u64>(record)? / 1024,
             "cpus" => facts.cpus = number(record)?,
             "df" => self.disks.extend(available_mib(record.rest)),
@@ -53,8 +53,8 @@ impl System {
     }
 
     pub fn finish(mut self) -> Facts {
-        self.facts.os_id = self.os.remove("ID").unwrap_or_default();
-        self.facts.os_version = self.os.remove("VERSION_ID").unwrap_or_default();
+        self.facts.os_id = self.os.get("ID").unwrap_or_default().to_owned();
+        self.facts.os_version = self.os.get("VERSION_ID").unwrap_or_default().to_owned();
         self.facts.disk_free_mib = DISKS.iter().map(PathBuf::from).zip(self.disks).collect();
         self.facts
     }
@@ -90,15 +90,6 @@ fn epoch_ms(record: &Record<'_>) -> Result<i64, PlanError> {
     let nanos: i64 = nanos.and_then(|word| word.parse().ok()).unwrap_or(0);
     let ms = seconds.and_then(|s| s.checked_mul(1000)?.checked_add(nanos / 1_000_000));
     ms.ok_or_else(|| record.error("the time is not a number"))
-}
-
-/// A line of os-release: `NAME="value"`.
-fn assignment(line: &str) -> Option<(String, String)> {
-    let (name, value) = line.split_once('=')?;
-    let value = value.trim();
-    let unquoted =
-        ['"', '\''].iter().find_map(|q| value.strip_prefix(*q)?.strip_suffix(*q)).unwrap_or(value);
-    Some((name.trim().to_owned(), unquoted.to_owned()))
 }
 
 /// Reads the available space from a line of `df -Pk`. Takes the column before the percentage, since

@@ -3,6 +3,7 @@
 use super::password::password;
 use super::{LocalMachine, Result, expanded, is_encrypted};
 use crate::template::is_truthy;
+use mesoform_hostfiles::Mount;
 use mesoform_inventory::expand_env_vars;
 use mesoform_modules::{Call, Command, System, Worker, text_of, user_name};
 use serde_json::{Map, Value, json};
@@ -89,8 +90,7 @@ impl LocalMachine<'_> {
             "is link_exists" => test_path(&terms_text, |path| path.symlink_metadata().is_ok()),
             "is exists" => test_path(&terms_text, |path| path.exists()),
             "is mount" => test_path(&terms_text, |path| {
-                let mounts = fs::read("/proc/self/mounts").unwrap_or_default();
-                has_mount(&String::from_utf8_lossy(&mounts), path)
+                Mount::current().iter().any(|mount| Path::new(&mount.mount_point) == path)
             }),
             "is same_file" => {
                 let found = terms_text.iter().map(|path| fs::metadata(expanded(path)));
@@ -155,16 +155,6 @@ fn test_path(paths: &[String], test: impl Fn(&Path) -> bool) -> Result<Value> {
     Ok(paths.first().is_some_and(|path| test(&expanded(path))).into())
 }
 
-/// Whether something is mounted at the path. `mounts`: the text of `/proc/self/mounts`, which escapes whitespace in
-/// octal.
-fn has_mount(mounts: &str, path: &Path) -> bool {
-    let is_here = |point: &str| {
-        let point = point.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n");
-        Path::new(&point.replace("\\134", "\\")) == path
-    };
-    mounts.lines().filter_map(|line| line.split(' ').nth(1)).any(is_here)
-}
-
 /// Downloads the text at a URL.
 fn fetch(url: &str, options: &Map<String, Value>) -> Result<String> {
     let mut arguments = options.clone();
@@ -176,19 +166,5 @@ fn fetch(url: &str, options: &Map<String, Value>) -> Result<String> {
     match result.get("content") {
         Some(content) if !result.get("failed").is_some_and(is_truthy) => Ok(text_of(content)),
         _ => Err(result.get("msg").map(text_of).unwrap_or_default()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::has_mount;
-    use std::path::Path;
-
-    #[test]
-    fn mount_points_can_have_blanks() {
-        let mounts = "/dev/sda1 / ext4 rw 0 0\n/dev/sdb1 /mnt/my\\040disk ext4 rw 0 0\n";
-        for (path, expected) in [("/", true), ("/mnt/my disk/", true), ("/mnt", false)] {
-            assert_eq!(has_mount(mounts, Path::new(path)), expected, "{path}");
-        }
     }
 }

@@ -3,10 +3,10 @@ use super::remedy::{self, Remedies};
 use super::retries::{AttemptFailure, Retries};
 use crate::ProviderError;
 use jiff::Timestamp;
-use mesoform_errors::cause as cause_of;
+use mesoform_download::{ClientSettings, Proxies, cause as cause_of};
 use mesoform_identity::Secret;
 use reqwest::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
-use reqwest::{Method, Response, StatusCode, Url, redirect};
+use reqwest::{Method, Response, StatusCode, Url};
 use serde_json::Value;
 use std::time::Duration;
 
@@ -75,24 +75,23 @@ type FailedAttempt = (AttemptFailure, ProviderError);
 
 impl Client {
     /// # Errors
-    /// The token has characters that a header cannot contain, or the system's certificates cannot be read.
+    /// The token has characters that a header cannot contain, or the URL of a proxy is invalid.
     pub fn new(endpoint: Endpoint, retries: Retries) -> Result<Self, String> {
-        // reqwest uses the process's default crypto provider. An error means that it is already set.
-        let _ = rustls::crypto::ring::default_provider().install_default();
         let (name, prefix) = endpoint.header;
         let value = HeaderValue::from_str(&format!("{prefix}{}", endpoint.token.expose()));
         let mut value =
             value.map_err(|_| "the token contains characters that are not allowed".to_owned())?;
         value.set_sensitive(true);
-        let http = reqwest::Client::builder()
-            .default_headers(HeaderMap::from_iter([(HeaderName::from_static(name), value)]))
-            .user_agent(concat!("mesoform/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(CONNECT_TIMEOUT)
-            .timeout(retries.timeout)
+        let headers = HeaderMap::from_iter([(HeaderName::from_static(name), value)]);
+        let settings = ClientSettings {
+            connect_timeout: CONNECT_TIMEOUT,
             // Following a redirect could send the token to another server.
-            .redirect(redirect::Policy::none())
-            .build()
-            .map_err(|error| cause_of(&error))?;
+            follows_redirects: false,
+            ..ClientSettings::new(Proxies::of_this_process(), retries.timeout)
+        };
+        let http =
+            settings.build(|client| client.default_headers(headers).timeout(retries.timeout));
+        let http = http.map_err(|error| error.to_string())?;
         Ok(Self { http, endpoint, retries })
     }
 

@@ -5,7 +5,7 @@ use super::image::{DOCKER_HUB, is_docker_hub};
 use super::secure_open::open_existing_file;
 use base64::Engine as _;
 use bollard::auth::DockerCredentials;
-use flate2::read::GzDecoder;
+use mesoform_archives::gunzip;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -197,7 +197,7 @@ pub fn credentials_in_sandbox(sandbox: &Path) -> Result<Vec<Credentials>, Creden
 
 /// The names and contents of the files with credentials in an archive.
 fn read_files_in_archive(archive: File) -> io::Result<Vec<(String, Vec<u8>)>> {
-    let mut archive = tar::Archive::new(GzDecoder::new(archive));
+    let mut archive = tar::Archive::new(gunzip(archive));
     let mut found = Vec::new();
     for entry in archive.entries()?.take(MAX_ENTRIES) {
         let entry = entry?;

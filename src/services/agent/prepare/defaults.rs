@@ -52,7 +52,7 @@ impl TaskDefaults {
         }
         let log_bytes = settings.task_log_mib.saturating_mul(1024 * 1024);
         let path = std::env::var("PATH").ok();
-        let proxies = Proxies::from_env(|name| std::env::var(name).ok());
+        let proxies = Proxies::of_this_process();
         let containers = ContainerDefaults::of(settings);
         Ok(Self { path, is_root, task_user, log_bytes, proxies, containers })
     }

@@ -1,13 +1,10 @@
 //! Unpacks archives and compressed files. As in Mesos, the file name decides whether to unpack; the
 //! format is detected from the content.
 
-mod decode;
-mod tar;
-mod zip;
-
 use crate::Cause;
 use crate::limits::Budget;
 use crate::root_dir::{InvalidPath, RelativePath, RootDir};
+use mesoform_archives::{Entry, EntryKind, gunzip, read_entries};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs::File;
@@ -17,8 +14,6 @@ use std::os::unix::ffi::OsStrExt as _;
 /// Extensions of archives.
 const ARCHIVE_EXTENSIONS: [&str; 9] =
     [".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tar.xz", ".txz", ".tar.zst", ".zip"];
-/// The first bytes of a ZIP archive.
-const ZIP_MAGIC: &[u8; 2] = b"PK";
 /// Buffer size, in bytes.
 const BUFFER_SIZE: usize = 128 * 1024;
 
@@ -50,21 +45,14 @@ pub fn unpack(
     budget: &mut Budget,
 ) -> Result<(), Cause> {
     let memory = budget.limits().memory_bytes;
-    let mut magic = Vec::new();
     file.rewind().map_err(archive_error)?;
-    (&file).take(2).read_to_end(&mut magic).map_err(archive_error)?;
-    let mut target = Extraction { folder, budget, created: BTreeSet::new() };
+    let mut target = Extraction { folder, budget, created: BTreeSet::new(), modes: Vec::new() };
     let result = match kind {
-        _ if magic.is_empty() => Err(Cause::Archive("the file is empty".to_owned())),
         Kind::Gzip { name } => {
-            decode::gzip(&file).map_err(archive_error).and_then(|mut content| {
-                target.write_file(name.as_bytes(), 0o644, &mut content).map(drop)
-            })
+            target.write_file(name.as_bytes(), 0o644, &mut gunzip(file)).map(drop)
         }
-        Kind::Archive if magic == ZIP_MAGIC => zip::unpack(file, &mut target),
-        Kind::Archive => decode::decoder(&file, memory)
-            .map_err(archive_error)
-            .and_then(|content| tar::unpack(content, &mut target)),
+        Kind::Archive => read_entries(file, memory, archive_error, |entry| target.write(entry))
+            .and_then(|_| target.set_modes()),
     };
     if result.is_err() {
         target.clean_up();
@@ -78,12 +66,46 @@ struct Extraction<'a> {
     budget: &'a mut Budget,
     /// The names that this archive has added directly in `folder`. They are removed on failure.
     created: BTreeSet<OsString>,
+    /// The permissions of folders. They are set at the end, since the owner may not have write access to some.
+    modes: Vec<(RelativePath, u32)>,
 }
 
 impl Extraction<'_> {
+    fn write(&mut self, entry: Entry<'_>) -> Result<(), Cause> {
+        let name = entry.path.as_os_str().as_bytes();
+        let written = match entry.kind {
+            EntryKind::File(content) => {
+                let Some(file) = self.write_file(name, entry.mode, content)? else {
+                    return self.skip(content);
+                };
+                // An invalid mtime is ignored.
+                let _ = entry.modified.map(|time| file.set_modified(time));
+                Ok(())
+            }
+            EntryKind::Folder => {
+                let Some(path) = self.begin_entry(name)? else { return Ok(()) };
+                self.folder.create_folder(&path).map(|_| self.modes.push((path, entry.mode)))
+            }
+            EntryKind::Symlink(target) => {
+                let Some(path) = self.begin_entry(name)? else { return Ok(()) };
+                self.folder.symlink(&path, target.as_os_str())
+            }
+            EntryKind::HardLink(target) => {
+                let Some(path) = self.begin_entry(name)? else { return Ok(()) };
+                let target = RelativePath::parse(target.as_os_str().as_bytes())
+                    .map_err(|_| Cause::Escape { entry: display_name(name) })?;
+                self.folder.hard_link(&path, &target)
+            }
+            EntryKind::Special(kind) => {
+                return Err(Cause::Special { entry: display_name(name), kind });
+            }
+        };
+        written.map_err(|source| Cause::Write { path: display_name(name), source })
+    }
+
     /// Sets the permissions of folders after their content was written, the innermost first.
-    fn set_modes(&mut self, modes: Vec<(RelativePath, u32)>) -> Result<(), Cause> {
-        for (path, mode) in modes.into_iter().rev() {
+    fn set_modes(&mut self) -> Result<(), Cause> {
+        for (path, mode) in self.modes.drain(..).rev() {
             self.folder.set_mode(&path, mode).map_err(|source| {
                 let path = display_name(path.top().as_bytes());
                 Cause::Write { path, source }
@@ -149,8 +171,7 @@ impl Extraction<'_> {
     }
 }
 
-fn archive_error(error: impl Into<io::Error>) -> Cause {
-    let error = error.into();
+fn archive_error(error: io::Error) -> Cause {
     match error.kind() {
         io::ErrorKind::OutOfMemory => Cause::Memory,
         _ => Cause::Archive(error.to_string()),

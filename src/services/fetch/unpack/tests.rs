@@ -1,18 +1,19 @@
 use super::*;
 use crate::Limits;
-use ::tar::{Builder, EntryType, Header};
 use proptest::prelude::*;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
+use tar::{Builder, EntryType, Header};
 
-/// The same files, packed by GNU tar with different compressions, and by Info-ZIP.
-const PACKED: [(&str, &[u8]); 5] = [
+/// The same files, packed by GNU tar with different compressors, and by Info-ZIP.
+const PACKED: [(&str, &[u8]); 6] = [
     ("gz", include_bytes!("archives/app.tar.gz")),
     ("bz2", include_bytes!("archives/app.tar.bz2")),
     ("xz", include_bytes!("archives/app.tar.xz")),
     ("zst", include_bytes!("archives/app.tar.zst")),
     ("zip", include_bytes!("archives/app.zip")),
+    ("pzstd", include_bytes!("archives/app.pzstd.tar.zst")),
 ];
 
 /// A sandbox, and a file beside it that must not change.
@@ -110,10 +111,9 @@ fn all_formats_give_the_same_tree() {
 
 #[test]
 fn backslashes_separate_folders_in_zip_archives_from_windows() {
-    let mut archive = ::zip::ZipWriter::new(io::Cursor::new(Vec::new()));
-    for (system, name) in [(::zip::System::Dos, "app\\conf\\a.conf"), (::zip::System::Unix, "a\\b")]
-    {
-        let options = ::zip::write::SimpleFileOptions::default().system(system);
+    let mut archive = zip::ZipWriter::new(io::Cursor::new(Vec::new()));
+    for (system, name) in [(zip::System::Dos, "app\\conf\\a.conf"), (zip::System::Unix, "a\\b")] {
+        let options = zip::write::SimpleFileOptions::default().system(system);
         archive.start_file(name, options).unwrap();
         archive.write_all(b"x").unwrap();
     }

@@ -9,6 +9,7 @@ use crate::container::{
     CommandVolumes, HostPathPolicy, Mount, Source, create_folder_in, open_in_sandbox, open_source,
 };
 use crate::path_handle::{path_handle, path_of};
+use mesoform_hostfiles::unescape_mount_field;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::statvfs::{FsFlags, statvfs};
@@ -120,11 +121,9 @@ fn bind_read_only(source: &Path, target: &Path, staging: &Path, is_folder: bool)
 fn mounts_below(path: &Path) -> io::Result<Vec<PathBuf>> {
     let table = fs::read("/proc/thread-self/mountinfo")?;
     let table = String::from_utf8_lossy(&table);
-    // The fifth field is the mount point. Spaces, tabs, newlines and backslashes are written as octal numbers.
-    let points = table.lines().filter_map(|line| line.split(' ').nth(4)).map(|point| {
-        let point = point.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n");
-        PathBuf::from(point.replace("\\134", "\\"))
-    });
+    // The fifth field is the mount point.
+    let points = table.lines().filter_map(|line| line.split(' ').nth(4));
+    let points = points.map(|point| PathBuf::from(unescape_mount_field(point)));
     Ok(points.filter(|point| point.starts_with(path)).collect())
 }
 

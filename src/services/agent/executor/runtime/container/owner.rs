@@ -7,6 +7,7 @@ use crate::path_handle::path_of;
 use bollard::models::ContainerCreateBody;
 use bollard::query_parameters::DownloadFromContainerOptionsBuilder;
 use futures::StreamExt as _;
+use mesoform_hostfiles::{groups, users};
 use nix::unistd::{Gid, Uid};
 use std::fs::{self, Permissions};
 use std::io::Read as _;
@@ -81,8 +82,8 @@ async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u
         None => None,
         Some((_, Ok(gid))) => Some(gid),
         Some((group, Err(_))) => {
-            let groups = read_file(engine, container, "/etc/group").await?;
-            Some(fields_of(&groups, group)?.first()?.parse().ok()?)
+            let file = read_file(engine, container, "/etc/group").await?;
+            Some(groups(&file).find(|found| found.name == group)?.gid)
         }
     };
     if let (Ok(uid), Some(gid)) = (user.parse(), gid) {
@@ -98,20 +99,8 @@ async fn resolve(engine: &Engine, container: &str, user: &str) -> Option<(u32, u
 /// group 0.
 fn user_ids(passwd: &str, user: &str) -> Option<(u32, u32)> {
     let uid: Option<u32> = user.parse().ok();
-    let mut found = passwd.lines().filter_map(|line| {
-        let fields: Vec<&str> = line.split(':').collect();
-        let ids: (u32, u32) = (fields.get(2)?.parse().ok()?, fields.get(3)?.parse().ok()?);
-        let is_user = uid.map_or(fields[0] == user, |uid| ids.0 == uid);
-        is_user.then_some(ids)
-    });
-    found.next().or(uid.map(|uid| (uid, 0)))
-}
-
-/// The fields after `name:x:` in the line of `name`.
-fn fields_of(text: &str, name: &str) -> Option<Vec<String>> {
-    let fields = text.lines().map(|line| line.split(':').map(str::to_owned).collect::<Vec<_>>());
-    let mut found = fields.filter(|fields| fields.first().is_some_and(|first| first == name));
-    found.next().map(|fields| fields.into_iter().skip(2).collect())
+    let found = users(passwd).find(|found| uid.map_or(found.name == user, |uid| found.uid == uid));
+    found.map(|found| (found.uid, found.gid)).or(uid.map(|uid| (uid, 0)))
 }
 
 /// Reads a file from the container. The engine sends it in a tar archive.

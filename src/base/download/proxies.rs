@@ -1,10 +1,10 @@
-use crate::FetchError;
+use crate::ClientError;
 use reqwest::{NoProxy, Proxy};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The proxies for downloads. Their URLs may contain passwords, so errors and logs do not show
-/// them.
+/// them. Agents store this type in the files of their tasks.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proxies {
     http: Option<String>,
@@ -14,6 +14,10 @@ pub struct Proxies {
 }
 
 impl Proxies {
+    pub fn of_this_process() -> Self {
+        Self::from_env(|name| std::env::var(name).ok())
+    }
+
     /// Reads the variables `http_proxy`, `https_proxy`, `all_proxy` and `no_proxy`, in lower or
     /// upper case. `lookup` returns the value of an environment variable.
     pub fn from_env(lookup: impl Fn(&str) -> Option<String>) -> Self {
@@ -33,11 +37,11 @@ impl Proxies {
         self.http.is_none() && self.https.is_none()
     }
 
-    pub(crate) fn list(&self) -> Result<Vec<Proxy>, FetchError> {
+    pub(crate) fn list(&self) -> Result<Vec<Proxy>, ClientError> {
         let except = self.except.as_deref().and_then(NoProxy::from_string);
-        let proxy = |name: &str, result: reqwest::Result<Proxy>| match result {
+        let proxy = |variable, result: reqwest::Result<Proxy>| match result {
             Ok(proxy) => Ok(proxy.no_proxy(except.clone())),
-            Err(_) => Err(FetchError::Client(format!("the agent's {name} is not a valid URL"))),
+            Err(_) => Err(ClientError::Proxy { variable }),
         };
         let http = self.http.iter().map(|url| proxy("http_proxy", Proxy::http(url)));
         http.chain(self.https.iter().map(|url| proxy("https_proxy", Proxy::https(url)))).collect()

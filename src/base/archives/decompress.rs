@@ -1,62 +1,61 @@
-//! Decompresses files. The magic number at the start determines the format.
+//! Decompresses files. In each format, a file can have several members, frames or streams: parallel compressors write
+//! them, and so does `cat`.
 
-use super::BUFFER_SIZE;
+use crate::{BUFFER_SIZE, Format};
+use bzip2::bufread::BzDecoder;
 use flate2::bufread::GzDecoder;
 use ruzstd::decoding::errors::{FrameDecoderError, ReadFrameHeaderError};
 use ruzstd::decoding::{BlockDecodingStrategy, FrameDecoder};
-use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read, Seek as _};
-
-const GZIP: &[u8] = &[0x1f, 0x8b];
-const BZIP2: &[u8] = b"BZh";
-const XZ: &[u8] = &[0xfd, b'7', b'z', b'X', b'Z', 0];
-const ZSTD: &[u8] = &[0x28, 0xb5, 0x2f, 0xfd];
+use std::io::{self, BufRead, BufReader, Read, Seek};
 
 /// Maximum window size, in bytes: more than `xz -9` and `zstd --ultra` use.
 const MAX_WINDOW: u64 = 512 * 1024 * 1024;
 
-/// Decompresses `file`, or returns it unchanged if it is not compressed. `memory` is the
+#[derive(Debug, thiserror::Error)]
+#[error("other data follows the compressed data")]
+pub struct TrailingData;
+
+/// Decompresses `source`, or returns it unchanged if it is not compressed. `memory` is the
 /// decoder's memory limit in bytes.
-pub fn decoder(file: &File, memory: u64) -> io::Result<Box<dyn Read>> {
-    match decoder_with(file, memory)?.read(&mut [0]) {
+pub fn decoder<'a>(
+    mut source: impl BufRead + Seek + 'a,
+    format: Format,
+    memory: u64,
+) -> io::Result<Box<dyn Read + 'a>> {
+    let first_read = decoder_with(&mut source, format, memory).read(&mut [0]);
+    source.rewind()?;
+    Ok(match first_read {
         // The file declares a window above the memory limit, but the window may be larger than the
         // whole content. The decoder only allocates memory for actual content, so limit the size of
         // the content instead.
-        Err(error) if error.kind() == io::ErrorKind::OutOfMemory => Ok(Box::new(LimitedReader {
-            source: decoder_with(file, MAX_WINDOW)?,
+        Err(error) if error.kind() == io::ErrorKind::OutOfMemory => Box::new(LimitedReader {
+            source: decoder_with(source, format, MAX_WINDOW),
             remaining: memory,
-        })),
-        // Create a new decoder, since the first one has consumed a byte.
-        _ => decoder_with(file, memory),
-    }
-}
-
-fn decoder_with(file: &File, window: u64) -> io::Result<Box<dyn Read>> {
-    let mut source = from_start(file)?;
-    let start = source.fill_buf()?;
-    Ok(if start.starts_with(GZIP) {
-        Box::new(Gzip { member: Some(GzDecoder::new(source)) })
-    } else if start.starts_with(BZIP2) {
-        Box::new(bzip2::bufread::MultiBzDecoder::new(source))
-    } else if start.starts_with(XZ) {
-        let kib = u32::try_from(window / 1024).unwrap_or(u32::MAX);
-        Box::new(lzma_rust2::XzReader::new_mem_limit(source, true, kib))
-    } else if start.starts_with(ZSTD) {
-        Box::new(Zstd::new(source, window))
-    } else {
-        Box::new(source)
+        }),
+        _ => decoder_with(source, format, memory),
     })
 }
 
-/// Decompresses a gzip file.
-pub fn gzip(file: &File) -> io::Result<impl Read + use<>> {
-    Ok(Gzip { member: Some(GzDecoder::new(from_start(file)?)) })
+fn decoder_with<'a>(source: impl BufRead + 'a, format: Format, window: u64) -> Box<dyn Read + 'a> {
+    match format {
+        Format::TarGzip => {
+            Box::new(Members::new(source, 0x1f, GzDecoder::new, GzDecoder::into_inner))
+        }
+        Format::TarBzip2 => {
+            Box::new(Members::new(source, b'B', BzDecoder::new, BzDecoder::into_inner))
+        }
+        Format::TarXz => {
+            let kib = u32::try_from(window / 1024).unwrap_or(u32::MAX);
+            Box::new(lzma_rust2::XzReader::new_mem_limit(source, true, kib))
+        }
+        Format::TarZstd => Box::new(Zstd::new(source, window)),
+        Format::Tar | Format::Zip => Box::new(source),
+    }
 }
 
-fn from_start(file: &File) -> io::Result<BufReader<File>> {
-    let mut file = file.try_clone()?;
-    file.rewind()?;
-    Ok(BufReader::with_capacity(BUFFER_SIZE, file))
+/// Decompresses a gzip file.
+pub fn gunzip<'a>(source: impl Read + 'a) -> Box<dyn Read + 'a> {
+    decoder_with(BufReader::with_capacity(BUFFER_SIZE, source), Format::TarGzip, MAX_WINDOW)
 }
 
 /// Returns an error after `remaining` bytes.
@@ -74,24 +73,36 @@ impl<R: Read> Read for LimitedReader<R> {
     }
 }
 
-/// Decompresses all members of a gzip file. Like gzip, it ignores trailing data, such as the zero padding
-/// of tape archives.
-struct Gzip<R> {
-    member: Option<GzDecoder<R>>,
+/// Decompresses all members of a gzip or bzip2 file. Skips zeros after a member, with which tape archives are padded.
+struct Members<R, D> {
+    member: Option<D>,
+    /// The first byte of a member. The buffer may end before the second one.
+    magic: u8,
+    open: fn(R) -> D,
+    close: fn(D) -> R,
 }
 
-impl<R: BufRead> Read for Gzip<R> {
+impl<R, D> Members<R, D> {
+    fn new(source: R, magic: u8, open: fn(R) -> D, close: fn(D) -> R) -> Self {
+        Self { member: Some(open(source)), magic, open, close }
+    }
+}
+
+impl<R: BufRead, D: Read> Read for Members<R, D> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while let Some(member) = &mut self.member {
             let length = member.read(buffer)?;
             if length > 0 || buffer.is_empty() {
                 return Ok(length);
             }
-            let Some(mut source) = self.member.take().map(GzDecoder::into_inner) else { break };
-            // Compare only the first byte: the buffer may end between the two bytes of the magic
-            // number.
-            if source.fill_buf()?.first() == GZIP.first() {
-                self.member = Some(GzDecoder::new(source));
+            let Some(mut source) = self.member.take().map(self.close) else { break };
+            while source.fill_buf()?.first() == Some(&0) {
+                source.consume(1);
+            }
+            match source.fill_buf()?.first().copied() {
+                None => {}
+                Some(byte) if byte == self.magic => self.member = Some((self.open)(source)),
+                Some(_) => return Err(io::Error::other(TrailingData)),
             }
         }
         Ok(0)
