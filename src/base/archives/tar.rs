@@ -11,8 +11,6 @@ const MAX_HEADERS: u64 = 1024 * 1024;
 /// Maximum length of the padding at the end of an archive, in bytes. Tape archives can have a few megabytes.
 const MAX_PADDING: u64 = 16 * 1024 * 1024;
 const BLOCK_SIZE: u64 = 512;
-/// The entry type for the name of an archive, from `tar --label`.
-const VOLUME_LABEL: u8 = b'V';
 
 pub fn read_entries<E>(
     source: impl Read,
@@ -23,8 +21,7 @@ pub fn read_entries<E>(
     let mut archive = Archive::new(CheckedSource { source, remaining: &remaining });
     for entry in archive.entries().map_err(to_error)? {
         let mut entry = entry.map_err(to_error)?;
-        let kind = entry.header().entry_type();
-        if kind.is_pax_global_extensions() || kind.as_byte() == VOLUME_LABEL {
+        if entry.header().entry_type().is_pax_global_extensions() {
             continue;
         }
         let converted = convert(&mut entry).map_err(to_error)?;
