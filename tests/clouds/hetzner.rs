@@ -1,5 +1,7 @@
-//! A fake of the Hetzner Cloud API, with the requests that mesoform sends.
+//! A fake of the Hetzner Cloud API. Its sources are the published definition, and the official
+//! clients hcloud-go and hcloud-python.
 
+mod catalog;
 mod objects;
 
 use super::fault::{ApiFault, PlannedFaults};
@@ -32,8 +34,8 @@ struct State {
     actions: Vec<Action>,
     /// The last id that was assigned to a server, key or action.
     id: u64,
-    /// The next action fails after the API has accepted it.
-    fail_next: bool,
+    /// The next action with this command fails after the API has accepted it.
+    failing_command: Option<&'static str>,
     /// If set, the API accepts new servers, but does not list them (see `Server::held`).
     holds_servers: bool,
     /// Number of requests for the list of running actions.
@@ -112,9 +114,10 @@ impl Hetzner {
         self.inner.faults.add(method, fault);
     }
 
-    /// Lets the next action fail after the API has accepted it. The creation of a server is an action, too.
-    pub fn fail_next_action(&self) {
-        self.inner.state().fail_next = true;
+    /// Lets the next action with this command, such as `create_server`, fail after the API has
+    /// accepted it.
+    pub fn fail_next_action(&self, command: &'static str) {
+        self.inner.state().failing_command = Some(command);
     }
 
     /// Lets the API accept requests for new servers (orders), but list these servers only after
@@ -170,10 +173,8 @@ impl Hetzner {
     pub fn keys_of(&self, server: &str) -> Vec<String> {
         let state = self.inner.state();
         let order = &state.servers.iter().find(|one| one.name() == server).unwrap().order;
-        // Orders contain the ids as text, since the API also accepts names there.
-        let ids = order["ssh_keys"].as_array().unwrap().iter();
-        let ids: Vec<u64> = ids.map(|id| id.as_str().unwrap().parse().unwrap()).collect();
-        let keys = state.keys.iter().filter(|key| ids.contains(&key["id"].as_u64().unwrap()));
+        let ordered = order["ssh_keys"].as_array().unwrap().iter();
+        let keys = ordered.map(|key| catalog::find(&state.keys, key).unwrap());
         keys.map(|key| key["name"].as_str().unwrap().to_owned()).collect()
     }
 }
@@ -202,10 +203,15 @@ impl Inner {
             ("POST", ["ssh_keys"]) => {
                 let mut state = self.state();
                 let text = |name: &str| body[name].as_str().unwrap_or_default();
+                if state.keys.iter().any(|key| key["name"] == body["name"]) {
+                    return error(409, "uniqueness_error", "SSH key name is already used");
+                }
                 let key = objects::ssh_key(state.next_id(), text("name"), text("public_key"));
                 state.keys.push(key.clone());
                 Reply::Json(201, json!({ "ssh_key": key }))
             }
+            ("GET", ["server_types"]) => page(request, "server_types", catalog::server_types()),
+            ("GET", ["images"]) => page(request, "images", catalog::listed_images(request)),
             ("GET", ["pricing"]) => Reply::Json(200, json!({ "pricing": objects::pricing() })),
             ("GET", ["servers", "actions"]) if request.query("status") == Some("running") => {
                 let mut state = self.state();
@@ -239,16 +245,24 @@ impl Inner {
         if body["ssh_keys"].as_array().is_none_or(Vec::is_empty) {
             return error(422, "invalid_input", "the fake sends no passwords");
         }
+        let mut keys = body["ssh_keys"].as_array().into_iter().flatten();
+        if keys.any(|key| catalog::find(&state.keys, key).is_none()) {
+            return error(404, "not_found", "SSH key not found");
+        }
+        if let Err((field, message)) = catalog::check_order(body) {
+            return invalid_input(field, message);
+        }
         let name = body["name"].as_str().unwrap_or_default();
         let address = self.machines.start(name, body["user_data"].as_str().unwrap_or_default());
         let id = state.next_id();
         let action = state.start_action("create_server", id);
+        let start = state.start_action("start_server", id);
         let order = body.clone();
         let (status, locked, held) = (None, false, state.holds_servers);
         let mut server = Server { id, address, order, responses: 0, status, locked, held };
         let response = server.response();
         state.servers.push(server);
-        let answer = json!({ "server": response, "action": action, "next_actions": [], "root_password": null });
+        let answer = json!({ "server": response, "action": action, "next_actions": [start], "root_password": null });
         Reply::Json(201, answer)
     }
 
@@ -278,6 +292,11 @@ impl Inner {
             {
                 error(422, "invalid_input", "the fake sends no passwords")
             }
+            ("POST", ["actions", "rebuild"])
+                if catalog::find(&catalog::images(), &request.body["image"]).is_none() =>
+            {
+                invalid_input("image", "image not found")
+            }
             ("POST", ["actions", command]) => {
                 server.locked = *command == "enable_rescue";
                 server.status = (*command == "poweroff").then_some("off");
@@ -285,8 +304,11 @@ impl Inner {
                 Reply::Json(201, json!({ "action": state.start_action(command, id) }))
             }
             ("DELETE", []) => {
-                self.machines.stop(&server.name());
-                let id = state.servers.remove(index).id;
+                let (id, name) = (server.id, server.name());
+                if state.failing_command != Some("delete_server") {
+                    self.machines.stop(&name);
+                    state.servers.remove(index);
+                }
                 Reply::Json(200, json!({ "action": state.start_action("delete_server", id) }))
             }
             _ => error(404, "not_found", "not found"),
@@ -302,7 +324,8 @@ impl State {
 
     /// Starts an action, and returns its JSON with the status `running`.
     fn start_action(&mut self, command: &str, server: u64) -> Value {
-        let (id, fails) = (self.next_id(), std::mem::take(&mut self.fail_next));
+        let id = self.next_id();
+        let fails = self.failing_command.take_if(|failing| *failing == command).is_some();
         let action = Action { id, command: command.to_owned(), server, fails };
         let response = action.running();
         self.actions.push(action);
@@ -339,7 +362,10 @@ impl Server {
             (None, ..=2) => "initializing",
             (None, _) => "running",
         };
-        objects::server(self.id, &self.order, status, self.address)
+        let (server_types, images) = (catalog::server_types(), catalog::images());
+        let server_type = catalog::find(&server_types, &self.order["server_type"]).unwrap();
+        let image = catalog::find(&images, &self.order["image"]).unwrap();
+        objects::server(self.id, &self.order, server_type, image, status, self.address)
     }
 }
 
@@ -358,4 +384,10 @@ fn page(request: &Request, list: &str, all: Vec<Value>) -> Reply {
 
 fn error(status: u16, code: &str, message: &str) -> Reply {
     Reply::Json(status, json!({ "error": { "code": code, "message": message, "details": null } }))
+}
+
+fn invalid_input(field: &str, message: &str) -> Reply {
+    let details = json!({ "fields": [{ "name": field, "messages": [message] }] });
+    let error = json!({ "code": "invalid_input", "message": "invalid input", "details": details });
+    Reply::Json(422, json!({ "error": error }))
 }

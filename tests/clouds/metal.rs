@@ -302,13 +302,23 @@ impl Inner {
                 let found = batches.iter().find(|batch| batch.id() == *id);
                 found.map_or_else(not_found, |batch| Reply::Json(200, batch.response()))
             }
-            (method, ["devices", id, rest @ ..]) => self.device(method, id, rest, &request.body),
+            (method, ["devices", id, rest @ ..]) => self.device(method, id, rest, request),
             _ => not_found(),
         }
     }
 
-    fn list(&self, request: &Request) -> Reply {
+    /// The requested page of a list, and its pagination data.
+    fn page(&self, request: &Request, all: &[Value]) -> (Vec<Value>, Value) {
         let page = request.query("page").and_then(|page| page.parse().ok()).unwrap_or(1_usize);
+        let last = all.len().div_ceil(Metal::PER_PAGE).max(1);
+        let mut meta = json!({ "current_page": page, "last_page": last, "total": all.len() });
+        if page < last && !self.has_nulls() {
+            meta["next"] = json!({ "href": format!("{}?page={}", request.path, page + 1) });
+        }
+        (all.chunks(Metal::PER_PAGE).nth(page - 1).unwrap_or_default().to_vec(), meta)
+    }
+
+    fn list(&self, request: &Request) -> Reply {
         let tag = request.query("tag").unwrap_or_default();
         let mut devices = self.devices();
         let has_tag = |device: &&mut Device| {
@@ -317,13 +327,7 @@ impl Inner {
         let nulls = self.has_nulls();
         let found: Vec<Value> =
             devices.iter_mut().filter(has_tag).map(|one| one.response(nulls)).collect();
-        let last = found.len().div_ceil(Metal::PER_PAGE).max(1);
-        let first = (page - 1) * Metal::PER_PAGE;
-        let items: Vec<&Value> = found.iter().skip(first).take(Metal::PER_PAGE).collect();
-        let mut meta = json!({ "current_page": page, "last_page": last, "total": found.len() });
-        if page < last && !nulls {
-            meta["next"] = json!({ "href": format!("{}?page={}", request.path, page + 1) });
-        }
+        let (items, meta) = self.page(request, &found);
         if let Some(hostname) = self.delete_after_next_page.lock().unwrap().take() {
             devices.retain(|device| device.hostname != hostname);
         }
@@ -393,7 +397,8 @@ impl Inner {
         Ok(response)
     }
 
-    fn device(&self, method: &str, id: &str, rest: &[&str], body: &Value) -> Reply {
+    fn device(&self, method: &str, id: &str, rest: &[&str], request: &Request) -> Reply {
+        let body = &request.body;
         let mut devices = self.devices();
         let Some(index) = devices.iter().position(|device| device.id == id) else {
             return not_found();
@@ -402,9 +407,8 @@ impl Inner {
         match (method, rest) {
             ("GET", []) => Reply::Json(200, device.response(self.has_nulls())),
             ("GET", ["events"]) => {
-                let meta =
-                    json!({ "current_page": 1, "last_page": 1, "total": device.events.len() });
-                Reply::Json(200, json!({ "events": device.events, "meta": meta }))
+                let (events, meta) = self.page(request, &device.events);
+                Reply::Json(200, json!({ "events": events, "meta": meta }))
             }
             ("PUT", []) => {
                 device.order["tags"] = body["tags"].clone();

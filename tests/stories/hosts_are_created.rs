@@ -191,7 +191,7 @@ fn hosts_are_created_at_hetzner() {
         &format!(
             "[masters]\nm1\n\n[agents]\nm1\nh1 ansible_host={}\n\n[agents:vars]\nmesoform_count=1\n\n\
              [all:vars]\nmesoform_provider=hetzner\n\
-             mesoform_hetzner_url={}\nmesoform_hetzner_type=cx22\nmesoform_hetzner_location=fsn1\n\
+             mesoform_hetzner_url={}\nmesoform_hetzner_type=cx23\nmesoform_hetzner_location=fsn1\n\
              mesoform_hetzner_image=debian-12\nmesoform_hetzner_token_file=token\n",
             existing.address(),
             prism.url()

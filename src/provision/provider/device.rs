@@ -2,6 +2,7 @@
 
 use crate::Labels;
 use jiff::Timestamp;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::net::IpAddr;
 
@@ -18,7 +19,7 @@ pub struct Device {
     /// The public address: IPv4 if there is one, else IPv6.
     pub public: Option<IpAddr>,
     pub private: Option<IpAddr>,
-    /// The machine's hardware type, such as `c3.small.x86` or `cx22`.
+    /// The machine's hardware type, such as `c3.small.x86` or `cx23`.
     pub plan: String,
     pub location: String,
     pub created: Option<Timestamp>,
@@ -59,6 +60,18 @@ pub struct NewDevice {
     pub user_data: String,
     pub purchase: Purchase,
     pub terminate_at: Option<Timestamp>,
+}
+
+/// A setting of a new machine that the provider does not offer.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NotOffered {
+    pub host: String,
+    /// For example `the image debian-10 for cx23`.
+    pub subject: String,
+    /// The inventory's variable for the setting.
+    pub variable: &'static str,
+    /// The values that the provider offers.
+    pub choices: BTreeSet<String>,
 }
 
 /// An order for a machine that the provider has accepted and is still processing. The provider may

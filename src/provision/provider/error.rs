@@ -47,7 +47,9 @@ fn advice(remedy: Option<&str>) -> String {
 impl ProviderError {
     /// Whether the requested resource, such as a machine, does not exist.
     pub fn is_missing(&self) -> bool {
-        matches!(self, Self::Refused { status: 404 | 410, .. })
+        // With this error code, Hetzner reports that the route is gone, not the resource.
+        matches!(self, Self::Refused { status: 404 | 410, cause, .. }
+            if !cause.ends_with("(deprecated_api_endpoint)"))
     }
 
     /// Whether the provider may have carried out at least a part of the request.
@@ -92,6 +94,8 @@ pub enum FleetError {
          such as 8h"
     )]
     Ended { host: String, end: jiff::Timestamp },
+    #[error("{service} does not offer {subject}; set {variable} to one of: {choices}")]
+    NotOffered { service: &'static str, subject: String, variable: &'static str, choices: String },
     /// The user-data with which hosts set themselves up cannot be created, so nothing was ordered.
     #[error("mesoform_bootstrap=user-data: {0}")]
     Setup(String),

@@ -21,7 +21,7 @@ mod setup;
 mod user_data;
 mod user_state;
 
-pub use device::{Action, Device, Event, NewDevice, Purchase, QueuedOrder, State};
+pub use device::{Action, Device, Event, NewDevice, NotOffered, Purchase, QueuedOrder, State};
 pub use error::{FleetConfigError, FleetError, ProviderError};
 pub use fleet::{Estimate, Fleet, FleetMachines, Timing};
 pub use hetzner::Hetzner;

@@ -1,4 +1,4 @@
-use crate::{Action, Device, Event, Labels, NewDevice, ProviderError, QueuedOrder};
+use crate::{Action, Device, Event, Labels, NewDevice, NotOffered, ProviderError, QueuedOrder};
 use futures::future::BoxFuture;
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ pub type OnAccepted<'a> = &'a mut (dyn FnMut(Vec<String>) + Send);
 ///    operator can do about its errors ([`crate::Remedies`]).
 /// 3. Read its variables in `order/NAME.rs`, and list them in `src/provision/cluster/spec/variables.rs` and
 ///    `docs/configuration.md`.
-/// 4. Write a fake of its API in `tests/clouds/`, and add scenarios to `src/provision/provider/tests/scenarios/`.
+/// 4. Write a fake of its API in `tests/clouds/`, from its official client, and add scenarios to `src/provision/provider/tests/scenarios/`.
 pub trait Provider: Send + Sync {
     fn capabilities(&self) -> Capabilities;
 
@@ -28,6 +28,15 @@ pub trait Provider: Send + Sync {
 
     /// Looks up a machine by the provider's id.
     fn get<'a>(&'a self, id: &'a str) -> ProviderFuture<'a, Device>;
+
+    /// The first setting of these machines that the provider's catalog does not have. Without a
+    /// catalog, only [`Self::create`] finds such settings.
+    fn not_offered<'a>(
+        &'a self,
+        _devices: &'a [&'a NewDevice],
+    ) -> ProviderFuture<'a, Option<NotOffered>> {
+        Box::pin(async { Ok(None) })
+    }
 
     /// Orders machines, if possible in one request, and does not wait until they are running. Calls
     /// `on_accepted` as soon as the provider has accepted all of them, unless a response lacks an

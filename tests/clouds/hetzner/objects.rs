@@ -7,11 +7,19 @@ const CREATED: &str = "2026-01-01T00:00:00Z";
 const LOCATION: &str = "fsn1";
 
 /// `order` is the body of the request that created the server.
-pub(super) fn server(id: u64, order: &Value, status: &str, address: Ipv4Addr) -> Value {
+pub(super) fn server(
+    id: u64,
+    order: &Value,
+    server_type: &Value,
+    image: &Value,
+    status: &str,
+    address: Ipv4Addr,
+) -> Value {
     let location = location(&order["location"]);
     json!({
         "id": id, "name": order["name"], "status": status, "labels": order["labels"], "created": CREATED,
-        "image": image(&order["image"]), "server_type": server_type(&order["server_type"]),
+        "image": image, "server_type": server_type,
+        // The API has dropped this field, but the definition requires it.
         "datacenter": {
             "id": 4, "name": "fsn1-dc14", "description": "Falkenstein 1 virtual DC 14", "location": location,
             "server_types": { "supported": [1], "available": [1], "available_for_migration": [1] },
@@ -55,7 +63,7 @@ pub(super) fn pricing() -> Value {
     json!({
         "currency": "USD", "vat_rate": "20.000000", "image": per_gb, "volume": per_gb, "floating_ip": per_month,
         "floating_ips": [], "primary_ips": [], "load_balancer_types": [], "server_backup": { "percentage": "20.000000" },
-        "server_types": [{ "id": 1, "name": "cx22", "prices": [server_price()] }],
+        "server_types": [{ "id": 114, "name": "cx23", "prices": [server_price()] }],
     })
 }
 
@@ -66,20 +74,22 @@ fn location(name: &Value) -> Value {
     })
 }
 
-fn image(name: &Value) -> Value {
+/// An image without a name is a snapshot.
+pub(super) fn image(id: u64, name: Option<&str>, architecture: &str) -> Value {
+    let kind = if name.is_some() { "system" } else { "snapshot" };
     json!({
-        "id": 4711, "name": name, "description": name, "type": "system", "status": "available", "architecture": "x86",
+        "id": id, "name": name, "description": kind, "type": kind, "status": "available", "architecture": architecture,
         "os_flavor": "debian", "os_version": "12", "disk_size": 5, "image_size": null, "created": CREATED,
         "created_from": null, "bound_to": null, "deleted": null, "deprecated": null, "labels": {},
         "protection": { "delete": false },
     })
 }
 
-fn server_type(name: &Value) -> Value {
+pub(super) fn server_type(id: u64, name: &str, architecture: &str, locations: &Value) -> Value {
     json!({
-        "id": 1, "name": name, "description": name, "cores": 2, "memory": 4, "disk": 40, "architecture": "x86",
+        "id": id, "name": name, "description": name, "cores": 2, "memory": 4, "disk": 40, "architecture": architecture,
         "cpu_type": "shared", "storage_type": "local", "deprecated": false, "prices": [server_price()],
-        "locations": [{ "id": 1, "name": LOCATION, "deprecation": null }],
+        "locations": locations,
     })
 }
 

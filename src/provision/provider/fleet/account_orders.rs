@@ -2,7 +2,9 @@ use super::queue::may_create;
 use super::state_file::FleetState;
 use crate::order::{Order, ProviderKind};
 use crate::setup::SetupDocuments;
-use crate::{Device, FleetError, NewDevice, OneTimeKey, Provider, ProviderError, State, UserData};
+use crate::{
+    Device, FleetError, NewDevice, NotOffered, OneTimeKey, Provider, ProviderError, State, UserData,
+};
 use jiff::Timestamp;
 use mesoform_render::hostname;
 use std::sync::Arc;
@@ -67,6 +69,21 @@ impl AccountOrders {
             Err(ProviderError::Refused { .. } | ProviderError::Token { .. }) => Ok(String::new()),
             Err(error) => Err(error),
         }
+    }
+
+    /// Fails if the provider does not offer one of these machines.
+    pub async fn check_offered(&self, orders: &[&Order]) -> Result<(), FleetError> {
+        if orders.is_empty() {
+            return Ok(());
+        }
+        let devices: Vec<&NewDevice> = orders.iter().map(|order| &order.device).collect();
+        let Some(NotOffered { host, subject, variable, choices }) =
+            self.provider.not_offered(&devices).await?
+        else {
+            return Ok(());
+        };
+        let (service, choices) = (self.kind.service(), Vec::from_iter(choices).join(", "));
+        Err(FleetError::NotOffered { service, subject, variable, choices }.on_host(&host))
     }
 
     /// Fails if the termination time has passed: the provider would delete the new machine at once.

@@ -15,7 +15,7 @@ impl Fleet {
     /// Describes machines for these hosts, with their prices.
     ///
     /// # Errors
-    /// A provider does not answer, or a termination time has passed.
+    /// A provider does not answer or does not offer a machine, or a termination time has passed.
     pub async fn estimates(&self, hosts: &[&str]) -> Result<Vec<Estimate>, FleetError> {
         let mut estimates = Vec::new();
         for account in &self.accounts {
@@ -23,7 +23,9 @@ impl Fleet {
             // limit the number of requests.
             let mut prices: Vec<(&NewDevice, String)> = Vec::new();
             let is_wanted = |order: &&Order| hosts.contains(&order.host.as_str());
-            for order in account.orders.iter().filter(is_wanted) {
+            let orders: Vec<&Order> = account.orders.iter().filter(is_wanted).collect();
+            account.check_offered(&orders).await?;
+            for order in orders {
                 AccountOrders::check_termination_time(order)?;
                 let device = &order.device;
                 let same = |(other, _): &&(&NewDevice, String)| device.has_same_price(other);

@@ -4,7 +4,11 @@ use super::account_orders::AccountOrders;
 use super::{Fleet, FleetMachines, report};
 use crate::order::Order;
 use crate::{Action, Device, FleetError, Labels, ProviderError, State};
+use futures::StreamExt as _;
 use mesoform_cluster::RunObserver;
+
+/// Maximum number of concurrent deletions. Each may take several seconds.
+const MAX_DELETIONS: usize = 10;
 
 impl Fleet {
     /// Hosts whose machine failed, or whose user-data failed before the first login.
@@ -56,13 +60,15 @@ impl Fleet {
         devices: &[Device],
     ) -> Result<(), FleetError> {
         self.check_cluster_id(found)?;
-        let mut results = Vec::new();
-        for (account, device) in found.devices().filter(|(_, device)| devices.contains(device)) {
+        let selected = found.devices().filter(|(_, device)| devices.contains(device));
+        let deletions = selected.map(|(account, device)| async move {
             let deleted = self.accounts[account].provider.delete(device).await;
             self.record_result(&deleted);
             let with_host = |error| FleetError::Provider(error).on_host(&device.labels.host);
-            results.push(deleted.map_err(with_host));
-        }
+            deleted.map_err(with_host)
+        });
+        let results: Vec<Result<(), FleetError>> =
+            futures::stream::iter(deletions).buffered(MAX_DELETIONS).collect().await;
         FleetError::combine(results)
     }
 

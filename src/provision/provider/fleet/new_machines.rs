@@ -103,6 +103,7 @@ impl Fleet {
                     return Err(lost_response.map_or(not_listed, FleetError::Provider));
                 }
                 Step::Create => {
+                    account.check_offered(&missing).await?;
                     let setup =
                         SetupDocuments::for_orders(&self.spec, &missing, binaries, observer);
                     let orders = account.complete(&missing, &state.id, setup.await?.as_ref())?;

@@ -9,30 +9,45 @@ use serde_json::{Value, json};
 /// Prefix for the names of keys that mesoform adds.
 const PREFIX: &str = "mesoform-";
 
+/// A key of the project.
+#[derive(PartialEq, Eq)]
+pub(super) struct ProjectKey {
+    pub id: u64,
+    pub name: String,
+}
+
 impl Hetzner {
-    /// Returns the ids of these public keys. Adds missing keys to the project.
+    /// Finds these public keys in the project, and adds the missing ones.
     pub(super) async fn add_missing_keys(
         &self,
         keys: &[String],
-    ) -> Result<Vec<u64>, ProviderError> {
-        let known = self.list("/ssh_keys", &[], "ssh_keys").await?;
-        let mut ids = Vec::new();
+    ) -> Result<Vec<ProjectKey>, ProviderError> {
+        let mut known = self.list("/ssh_keys", &[], "ssh_keys").await?;
+        let mut found = Vec::new();
         for key in keys {
             let same =
                 |one: &&Value| one["public_key"].as_str().is_some_and(|other| is_same(other, key));
-            let id = match known.iter().find(same) {
-                Some(found) => found["id"].clone(),
+            let project_key = match known.iter().find(same) {
+                Some(existing) => project_key(existing),
                 None => {
                     let body = json!({ "name": name(key), "public_key": key });
                     let added = self.client.call(Call::post("/ssh_keys", Some(&body))).await?;
-                    added["ssh_key"]["id"].clone()
+                    known.push(added["ssh_key"].clone());
+                    project_key(&added["ssh_key"])
                 }
             };
-            let missing = || self.client.malformed("/ssh_keys", "a key has no id");
-            ids.push(id.as_u64().ok_or_else(missing)?);
+            let missing = || self.client.malformed("/ssh_keys", "a key has no id or no name");
+            let project_key = project_key.ok_or_else(missing)?;
+            if !found.contains(&project_key) {
+                found.push(project_key);
+            }
         }
-        Ok(ids)
+        Ok(found)
     }
+}
+
+fn project_key(value: &Value) -> Option<ProjectKey> {
+    Some(ProjectKey { id: value["id"].as_u64()?, name: value["name"].as_str()?.to_owned() })
 }
 
 /// Compares keys without their comments.

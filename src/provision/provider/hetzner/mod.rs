@@ -1,5 +1,6 @@
 //! The Hetzner Cloud API, version 1.
 
+mod catalog;
 mod keys;
 mod read;
 mod remedies;
@@ -9,9 +10,11 @@ pub(crate) use remedies::REMEDIES;
 
 use crate::http::Call;
 use crate::{
-    Action, Capabilities, Client, Device, Event, Labels, NewDevice, OnAccepted, Provider,
-    ProviderError, ProviderFuture, QueuedOrder,
+    Action, Capabilities, Client, Device, Event, Labels, NewDevice, NotOffered, OnAccepted,
+    Provider, ProviderError, ProviderFuture, QueuedOrder,
 };
+use catalog::Catalog;
+use keys::ProjectKey;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -46,12 +49,12 @@ impl Hetzner {
         self.client.pages(path, &query, name, read::page).await
     }
 
-    /// Orders one server and returns the response. `key_cache` holds the SSH keys of the previous
-    /// server, and their ids.
+    /// Orders one server and returns the response. `key_cache` holds the public keys of the previous
+    /// server, and the same keys in the project.
     async fn create_one<'d>(
         &self,
         device: &'d NewDevice,
-        key_cache: &mut (&'d [String], Vec<u64>),
+        key_cache: &mut (&'d [String], Vec<ProjectKey>),
     ) -> Result<Value, ProviderError> {
         // Most servers have the same keys.
         if key_cache.0 != device.keys {
@@ -68,9 +71,14 @@ impl Hetzner {
         body: Option<&Value>,
     ) -> Result<(), ProviderError> {
         let path = format!("/servers/{}/actions/{action}", device.id);
-        let response = self.client.call(Call::post(&path, body)).await?;
+        self.call_and_wait(Call::post(&path, body)).await
+    }
+
+    /// Sends a request, and waits for the action that it starts.
+    async fn call_and_wait(&self, call: Call<'_>) -> Result<(), ProviderError> {
+        let (service, request) = (self.client.service(), call.name());
+        let response = self.client.call(call).await?;
         let Some(cause) = self.wait_for_action(&response["action"]).await? else { return Ok(()) };
-        let (service, request) = (self.client.service(), format!("POST {path}"));
         let remedy = self.client.remedy(&cause);
         Err(ProviderError::Failed { service, request, cause, remedy })
     }
@@ -93,19 +101,35 @@ impl Hetzner {
         Ok((action["status"] == "error").then(|| read::action_error(&action)))
     }
 
-    /// The image that the server was created from. The API expects a string, even for an id.
+    /// Waits until a new server is installed and started. Returns the cause if this failed.
+    async fn wait_for_server(&self, response: &Value) -> Result<Option<String>, ProviderError> {
+        let later = response["next_actions"].as_array().map(Vec::as_slice).unwrap_or_default();
+        for action in std::iter::once(&response["action"]).chain(later) {
+            if let Some(cause) = self.wait_for_action(action).await? {
+                return Ok(Some(cause));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn catalog(&self) -> Result<Catalog, ProviderError> {
+        let server_types = self.list("/server_types", &[], "server_types").await?;
+        // Deprecated images can still be ordered.
+        let query = [("type", "system"), ("type", "app"), ("include_deprecated", "true")];
+        let images = self.list("/images", &query, "images").await?;
+        Ok(Catalog { server_types, images, now: jiff::Timestamp::now() })
+    }
+
+    /// The name of the image that the server was created from, or the id of a snapshot, which has
+    /// no name.
     async fn image(&self, device: &Device) -> Result<Value, ProviderError> {
         let path = format!("/servers/{}", device.id);
         let server = self.client.call(Call::get(&path, &[])).await?;
         let image = &server["server"]["image"];
-        let id = ["id", "name"].into_iter().find_map(|key| match &image[key] {
-            Value::Null => None,
-            Value::String(name) => Some(json!(name)),
-            number => Some(json!(number.to_string())),
-        });
+        let name_or_id = [&image["name"], &image["id"]].into_iter().find(|one| !one.is_null());
         let missing =
             || self.client.malformed(&format!("GET {path}"), "its image no longer exists");
-        id.ok_or_else(missing)
+        name_or_id.cloned().ok_or_else(missing)
     }
 }
 
@@ -136,6 +160,20 @@ impl Provider for Hetzner {
         })
     }
 
+    fn not_offered<'a>(
+        &'a self,
+        devices: &'a [&'a NewDevice],
+    ) -> ProviderFuture<'a, Option<NotOffered>> {
+        Box::pin(async move {
+            match self.catalog().await {
+                Ok(catalog) => Ok(devices.iter().find_map(|device| catalog.check(device).err())),
+                // Compatible services may have no catalog.
+                Err(error) if error.is_missing() => Ok(None),
+                Err(error) => Err(error),
+            }
+        })
+    }
+
     /// Sends one request per server. Names are unique in a project, so a repeated request creates no second server.
     fn create<'a>(
         &'a self,
@@ -143,7 +181,7 @@ impl Provider for Hetzner {
         on_accepted: OnAccepted<'a>,
     ) -> ProviderFuture<'a, ()> {
         Box::pin(async move {
-            let mut keys: (&[String], Vec<u64>) = (&[], Vec::new());
+            let mut keys: (&[String], Vec<ProjectKey>) = (&[], Vec::new());
             let mut responses = Vec::new();
             for device in devices {
                 match self.create_one(device, &mut keys).await {
@@ -159,7 +197,7 @@ impl Provider for Hetzner {
             }
             let mut causes = Vec::new();
             for (device, response) in devices.iter().zip(&responses) {
-                let cause = self.wait_for_action(&response["action"]).await?;
+                let cause = self.wait_for_server(response).await?;
                 causes.extend(cause.map(|cause| format!("{}: {cause}", device.labels.host)));
             }
             if causes.is_empty() {
@@ -202,7 +240,7 @@ impl Provider for Hetzner {
     fn delete<'a>(&'a self, device: &'a Device) -> ProviderFuture<'a, ()> {
         Box::pin(async move {
             let path = format!("/servers/{}", device.id);
-            match self.client.call(Call::delete(&path)).await {
+            match self.call_and_wait(Call::delete(&path)).await {
                 Err(error) if !error.is_missing() => Err(error),
                 _ => Ok(()),
             }
@@ -226,7 +264,8 @@ impl Provider for Hetzner {
                 }
                 Action::Rescue => {
                     let keys = self.add_missing_keys(keys).await?;
-                    let body = json!({ "type": "linux64", "ssh_keys": keys });
+                    let ids: Vec<u64> = keys.iter().map(|key| key.id).collect();
+                    let body = json!({ "type": "linux64", "ssh_keys": ids });
                     self.server_action(device, "enable_rescue", Some(&body)).await?;
                     self.server_action(device, "reset", None).await
                 }

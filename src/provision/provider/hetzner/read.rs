@@ -17,7 +17,7 @@ pub(super) fn device(value: &Value) -> Option<Device> {
     let id = value["id"].as_u64()?.to_string();
     let provider_state = value["status"].as_str().unwrap_or("unknown").to_owned();
     let name = |value: &Value| value["name"].as_str().unwrap_or_default().to_owned();
-    // `location` replaces the deprecated `datacenter`.
+    // Compatible services may still have `datacenter`, which Hetzner has replaced by `location`.
     let location = match &value["location"] {
         Value::Null => &value["datacenter"]["location"],
         location => location,
@@ -130,7 +130,7 @@ mod tests {
     fn nulls_and_wrong_types_are_accepted() {
         let value = json!({
             "id": 7, "status": null, "labels": {"mesoform-host": "h1", "team": null}, "location": null,
-            "datacenter": null, "server_type": "cx22", "public_net": null, "private_net": [null, {"ip": null}],
+            "datacenter": null, "server_type": "cx23", "public_net": null, "private_net": [null, {"ip": null}],
             "created": 12,
         });
         let device = device(&value).unwrap();
@@ -141,7 +141,7 @@ mod tests {
         let resources = json!([null, { "id": 7, "type": "server" }]);
         let action = json!({ "command": "create_server", "started": null, "resources": resources });
         assert_eq!(created_servers(&action), [(None, 7)]);
-        assert_eq!(price(&json!({ "server_types": [null] }), "cx22", "fsn1"), None);
+        assert_eq!(price(&json!({ "server_types": [null] }), "cx23", "fsn1"), None);
         assert!(!page(&json!({ "meta": null })).more);
     }
 }

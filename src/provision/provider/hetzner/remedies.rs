@@ -4,6 +4,7 @@
 use crate::http::Remedies;
 
 const BUSY: &str = "wait until other changes of the server have ended, then run the command again";
+const SERVER_TYPE: &str = "set mesoform_hetzner_type to a server type that the location offers";
 
 pub(crate) const REMEDIES: Remedies = &[
     (
@@ -24,11 +25,16 @@ pub(crate) const REMEDIES: Remedies = &[
     ),
     ("(protected)", "remove the protection of the server in the web console of Hetzner"),
     ("(maintenance)", "run the command again after the maintenance"),
+    ("(resource_locked)", "contact the support of Hetzner"),
+    (
+        "(deprecated_api_endpoint)",
+        "upgrade mesoform, since Hetzner has removed this part of its API",
+    ),
     ("(locked)", BUSY),
     ("(conflict)", BUSY),
     ("location", "set mesoform_hetzner_location to a location that has this server type"),
-    ("server_type", "set mesoform_hetzner_type to an existing server type, such as cx22"),
-    ("server type", "set mesoform_hetzner_type to an existing server type, such as cx22"),
-    ("image", "set mesoform_hetzner_image to an image for this server type, such as debian-12"),
+    ("server_type", SERVER_TYPE),
+    ("server type", SERVER_TYPE),
+    ("image", "set mesoform_hetzner_image to an image for this server type"),
     ("label", "correct mesoform_hetzner_labels: each is name=value, of letters, digits and -_."),
 ];

@@ -1,5 +1,6 @@
 //! Creates the bodies of requests.
 
+use super::keys::ProjectKey;
 use crate::{Labels, NewDevice};
 use serde_json::{Map, Value, json};
 
@@ -16,14 +17,20 @@ pub(super) fn labels(labels: &Labels, others: &[String]) -> Map<String, Value> {
     others.chain(ours).collect()
 }
 
-/// `keys` are the ids of the SSH keys, which the API expects as text here.
-pub(super) fn server(device: &NewDevice, keys: &[u64]) -> Value {
-    let keys: Vec<String> = keys.iter().map(u64::to_string).collect();
+/// The API takes an integer for an id, and a string for a name.
+fn id_or_name(text: &str) -> Value {
+    text.parse::<u64>().map_or_else(|_| json!(text), Value::from)
+}
+
+pub(super) fn server(device: &NewDevice, keys: &[ProjectKey]) -> Value {
+    // Names, since the published definition allows only strings, and the API does not read an id
+    // from a string.
+    let keys: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
     json!({
         "name": device.hostname,
-        "server_type": device.plan,
+        "server_type": id_or_name(&device.plan),
         "location": device.location,
-        "image": device.image,
+        "image": id_or_name(&device.image),
         "labels": labels(&device.labels, &device.tags),
         "user_data": device.user_data,
         "ssh_keys": keys,

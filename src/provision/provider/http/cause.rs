@@ -36,10 +36,16 @@ pub(crate) fn message(error: &Value) -> Option<String> {
     if let Some(text) = error.as_str() {
         return Some(text.to_owned()).filter(|text| !text.is_empty());
     }
-    let text = error["message"].as_str()?;
+    let mut text = error["message"].as_str()?.to_owned();
+    // Hetzner's reasons for invalid input.
+    for field in error["details"]["fields"].as_array().into_iter().flatten() {
+        let name = field["name"].as_str().unwrap_or("a field");
+        let reasons = field["messages"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        text.extend(reasons.map(|reason| format!(", {name}: {reason}")));
+    }
     Some(match error["code"].as_str() {
         Some(code) => format!("{text} ({code})"),
-        None => text.to_owned(),
+        None => text,
     })
 }
 

@@ -5,7 +5,7 @@ use crate::ProviderError;
 use jiff::Timestamp;
 use mesoform_errors::cause as cause_of;
 use mesoform_identity::Secret;
-use reqwest::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{ACCEPT, CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Method, Response, StatusCode, Url, redirect};
 use serde_json::Value;
 use std::time::Duration;
@@ -65,7 +65,7 @@ impl<'a> Call<'a> {
         Self { method: Method::DELETE, path, query: &[], body: None, idempotent: true }
     }
 
-    fn name(&self) -> String {
+    pub fn name(&self) -> String {
         format!("{} {}", self.method, self.path)
     }
 }
@@ -85,7 +85,10 @@ impl Client {
             value.map_err(|_| "the token contains characters that are not allowed".to_owned())?;
         value.set_sensitive(true);
         let http = reqwest::Client::builder()
-            .default_headers(HeaderMap::from_iter([(HeaderName::from_static(name), value)]))
+            .default_headers(HeaderMap::from_iter([
+                (HeaderName::from_static(name), value),
+                (ACCEPT, HeaderValue::from_static("application/json")),
+            ]))
             .user_agent(concat!("mesoform/", env!("CARGO_PKG_VERSION")))
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(retries.timeout)

@@ -53,6 +53,8 @@ impl AttemptFailure {
     ) -> Option<Self> {
         match status {
             429 => Some(Self::RateLimited { wait: wait(headers, now) }),
+            // Error codes of Hetzner for locks that do not end by themselves.
+            423 if cause.ends_with("(protected)") || cause.ends_with("(resource_locked)") => None,
             423 => Some(Self::Locked),
             // An error code of Hetzner. Other errors with this status, such as names that are in use, are permanent.
             409 if cause.ends_with("(conflict)") => Some(Self::Locked),

@@ -15,7 +15,7 @@ use crate::{
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 
-/// The largest page size that the API allows.
+/// The API's default is 10, and its maximum 1,000.
 const PER_PAGE: &str = "100";
 /// Interval between requests for the state of a batch.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

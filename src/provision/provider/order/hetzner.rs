@@ -30,7 +30,7 @@ pub(super) fn read(
     }
     let device = NewDevice {
         hostname,
-        plan: variables.required("mesoform_hetzner_type", "a server type, such as cx22"),
+        plan: variables.required("mesoform_hetzner_type", "a server type, such as cx23"),
         location: variables.required("mesoform_hetzner_location", "a location, such as fsn1"),
         image: variables.required("mesoform_hetzner_image", "an image, such as debian-12"),
         // `labels` are mesoform's own. The user's labels are kept in `tags`.

@@ -11,9 +11,14 @@ fn operator(hetzner: &Hetzner) -> Operator {
 }
 
 fn operator_at(url: &str) -> Operator {
+    operator_with(url, "")
+}
+
+/// `variables` apply to the last host.
+fn operator_with(url: &str, variables: &str) -> Operator {
     let inventory = format!(
-        "[masters]\nm[1:3]\n[all:vars]\nmesoform_provider=hetzner\nmesoform_hetzner_url={url}\n\
-         mesoform_hetzner_type=cx22\nmesoform_hetzner_location=fsn1\nmesoform_hetzner_image=debian-12\n\
+        "[masters]\nm[1:2]\nm3 {variables}\n[all:vars]\nmesoform_provider=hetzner\nmesoform_hetzner_url={url}\n\
+         mesoform_hetzner_type=cx23\nmesoform_hetzner_location=fsn1\nmesoform_hetzner_image=debian-12\n\
          mesoform_hetzner_token_file=token\nmesoform_authorized_keys=key.pub\nmesoform_hetzner_labels=team=a\n"
     );
     Operator::with(&inventory, Hetzner::TOKEN)
@@ -27,14 +32,14 @@ async fn servers_are_created_once_changed_and_deleted() {
     let operator = operator_at(&prism.url());
     let fleet = operator.fleet();
     let estimates = fleet.estimates(&["m1"]).await.unwrap();
-    assert_eq!(estimates[0].text, "Hetzner Cloud: cx22 with debian-12 in fsn1, 0.0060 USD an hour");
+    assert_eq!(estimates[0].text, "Hetzner Cloud: cx23 with debian-12 in fsn1, 0.0060 USD an hour");
 
     let found = operator.create().await.unwrap();
     assert_eq!(hetzner.names(), NAMES);
     assert_eq!(hetzner.keys(), [KEY]);
     let order = hetzner.order("cloud-m1");
     let ordered = ["server_type", "location", "image"].map(|field| &order[field]);
-    assert_eq!(ordered, ["cx22", "fsn1", "debian-12"]);
+    assert_eq!(ordered, ["cx23", "fsn1", "debian-12"]);
     assert!(found.hosts().all(|(_, _, server)| server.tags == ["team=a"]));
     assert_eq!(operator.create().await.unwrap(), found);
     assert_eq!(hetzner.names(), NAMES);
@@ -49,7 +54,16 @@ async fn servers_are_created_once_changed_and_deleted() {
         events.iter().filter_map(|event| event.text.strip_suffix(": success")).collect();
     assert_eq!(
         commands,
-        ["create_server", "poweron", "poweroff", "reset", "enable_rescue", "reset", "rebuild"]
+        [
+            "create_server",
+            "start_server",
+            "poweron",
+            "poweroff",
+            "reset",
+            "enable_rescue",
+            "reset",
+            "rebuild"
+        ]
     );
     let all: Vec<_> = found.devices().map(|(_, device)| device.clone()).collect();
     fleet.delete_all(&found, &all).await.unwrap();
@@ -123,6 +137,11 @@ async fn refused_orders_name_a_remedy() {
             "mesoform_cluster_name",
         ),
         (
+            423,
+            r#"{"error":{"code":"resource_locked","message":"the project is locked"}}"#,
+            "contact the support",
+        ),
+        (
             403,
             r#"{"error":{"code":"token_readonly","message":"the token is only allowed to perform GET requests"}}"#,
             "HCLOUD_TOKEN",
@@ -153,7 +172,7 @@ async fn actions_that_fail_later_are_reported() {
     let hetzner = Hetzner::on_loopback();
     let prism = Prism::on_loopback(&hetzner.url(), "hetzner/hcloud.json");
     let operator = operator_at(&prism.url());
-    hetzner.fail_next_action();
+    hetzner.fail_next_action("create_server");
     let error = operator.create().await.unwrap_err().to_string();
     for expected in
         ["could not create all machines: m1: Action failed", "`mesoform hosts delete HOST`"]
@@ -163,10 +182,95 @@ async fn actions_that_fail_later_are_reported() {
 
     let found = operator.create().await.unwrap();
     let fleet = operator.fleet();
-    hetzner.fail_next_action();
+    hetzner.fail_next_action("enable_rescue");
     let error = fleet.act(&found, "m1", Action::Rescue).await.unwrap_err().to_string();
     assert!(error.contains("enable_rescue failed: Action failed (action_failed)"), "{error}");
     let events = fleet.events(&found, "m1").await.unwrap();
     let last = events.last().unwrap().text.as_str();
     assert_eq!(last, "enable_rescue: error: Action failed", "the server is not restarted");
+}
+
+#[tokio::test]
+async fn failed_first_start_is_reported() {
+    let hetzner = Hetzner::on_loopback();
+    hetzner.fail_next_action("start_server");
+    let error = operator(&hetzner).create().await.unwrap_err().to_string();
+    assert!(error.contains("could not create all machines: m1: Action failed"), "{error}");
+}
+
+#[tokio::test]
+async fn server_that_remains_does_not_count_as_deleted() {
+    let hetzner = Hetzner::on_loopback();
+    let operator = operator(&hetzner);
+    let (found, fleet) = (operator.create().await.unwrap(), operator.fleet());
+    hetzner.fail_next_action("delete_server");
+    let error = fleet.delete(&found, "m1").await.unwrap_err().to_string();
+    assert!(error.contains("failed: Action failed"), "{error}");
+
+    let removed =
+        r#"{"error":{"code":"deprecated_api_endpoint","message":"API functionality was removed"}}"#;
+    hetzner.inject("DELETE", ApiFault::Error(410, removed));
+    let error = fleet.delete(&found, "m1").await.unwrap_err().to_string();
+    assert!(error.contains("upgrade mesoform"), "{error}");
+    assert_eq!(hetzner.names(), NAMES);
+}
+
+#[tokio::test]
+async fn withdrawn_types_and_images_are_refused_before_the_first_order() {
+    let hetzner = Hetzner::on_loopback();
+    for (variables, expected) in [
+        (
+            "mesoform_hetzner_type=cx22",
+            "m3: Hetzner Cloud does not offer the server type cx22 in fsn1; set mesoform_hetzner_type to one of: \
+             cax11, cx23",
+        ),
+        (
+            "mesoform_hetzner_type=cpx11",
+            "m3: Hetzner Cloud does not offer the server type cpx11 in fsn1; set mesoform_hetzner_type to one of: \
+             cax11, cx23",
+        ),
+        (
+            "mesoform_hetzner_location=fsn9",
+            "m3: Hetzner Cloud does not offer servers in fsn9; set mesoform_hetzner_location to one of: ash, fsn1",
+        ),
+        (
+            "mesoform_hetzner_type=cax11",
+            "m3: Hetzner Cloud does not offer the image debian-12 for cax11; set mesoform_hetzner_image to one of: \
+             ubuntu-24.04",
+        ),
+    ] {
+        let operator = operator_with(&hetzner.url(), variables);
+        let check = operator.fleet().estimates(&["m1", "m2", "m3"]).await;
+        assert_eq!(check.unwrap_err().to_string(), expected);
+        assert_eq!(operator.create().await.unwrap_err().to_string(), expected);
+    }
+    assert!(hetzner.names().is_empty() && hetzner.keys().is_empty());
+}
+
+#[tokio::test]
+async fn server_is_created_and_reinstalled_from_a_snapshot() {
+    let hetzner = Hetzner::on_loopback();
+    let operator = operator_with(&hetzner.url(), "mesoform_hetzner_image=4711");
+    let found = operator.create().await.unwrap();
+    assert_eq!(hetzner.order("cloud-m3")["image"], 4711);
+    operator.fleet().act(&found, "m3", Action::Reinstall).await.unwrap();
+}
+
+#[tokio::test]
+async fn key_that_is_named_twice_is_added_once() {
+    let hetzner = Hetzner::on_loopback();
+    let operator = operator(&hetzner);
+    std::fs::write(operator.key_file(), format!("{KEY}\n{KEY}@desktop\n")).unwrap();
+    operator.create().await.unwrap();
+    assert_eq!((hetzner.keys().len(), hetzner.keys_of("cloud-m1").len()), (1, 1));
+}
+
+#[tokio::test]
+async fn invalid_field_is_named() {
+    let hetzner = Hetzner::on_loopback();
+    let operator = operator_with(&hetzner.url(), "mesoform_hetzner_labels=team=a/b");
+    let error = operator.create().await.unwrap_err().to_string();
+    for expected in ["labels: a label value is not correctly", "correct mesoform_hetzner_labels"] {
+        assert!(error.contains(expected), "{error}");
+    }
 }

@@ -220,8 +220,9 @@ async fn a_machine_that_cannot_be_deleted_does_not_stop_the_others() {
     let busy = r#"{"errors":["Cannot delete a device while it is provisioning"]}"#;
     metal.inject("DELETE", ApiFault::Error(422, busy));
     let error = fleet.delete_all(&found, &devices).await.unwrap_err().to_string();
-    assert!(error.starts_with("m1: ") && error.contains("after its installation"), "{error}");
-    assert_eq!(metal.hostnames(), ["m1"]);
+    let (host, cause) = error.split_once(": ").unwrap();
+    assert!(cause.contains("after its installation"), "{error}");
+    assert_eq!(metal.hostnames(), [host]);
 }
 
 /// Some services take back a machine whose installation failed, and then forbid access to it.
