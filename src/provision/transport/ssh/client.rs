@@ -11,7 +11,7 @@ use russh::keys::{Certificate, HashAlg, PublicKey, PublicKeyOrCertificate};
 use crate::error::{PresentedKey, RecordedKey, TransportError};
 use crate::host_messages::HostMessages;
 use crate::known_hosts::{
-    self, KeyStatus, KnownHost, KnownHosts, NewHostKey, NewHostKeys, fingerprint,
+    self, KeyStatus, KnownHost, KnownHosts, NewHostKey, NewHostKeys, fingerprint, matches_wildcards,
 };
 use crate::shell::shell_word;
 use crate::target::{HostKeyChecking, Target};
@@ -145,11 +145,22 @@ impl Client {
                 .validate_at(now, &trusted)
                 .map_err(|_| "its signature or its validity period is wrong".to_owned())
         });
-        result.map_err(|cause| TransportError::HostCertificate {
-            host: self.target.name.clone(),
-            lookup: self.principal(),
-            cause,
-        })
+        match result {
+            // Like OpenSSH, ignore an invalid certificate if known_hosts has the key itself.
+            Err(cause) if !self.is_known(key) => {
+                let (host, lookup) = (host.clone(), self.principal());
+                Err(TransportError::HostCertificate { host, lookup, cause })
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_known(&self, key: &KeyData) -> bool {
+        match self.known.check(key) {
+            KeyStatus::Known => true,
+            KeyStatus::Unknown => self.is_known_without_port(key),
+            KeyStatus::Changed(_) | KeyStatus::Revoked(_) => false,
+        }
     }
 
     fn is_known_without_port(&self, key: &KeyData) -> bool {
@@ -165,8 +176,12 @@ impl Client {
         }
         let name = self.principal();
         let principals = certificate.valid_principals();
-        // A certificate without principals is valid for all hosts. Principals have no wildcards.
-        if !principals.is_empty() && !principals.contains(&name) {
+        // As in OpenSSH 10.3. Otherwise such a certificate would be valid for all hosts of its CA.
+        if principals.is_empty() {
+            return Err("it has no principals".to_owned());
+        }
+        let is_match = |pattern: &String| matches_wildcards(pattern.as_bytes(), name.as_bytes());
+        if !principals.iter().any(is_match) {
             return Err(format!("it was issued for {}, not for {name}", principals.join(", ")));
         }
         Ok(())

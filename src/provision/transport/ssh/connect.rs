@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use russh::client::{Config, Handle};
 use russh::keys::Algorithm;
-use russh::{Preferred, client};
+use russh::{Preferred, cipher, client, kex, mac};
 use tokio::time::timeout;
 
 use super::Client;
@@ -168,7 +168,7 @@ fn config(target: &Target, known: &KnownHosts, portless: &KnownHosts) -> Config 
 /// Prefers the key types in known_hosts, so that the host presents a known key. Requests
 /// certificates only if known_hosts has a CA for the host.
 fn preferred_algorithms(target: &Target, known: &KnownHosts, portless: &KnownHosts) -> Preferred {
-    let mut preferred = Preferred::DEFAULT;
+    let mut preferred = default_algorithms();
     let known_kinds = known.kinds();
     let is_known = |kind: &Algorithm| {
         known_kinds.iter().any(|known| known == kind || (is_rsa(known) && is_rsa(kind)))
@@ -180,6 +180,19 @@ fn preferred_algorithms(target: &Target, known: &KnownHosts, portless: &KnownHos
     if is_checked && known.authorities().chain(portless.authorities()).next().is_some() {
         preferred.host_key_certificates = Cow::Owned(all);
     }
+    preferred
+}
+
+/// The defaults of russh, and the other algorithms that it supports and `ssh` offers by default.
+fn default_algorithms() -> Preferred {
+    let mut preferred = Preferred::DEFAULT;
+    let key_exchanges = preferred.kex.to_mut();
+    // As in OpenSSH, the NIST curves come before the slow Diffie-Hellman groups.
+    let at = key_exchanges.iter().position(|name| *name == kex::DH_GEX_SHA256).unwrap_or_default();
+    let curves = [kex::ECDH_SHA2_NISTP256, kex::ECDH_SHA2_NISTP384, kex::ECDH_SHA2_NISTP521];
+    key_exchanges.splice(at..at, curves);
+    preferred.cipher.to_mut().push(cipher::AES_128_GCM);
+    preferred.mac.to_mut().extend([mac::HMAC_SHA1_ETM, mac::HMAC_SHA1]);
     preferred
 }
 

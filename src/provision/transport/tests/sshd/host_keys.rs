@@ -182,7 +182,7 @@ async fn revoked_host_certificates_are_refused_like_openssh() {
     let sshd = sshd_or_return!();
     let authority = generate_key(sshd.dir.path(), "authority", "ed25519", "");
     generate_key(sshd.dir.path(), "other", "ed25519", "");
-    let sign = ["-q", "-h", "-I", "host", "-z", "7", "-s"];
+    let sign = ["-q", "-h", "-I", "host", "-n", "127.0.0.1", "-z", "7", "-s"];
     run(Command::new("ssh-keygen").args(sign).arg(authority).arg(sshd.path("host_ed25519.pub")));
     use_host_certificate(&sshd);
     let read = |name: &str| std::fs::read_to_string(sshd.path(name)).unwrap();
@@ -232,22 +232,22 @@ async fn host_certificate_is_checked() {
     let mut results = String::new();
     for (principal, validity, marker) in [
         ("127.0.0.1", "-1h:+1h", "@cert-authority *"),
-        ("127.0.0.*", "-1h:+1h", "@cert-authority *"),
-        ("", "-1h:+1h", "@cert-authority *"),
         ("127.0.0.1", "-1h:+1h", "@cert-authority 127.0.0.1"),
         ("other,127.0.0.1", "-1h:+1h", "@cert-authority [127.0.0.1]:*"),
         ("other", "-1h:+1h", "@cert-authority *"),
         ("127.0.0.1", "-2h:-1h", "@cert-authority *"),
         ("127.0.0.1", "-1h:+1h", "@cert-authority elsewhere"),
         ("127.0.0.1", "-1h:+1h", "@revoked * KEY\n@cert-authority *"),
+        ("other", "-1h:+1h", "* HOST\n@cert-authority *"),
+        ("127.0.0.1", "-2h:-1h", "* HOST\n@cert-authority *"),
     ] {
         let mut sign = Command::new("ssh-keygen");
         sign.args(["-q", "-h", "-I", "host", "-V", validity, "-s"]).arg(&authority);
-        if !principal.is_empty() {
-            sign.args(["-n", principal]);
-        }
-        run(sign.arg(sshd.path("host_ed25519.pub")));
-        let marker = marker.replace("KEY", public.trim());
+        run(sign.args(["-n", principal]).arg(sshd.path("host_ed25519.pub")));
+        let marker = match marker.strip_prefix("* HOST") {
+            Some(rest) => format!("* {}{rest}", sshd.host_key("ed25519")),
+            None => marker.replace("KEY", public.trim()),
+        };
         sshd.write_known_hosts(&format!("{marker} {public}"));
         let expected = openssh_accepts(&sshd, &[]);
         let ours = sshd.open(&sshd.target()).await;
@@ -258,4 +258,30 @@ async fn host_certificate_is_checked() {
         results.starts_with('+') && results.contains('-'),
         "the table needs both results: {results}"
     );
+}
+
+/// The results are those of OpenSSH 10.3. Earlier versions accept an empty list, and no wildcards.
+#[tokio::test]
+async fn host_certificate_needs_a_matching_principal() {
+    let sshd = sshd_or_return!();
+    let authority = generate_key(sshd.dir.path(), "authority", "ed25519", "");
+    let public = std::fs::read_to_string(sshd.path("authority.pub")).unwrap();
+    use_host_certificate(&sshd);
+    sshd.write_known_hosts(&format!("@cert-authority * {public}"));
+    for (principals, refusal) in [
+        (None, Some("it has no principals")),
+        (Some("127.0.0.*"), None),
+        (Some("other,127.0.0.?"), None),
+        (Some("127.0.1.*"), Some("it was issued for 127.0.1.*, not for 127.0.0.1")),
+    ] {
+        let mut sign = Command::new("ssh-keygen");
+        sign.args(["-q", "-h", "-I", "host", "-s"]).arg(&authority);
+        sign.args(principals.into_iter().flat_map(|principals| ["-n", principals]));
+        run(sign.arg(sshd.path("host_ed25519.pub")));
+        match (sshd.open(&sshd.target()).await, refusal) {
+            (Ok(_), None) => {}
+            (Err(error), Some(refusal)) if error.to_string().contains(refusal) => {}
+            (result, _) => panic!("{principals:?}: {result:?}"),
+        }
+    }
 }

@@ -9,6 +9,7 @@
     reason = "tests print, and fail by panicking"
 )]
 
+mod algorithms;
 mod bastion;
 mod control_master;
 mod downloads;
