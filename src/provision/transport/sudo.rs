@@ -149,8 +149,7 @@ pub(crate) fn without_prompt(stderr: &str) -> String {
 /// Whether sudo has refused the password and asks again. PAM may use a prompt of its own, so this
 /// function also looks for sudo's error message.
 pub(crate) fn asks_again(stderr: &str, prompt: &str) -> bool {
-    let again = ["Sorry, try again.", "Authentication failed, try again."];
-    stderr.matches(prompt).count() > 1 || again.iter().any(|words| stderr.contains(words))
+    stderr.matches(prompt).count() > 1 || contains_any(stderr, &TRY_AGAIN)
 }
 
 /// Whether `env`, which starts sudo in the command line of [`wrap`], has not found sudo.
@@ -176,14 +175,12 @@ pub(crate) fn sudo_error(
         }
         Exit::Code(1) => {
             let line = stderr.lines().rfind(|line| is_refusal(line))?;
-            let is_password = PASSWORD_FAILED.iter().any(|words| line.contains(words));
+            let is_wrong = contains_any(stderr, &TRY_AGAIN) || contains_any(line, &PASSWORD_WRONG);
+            let is_needed = contains_any(line, &PASSWORD_NEEDED);
             match &sudo_user.password_from {
-                None if PASSWORD_NEEDED.iter().any(|words| line.contains(words)) => {
-                    Some(TransportError::SudoPassword { host, user })
-                }
-                // For a wrong password, sudo prints "incorrect password attempt". So
-                // "password is required" means that sudo has prompted for a second factor.
-                Some(_) if line.contains("password is required") => {
+                None if is_needed => Some(TransportError::SudoPassword { host, user }),
+                // sudo has not refused the password, so the unanswered prompt was another one.
+                Some(_) if !is_wrong && contains_any(line, &INPUT_CLOSED) => {
                     let cause = "it accepts the password, and asks for a second factor".to_owned();
                     let remedy = AuthRestriction::SecondFactor.remedy("sudo", &user).into();
                     Some(TransportError::BecomeRefused {
@@ -194,7 +191,7 @@ pub(crate) fn sudo_error(
                         remedy,
                     })
                 }
-                Some(variable) if is_password => {
+                Some(variable) if is_needed || contains_any(line, &PASSWORD_WRONG) => {
                     let variable = variable.clone();
                     Some(TransportError::SudoWrongPassword { host, user, variable })
                 }
@@ -209,34 +206,47 @@ pub(crate) fn sudo_error(
     }
 }
 
-/// Messages of sudo and sudo-rs about a missing password.
-const PASSWORD_NEEDED: [&str; 3] =
-    ["password is required", "authentication is required", "terminal is required"];
+/// Messages of sudo and sudo-rs after a wrong password, before the next prompt.
+const TRY_AGAIN: [&str; 2] = ["sorry, try again.", "authentication failed, try again."];
 
-/// Messages of sudo and sudo-rs about a missing or wrong password.
-const PASSWORD_FAILED: [&str; 6] = [
+/// Their last messages if the input ends at a prompt.
+const INPUT_CLOSED: [&str; 2] = ["password is required", "required but not attempted"];
+
+/// Their messages about a missing password.
+const PASSWORD_NEEDED: [&str; 6] = [
     "password is required",
+    "required but not attempted",
     "authentication is required",
+    "interaction is required",
     "terminal is required",
-    "incorrect password attempt",
-    "incorrect authentication attempt",
     "no password was provided",
 ];
 
+/// Their messages about a wrong password.
+const PASSWORD_WRONG: [&str; 2] =
+    ["incorrect password attempt", "incorrect authentication attempt"];
+
+/// Their messages about a user who may not become root.
+const USER_REFUSED: [&str; 7] = [
+    "not in the sudoers file",
+    "is not allowed to",
+    "may not run",
+    "i'm afraid i can't do that",
+    "you must have a tty",
+    "account validation failure",
+    "account expired",
+];
+
 fn is_refusal(line: &str) -> bool {
-    [
-        "not in the sudoers file",
-        "is not allowed to",
-        "may not run",
-        // sudo-rs
-        "I'm afraid I can't do that",
-        "you must have a tty",
-        "account validation failure",
-        "Account expired",
-    ]
-    .iter()
-    .chain(&PASSWORD_FAILED)
-    .any(|words| line.contains(words))
+    [&PASSWORD_NEEDED[..], &PASSWORD_WRONG, &USER_REFUSED]
+        .iter()
+        .any(|messages| contains_any(line, messages))
+}
+
+/// `messages` are in lower case, since sudo and the versions of sudo-rs differ in their capitals.
+fn contains_any(text: &str, messages: &[&str]) -> bool {
+    let text = text.to_lowercase();
+    messages.iter().any(|message| text.contains(message))
 }
 
 /// The error if sudo, su or doas does not start the root shell. `message` is that program's output.

@@ -70,6 +70,27 @@ fn messages_of_sudo_rs_are_recognised() {
     }
 }
 
+/// mesoform closes the input at the second prompt.
+#[test]
+fn wrong_password_and_second_factor_are_distinguished() {
+    let error = |stderr: &str| {
+        let error = sudo_error("h", &with_password(), &Exit::Code(1), stderr);
+        error.map(|error| error.to_string()).unwrap_or_default()
+    };
+    for closed_input in [
+        // sudo-rs 0.2.11 and later.
+        "sudo: Authentication required but not attempted\n",
+        "sudo: no password was provided\nsudo: a password is required\n",
+    ] {
+        let wrong = error(&format!("sudo: Authentication failed, try again.\n{closed_input}"));
+        assert!(wrong.contains("correct ansible_become_pass"), "{closed_input}: {wrong}");
+        let second = error(closed_input);
+        assert!(second.contains("asks for a second factor"), "{closed_input}: {second}");
+    }
+    let too_long = error("sudo: Incorrect authentication attempt\n");
+    assert!(too_long.contains("correct ansible_become_pass"), "{too_long}");
+}
+
 #[test]
 fn ansible_become_variables_are_used() {
     use BecomeMethod::{Doas, Su, Sudo};
