@@ -90,6 +90,15 @@ else
 output=$(mv -f -- "$tmp" "$bin" 2>&1) || fail_because "$output"
 fi
 }
+# Where /opt is a link to /var/opt (Fedora CoreOS), files can get the SELinux type var_t, which systemd may not execute.
+set_selinux_type() {
+case $(stat -c %C -- "$bin" 2>/dev/null) in
+*:var_t:*)
+output=$(chcon -t bin_t -- "$bin" 2>&1) || [ "$(getenforce 2>/dev/null)" != Enforcing ] ||
+fail place "SELinux does not let systemd execute it ($output); give $bin the type bin_t"
+;;
+esac
+}
 follow_instructions() {
 why=
 while say missing "$(one_line "$why")"; do
@@ -110,5 +119,6 @@ ask) follow_instructions ;;
 *) say missing; exit 75 ;;
 esac
 fi
+set_selinux_type
 say ready
 exec "$bin" "$@"

@@ -192,6 +192,36 @@ async fn damaged_binary_counts_as_missing() {
     assert_eq!(start_installed(TOOLS, flip_one_bit).await.0.trim_end(), missing);
 }
 
+/// Runs the script with an installed binary of this SELinux type, and with stubs for the tools of
+/// SELinux. Returns the script's message, and the options that `chcon` got.
+async fn start_with_selinux(file_type: &str, mode: &str, chcon_code: u8) -> (String, String) {
+    let calls = TempDir::new().unwrap();
+    let log = calls.path().join("chcon");
+    let add_tools = |binary: &Path| {
+        let tools = binary.ancestors().nth(3).unwrap().join("tools");
+        for (name, script) in [
+            ("stat", format!("echo system_u:object_r:{file_type}:s0")),
+            ("getenforce", format!("echo {mode}")),
+            ("chcon", format!("echo \"$1 $2\" >{}; exit {chcon_code}", log.display())),
+        ] {
+            std::fs::write(tools.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+            std::fs::set_permissions(tools.join(name), Permissions::from_mode(0o755)).unwrap();
+        }
+    };
+    let (reply, _) = start_installed(TOOLS, add_tools).await;
+    (reply, std::fs::read_to_string(log).unwrap_or_default())
+}
+
+#[tokio::test]
+async fn binary_gets_a_selinux_type_that_systemd_may_execute() {
+    let ready = |chcon: &str| ("mesoform-carry ready".to_owned(), chcon.to_owned());
+    assert_eq!(start_with_selinux("var_t", "Enforcing", 0).await, ready("-t bin_t\n"));
+    assert_eq!(start_with_selinux("usr_t", "Enforcing", 0).await, ready(""));
+    assert_eq!(start_with_selinux("var_t", "Permissive", 1).await, ready("-t bin_t\n"));
+    let (reply, _) = start_with_selinux("var_t", "Enforcing", 1).await;
+    assert!(reply.starts_with("mesoform-carry error place SELinux"), "{reply}");
+}
+
 #[tokio::test]
 async fn a_host_that_cannot_serve_its_binary_is_reported() {
     let dir = TempDir::new().unwrap();

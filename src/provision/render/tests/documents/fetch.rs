@@ -135,3 +135,18 @@ fn download_has_time_and_size_limits() {
     assert!(unit.contains(&format!("\nLimitFSIZE={PLANNED_SIZE}\n")), "{unit}");
     assert!(unit.contains("timeout 900 wget ") && unit.contains("curl -g"), "{unit}");
 }
+
+/// Shell functions replace the tools that read and set the SELinux type.
+#[test]
+fn downloaded_binary_gets_a_selinux_type_that_systemd_may_execute() {
+    let unit = unit(Path::new("/opt/v/mesoform"), "http://127.0.0.1/");
+    let command = unit.lines().find_map(|line| line.strip_prefix("ExecStartPost=-+/bin/sh -c '"));
+    let command = command.unwrap().trim_end_matches('\'');
+    for (file_type, expected) in [("var_t", "-t bin_t /opt/v/mesoform\n"), ("usr_t", "")] {
+        let tools = format!("ls() {{ echo u:r:{file_type}:s0; }}; chcon() {{ echo \"$*\"; }}");
+        let output = Command::new("/bin/sh").args(["-c", &format!("{tools}; {command}")]).output();
+        let output = output.unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(String::from_utf8_lossy(&output.stdout), expected);
+    }
+}
