@@ -48,8 +48,8 @@ pub enum PreflightProblem {
     #[error("{path} has {free} MiB free, but {needed} MiB are required; free some space there")]
     DiskFull { path: String, free: u64, needed: u64 },
     #[error(
-        "it cannot resolve the name{} {} of the cluster's hosts; add {} to DNS or /etc/hosts, or \
-         set mesoform_address to an IP address",
+        "it cannot resolve the name{} {} of the cluster's hosts; add {} to DNS or /etc/hosts (the \
+         services use neither mDNS nor other NSS modules), or set mesoform_address to an IP address",
         if .0.len() == 1 { "" } else { "s" }, .0.join(", "),
         if .0.len() == 1 { "it" } else { "them" }
     )]

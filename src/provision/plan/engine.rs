@@ -78,7 +78,7 @@ impl ContainerEngine {
     }
 
     /// Packages of the distribution that install an engine. RHEL and its derivatives have no Docker
-    /// package, so all hosts with dnf or yum get Podman, which runs containers without a daemon.
+    /// package, so hosts with dnf or yum get Podman, except Amazon Linux ([`PackageNames::of`]).
     pub fn packages() -> PackageNames {
         let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
         PackageNames {

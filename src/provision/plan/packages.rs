@@ -13,6 +13,9 @@ pub enum PackageManager {
     Apt,
     /// Fedora, RHEL and their derivatives.
     Dnf,
+    /// The dnf of Amazon Linux, which has other packages.
+    #[serde(rename = "dnf-amazon")]
+    DnfAmazon,
     /// The predecessor of dnf.
     Yum,
     /// Alpine.
@@ -21,25 +24,31 @@ pub enum PackageManager {
 
 impl PackageManager {
     /// In the order of detection.
-    pub const ALL: [Self; 4] = [Self::Apt, Self::Dnf, Self::Yum, Self::Apk];
+    pub const ALL: [Self; 5] = [Self::Apt, Self::DnfAmazon, Self::Dnf, Self::Yum, Self::Apk];
 
     /// An environment variable that disables apt's prompts, and its value.
     pub const ENVIRONMENT: (&'static str, &'static str) = ("DEBIAN_FRONTEND", "noninteractive");
 
-    /// The program to run. Its presence identifies the package manager.
+    /// The program to run. Its presence identifies the package manager, together with
+    /// [`Self::release_file`].
     pub fn program(self) -> &'static str {
         match self {
             Self::Apt => "apt-get",
-            Self::Dnf => "dnf",
+            Self::Dnf | Self::DnfAmazon => "dnf",
             Self::Yum => "yum",
             Self::Apk => "apk",
         }
     }
 
+    /// A file that only the distribution of this package manager has, if others use the same program.
+    pub fn release_file(self) -> Option<&'static str> {
+        (self == Self::DnfAmazon).then_some("/etc/amazon-linux-release")
+    }
+
     /// Arguments that update the package lists.
     pub fn update_arguments(self) -> Vec<String> {
         self.arguments(match self {
-            Self::Dnf | Self::Yum => &["makecache"],
+            Self::Dnf | Self::DnfAmazon | Self::Yum => &["makecache"],
             Self::Apt | Self::Apk => &["update"],
         })
     }
@@ -48,7 +57,7 @@ impl PackageManager {
     pub fn upgrade_arguments(self) -> Vec<String> {
         self.arguments(match self {
             Self::Apt => &["dist-upgrade"],
-            Self::Dnf | Self::Yum => &["upgrade"],
+            Self::Dnf | Self::DnfAmazon | Self::Yum => &["upgrade"],
             Self::Apk => &["upgrade", "--update-cache", "--available"],
         })
     }
@@ -70,7 +79,7 @@ impl PackageManager {
                 "--assume-yes",
                 "--quiet",
             ],
-            Self::Dnf => &["-y"],
+            Self::Dnf | Self::DnfAmazon => &["-y"],
             // Without -t, yum stops at an unknown name.
             Self::Yum => &["-t", "-y"],
             Self::Apk => &["--quiet"],
@@ -83,7 +92,9 @@ impl PackageManager {
     pub fn query_command(self, package: &str) -> Vec<String> {
         let args: &[&str] = match self {
             Self::Apt => &["dpkg-query", "-W", "-f", "${db:Status-Status} ${Version}", "--"],
-            Self::Dnf | Self::Yum => &["rpm", "-q", "--qf", "%{VERSION}-%{RELEASE}", "--"],
+            Self::Dnf | Self::DnfAmazon | Self::Yum => {
+                &["rpm", "-q", "--qf", "%{VERSION}-%{RELEASE}", "--"]
+            }
             Self::Apk => &["apk", "info", "-e"],
         };
         args.iter().copied().chain([package]).map(str::to_owned).collect()
@@ -98,7 +109,9 @@ impl PackageManager {
                 Some(("not-installed" | "config-files", _)) | None => PackageState::Absent,
                 _ => PackageState::Unfinished,
             },
-            Self::Dnf | Self::Yum => PackageState::Installed(output.trim().to_owned()),
+            Self::Dnf | Self::DnfAmazon | Self::Yum => {
+                PackageState::Installed(output.trim().to_owned())
+            }
             // The output has no version.
             Self::Apk => PackageState::Installed(String::new()),
         }
@@ -109,7 +122,10 @@ impl FromStr for PackageManager {
     type Err = ();
 
     fn from_str(name: &str) -> Result<Self, ()> {
-        let named = |manager: &Self| name == manager.name() || name == manager.program();
+        let named = |manager: &Self| {
+            name == manager.name()
+                || (name == manager.program() && manager.release_file().is_none())
+        };
         Self::ALL.into_iter().find(named).ok_or(())
     }
 }
@@ -119,6 +135,7 @@ impl PackageManager {
     pub fn name(self) -> &'static str {
         match self {
             Self::Apt => "apt",
+            Self::DnfAmazon => "dnf-amazon",
             other => other.program(),
         }
     }
@@ -140,17 +157,23 @@ pub enum PackageState {
 #[serde(deny_unknown_fields)]
 pub struct PackageNames {
     pub apt: Vec<String>,
-    /// Also for yum.
+    /// Also for yum and Amazon Linux.
     pub dnf: Vec<String>,
     pub apk: Vec<String>,
 }
 
 impl PackageNames {
-    pub fn of(&self, manager: PackageManager) -> &[String] {
+    pub fn of(&self, manager: PackageManager) -> Vec<String> {
+        // Amazon Linux has Podman only in an extra repository.
+        let for_amazon = |name: &String| match name.as_str() {
+            "podman-docker" => "docker".to_owned(),
+            _ => name.clone(),
+        };
         match manager {
-            PackageManager::Apt => &self.apt,
-            PackageManager::Dnf | PackageManager::Yum => &self.dnf,
-            PackageManager::Apk => &self.apk,
+            PackageManager::Apt => self.apt.clone(),
+            PackageManager::Dnf | PackageManager::Yum => self.dnf.clone(),
+            PackageManager::DnfAmazon => self.dnf.iter().map(for_amazon).collect(),
+            PackageManager::Apk => self.apk.clone(),
         }
     }
 
@@ -212,10 +235,14 @@ mod tests {
     fn package_manager_is_found_by_its_name_and_program() {
         for manager in PackageManager::ALL {
             assert_eq!(manager.name().parse(), Ok(manager));
-            assert_eq!(manager.program().parse(), Ok(manager));
+            assert_eq!(
+                manager.program().parse().map(PackageManager::program),
+                Ok(manager.program())
+            );
             let json = serde_json::to_value(manager).unwrap();
             assert_eq!(json, manager.name());
         }
+        assert_eq!("dnf".parse(), Ok(PackageManager::Dnf));
         assert!("pacman".parse::<PackageManager>().is_err());
     }
 }

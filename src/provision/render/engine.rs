@@ -46,7 +46,7 @@ impl Engine {
         context: &RenderContext,
     ) -> Result<Self, RenderError> {
         let manager = context.package_manager;
-        let packages = names.of(manager).to_vec();
+        let packages = names.of(manager);
         let engine = ContainerEngine::from_packages(Some(manager));
         // Every engine has a unit except Docker's snap, which these packages do not install.
         let unit = engine.unit().unwrap_or_default();

@@ -13,11 +13,11 @@ pub fn observe(host: &Host, names: &PackageNames) -> Result<Packages> {
     let mut observed = Packages { manager: find_manager(&host.tree)?, ..Packages::default() };
     let Some(manager) = observed.manager else { return Ok(observed) };
     for name in names.of(manager) {
-        let query = manager.query_command(name);
+        let query = manager.query_command(&name);
         let Some((program, arguments)) = query.split_first() else { continue };
         match host.commands.run(&CommandLine::new(program, &[]).with_args(arguments)) {
             Ok(done) if done.code == Some(0) => {
-                observed.states.insert(name.clone(), manager.parse_state(&done.stdout));
+                observed.states.insert(name, manager.parse_state(&done.stdout));
             }
             // The package is unknown, or the program for queries (`dpkg-query`, `rpm`) is missing.
             Ok(_) | Err(ApplyError::NoCommand { .. }) => {}
@@ -30,6 +30,11 @@ pub fn observe(host: &Host, names: &PackageNames) -> Result<Packages> {
 /// Returns the first supported package manager that is installed on the host.
 pub fn find_manager(tree: &RootFs) -> Result<Option<PackageManager>> {
     for manager in PackageManager::ALL {
+        if let Some(file) = manager.release_file()
+            && tree.entry(Path::new(file))?.is_none()
+        {
+            continue;
+        }
         for folder in PROGRAM_FOLDERS {
             if tree.entry(&Path::new(folder).join(manager.program()))?.is_some() {
                 return Ok(Some(manager));

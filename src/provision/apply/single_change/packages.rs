@@ -32,8 +32,8 @@ pub fn install(
         );
         return Err(ApplyError::Step { failure });
     };
-    let is_wanted = |name: &&String| wanted.split(' ').any(|word| word == name.as_str());
-    let packages: Vec<String> = names.of(manager).iter().filter(is_wanted).cloned().collect();
+    let is_wanted = |name: &String| wanted.split(' ').any(|word| word == name.as_str());
+    let packages: Vec<String> = names.of(manager).into_iter().filter(is_wanted).collect();
     let deadline = Instant::now() + INSTALL_TIMEOUT;
     let (commands, lock_timeout) = (host.commands.as_ref(), host.package_lock_timeout);
     let mut installer =

@@ -179,6 +179,19 @@ fn packages_match_distribution() {
 }
 
 #[test]
+fn amazon_linux_gets_docker() {
+    let test_host = prepared_host();
+    fs::write(test_host.at("etc/amazon-linux-release"), "Amazon Linux release 2023\n").unwrap();
+    stub(&test_host, "dnf", "note \"$@\"\n[ \"$2\" != install ] || : >\"$root/usr/bin/dockerd\"\n");
+    stub(&test_host, "rpm", "exit 1\n");
+    let todo = test_host.pending_changes(&engine_plan(&[]));
+    assert_eq!(todo[todo.len() - 2..], ["install package docker", "enable unit docker.service"]);
+    assert_eq!(apply(&test_host, &engine_plan(&[])).0, Outcome::Done { changed: 4 });
+    assert_eq!(calls(&test_host), ["dnf -y makecache", "dnf -y install docker"]);
+    assert_eq!(test_host.pending_changes(&engine_plan(&[])), [""; 0]);
+}
+
+#[test]
 fn existing_engine_is_kept() {
     let test_host = debian_host(APT);
     fs::write(test_host.at("usr/bin/podman"), "").unwrap();

@@ -19,7 +19,10 @@ pub struct PackageActions(PackageManager);
 
 impl PackageActions {
     pub fn of(reader: &dyn HostReader) -> Option<Self> {
-        let is_installed = |manager: &PackageManager| reader.which(manager.program()).is_some();
+        // Only the program matters, since documents name their packages themselves.
+        let is_installed = |manager: &PackageManager| {
+            manager.release_file().is_none() && reader.which(manager.program()).is_some()
+        };
         PackageManager::ALL.into_iter().find(is_installed).map(Self)
     }
 

@@ -41,7 +41,7 @@ pub(super) fn package_manager(host: &Host, spec_errors: &mut SpecErrors) -> Pack
     let manager = var.as_text().and_then(|text| text.to_lowercase().parse().ok());
     manager.unwrap_or_else(|| {
         let cause = format!("{MANAGER} is {}", var.value);
-        spec_errors.add(&var.origin, cause, "set it to apt, dnf, yum or apk");
+        spec_errors.add(&var.origin, cause, "set it to apt, dnf, dnf-amazon, yum or apk");
         PackageManager::Apt
     })
 }

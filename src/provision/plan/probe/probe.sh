@@ -114,12 +114,25 @@ units() {
   done
 }
 
-# Resolves all names in parallel, since each may need the full timeout. `ahosts` resolves them like the services;
-# `hosts` would query the DNS for IPv6 even if /etc/hosts has an IPv4 address.
+# Resolves a name like musl, the C library of the services: only from /etc/hosts and DNS, and without the search domains
+# if the name has a dot (unless `ndots` is set). `hosts` instead of `ahosts` would query the DNS for IPv6 even if
+# /etc/hosts has an IPv4 address.
+resolves() (
+  case $1 in
+  *.*) grep -q '^options.*ndots:' /etc/resolv.conf || export LOCALDOMAIN=. ;;
+  esac
+  timeout 5 getent -s 'hosts:files dns' ahosts "$1"
+  code=$?
+  # Exit code 1 is a wrong call: the getent of musl has no -s, and needs none.
+  [ "$code" = 1 ] || exit "$code"
+  timeout 5 getent ahosts "$1"
+)
+
+# Resolves all names in parallel, since each may need the full timeout.
 resolve() {
   command -v getent >/dev/null || return 0
   for name; do
-    { timeout 5 getent ahosts "$name" >/dev/null || echo "@unresolved $name"; } &
+    { resolves "$name" >/dev/null || echo "@unresolved $name"; } &
   done
   wait
 }

@@ -44,11 +44,13 @@ fn packages(names: &PackageNames) -> String {
     for (number, manager) in PackageManager::ALL.into_iter().enumerate() {
         let keyword = if number == 0 { "if" } else { "elif" };
         let (program, name) = (manager.program(), manager.name());
+        let release = manager.release_file().map(|file| format!(" && [ -e {file} ]"));
+        let release = release.unwrap_or_default();
         script.push_str(&format!(
-            "{keyword} command -v {program} >/dev/null; then\necho '@manager {name}'\n"
+            "{keyword} command -v {program} >/dev/null{release}; then\necho '@manager {name}'\n"
         ));
         for package in names.of(manager) {
-            let args = [package.clone()].into_iter().chain(manager.query_command(package));
+            let args = [package.clone()].into_iter().chain(manager.query_command(&package));
             script.push_str(&call("package", args));
         }
     }

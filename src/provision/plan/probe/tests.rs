@@ -105,6 +105,34 @@ fn unresolved_names_are_reported() {
     assert_eq!(unresolved, ["no-such-host.invalid", "odd'; $name"]);
 }
 
+/// The stubs of `getent` know one name from each source that glibc has.
+#[test]
+fn names_that_only_glibc_resolves_are_reported() {
+    let glibc = r#"sources='files dns mdns'
+[ "$1" != -s ] || { sources=$2; shift 2; }
+case $sources:$2:${LOCALDOMAIN-example.org} in
+*files*:in-hosts:* | *dns*:h1:example.org | *dns*:h1.example.org:* | *dns*:h2.rack:example.org) ;;
+*mdns:pi1.local:*) ;;
+*) exit 2 ;;
+esac"#;
+    let musl = r#"[ "$1" = ahosts ] || exit 1
+case $2 in in-hosts | h1 | h1.example.org) ;; *) exit 2 ;; esac"#;
+    let names = ["in-hosts", "h1", "h1.example.org", "h2.rack", "pi1.local"].map(str::to_owned);
+    let script = probe_script(&StateQuery { names: names.into(), ..StateQuery::default() });
+    for getent in [glibc, musl] {
+        let dir = tempfile::tempdir().unwrap();
+        let (stub, settings) = (dir.path().join("getent"), dir.path().join("resolv.conf"));
+        std::fs::write(&stub, format!("#!/bin/sh\n{getent}\n")).unwrap();
+        std::fs::set_permissions(&stub, PermissionsExt::from_mode(0o755)).unwrap();
+        std::fs::write(&settings, "search example.org\n").unwrap();
+        let mut shell = Command::new("sh");
+        shell.env("PATH", format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap()));
+        let script = script.replace("/etc/resolv.conf", settings.to_str().unwrap());
+        let (facts, _) = parse_probe(&run(shell, &script)).unwrap();
+        assert_eq!(Vec::from_iter(facts.unresolved), ["h2.rack", "pi1.local"], "{getent}");
+    }
+}
+
 #[test]
 fn path_states_are_collected() {
     let dir = tempfile::tempdir().unwrap();
@@ -241,6 +269,25 @@ fn package_states_are_collected() {
         matches!(parse_probe(other), Err(PlanError::Probe { .. })),
         "the package manager is missing"
     );
+}
+
+#[test]
+fn amazon_linux_is_distinguished_from_other_hosts_with_dnf() {
+    let dir = tempfile::tempdir().unwrap();
+    symlink("/bin/true", dir.path().join("dnf")).unwrap();
+    let release = dir.path().join("release");
+    let packages = Some(PackageNames::default());
+    let script = probe_script(&StateQuery { packages, ..StateQuery::default() })
+        .replace("apt-get", "no-apt-get")
+        .replace("/etc/amazon-linux-release", release.to_str().unwrap());
+    let manager = || {
+        let mut shell = Command::new("sh");
+        shell.env("PATH", format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap()));
+        parse_probe(&run(shell, &script)).unwrap().1.packages.manager.map(PackageManager::name)
+    };
+    assert_eq!(manager(), Some("dnf"));
+    std::fs::write(&release, "").unwrap();
+    assert_eq!(manager(), Some("dnf-amazon"));
 }
 
 #[test]

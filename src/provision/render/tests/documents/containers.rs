@@ -38,6 +38,14 @@ fn cloud_config_installs_engine_with_settings() {
 }
 
 #[test]
+fn amazon_linux_gets_docker() {
+    let cluster = Cluster::of(&CONTAINER_ENGINES.replace("=dnf", "=dnf-amazon"));
+    let engine = cluster.boot_config(cluster.spec.host("a2").unwrap()).engine.unwrap();
+    assert_eq!((engine.packages, engine.unit), (vec!["docker".to_owned()], "docker.service"));
+    assert!(engine.install.content.contains("/usr/bin/dnf -y install docker "));
+}
+
+#[test]
 fn settings_file_of_the_operator_is_written_once() {
     let file = "mesoform_extra_files=[{'path': '/etc/docker/daemon.json', 'content': '{}'}]\n";
     let cluster = Cluster::of(&format!("{CONTAINER_ENGINES}{file}"));
