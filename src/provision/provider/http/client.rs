@@ -5,7 +5,7 @@ use crate::ProviderError;
 use jiff::Timestamp;
 use mesoform_download::{ClientSettings, Proxies, cause as cause_of};
 use mesoform_identity::Secret;
-use reqwest::header::{CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
+use reqwest::header::{ACCEPT, CONTENT_LENGTH, HeaderMap, HeaderName, HeaderValue};
 use reqwest::{Method, Response, StatusCode, Url};
 use serde_json::Value;
 use std::time::Duration;
@@ -65,7 +65,7 @@ impl<'a> Call<'a> {
         Self { method: Method::DELETE, path, query: &[], body: None, idempotent: true }
     }
 
-    fn name(&self) -> String {
+    pub fn name(&self) -> String {
         format!("{} {}", self.method, self.path)
     }
 }
@@ -82,7 +82,7 @@ impl Client {
         let mut value =
             value.map_err(|_| "the token contains characters that are not allowed".to_owned())?;
         value.set_sensitive(true);
-        let headers = HeaderMap::from_iter([(HeaderName::from_static(name), value)]);
+        let headers = HeaderMap::from_iter([(HeaderName::from_static(name), value), (ACCEPT, HeaderValue::from_static("application/json"))]);
         let settings = ClientSettings {
             connect_timeout: CONNECT_TIMEOUT,
             // Following a redirect could send the token to another server.
