@@ -6,6 +6,7 @@ mod certificates;
 mod drain;
 mod hosts;
 mod login;
+mod majority;
 mod pass_on;
 mod play;
 mod push;
@@ -22,6 +23,7 @@ pub use certificates::{CertificatesAction, CertificatesArgs};
 pub use drain::{DrainArgs, DrainedAction, DrainedArgs, UndrainArgs};
 pub use hosts::{HostsAction, HostsArgs, MachineOptions, Power};
 pub use login::LoginOptions;
+pub use majority::MajorityOptions;
 pub use pass_on::PassOnArgs;
 pub use play::{DialectChoice, PlayArgs};
 pub use push::{ApplyArgs, DocumentOptions, PushArgs};
@@ -244,6 +246,8 @@ pub struct UpArgs {
     /// Do not ask before voters or schedulers move to other hosts because of their groups
     #[arg(short, long)]
     pub yes: bool,
+    #[command(flatten)]
+    pub majority: MajorityOptions,
     /// Show the changes in files
     #[arg(long)]
     pub diff: bool,
@@ -290,6 +294,8 @@ pub struct RestartArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
+    #[command(flatten)]
+    pub majority: MajorityOptions,
     /// Quorum: start a new one from the data of this host's voter, after the disks of most voters were lost
     /// for good. The other voters join it
     #[arg(long, value_name = "HOST", conflicts_with = "accept_quorum")]
@@ -320,6 +326,8 @@ pub struct DownArgs {
     /// Do not ask for confirmation
     #[arg(short, long)]
     pub yes: bool,
+    #[command(flatten)]
+    pub majority: MajorityOptions,
 }
 
 #[derive(Debug, Args)]

@@ -41,6 +41,7 @@ mod leaders_die;
 mod local_cluster;
 mod local_machines;
 mod lost_connection;
+mod majority_is_kept;
 mod many_readers;
 mod mesos_playbook;
 mod mixed_architectures;

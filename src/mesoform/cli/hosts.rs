@@ -1,4 +1,4 @@
-use super::OutputOptions;
+use super::{MajorityOptions, OutputOptions};
 use clap::{Args, Subcommand, ValueEnum};
 
 #[derive(Debug, Args)]
@@ -28,6 +28,8 @@ pub enum HostsAction {
         #[arg(required = true, value_name = "HOST")]
         hosts: Vec<String>,
         #[command(flatten)]
+        majority: MajorityOptions,
+        #[command(flatten)]
         options: MachineOptions,
     },
     /// Install the operating system again. The next `up` sets the host up
@@ -39,6 +41,8 @@ pub enum HostsAction {
         #[arg(short, long)]
         yes: bool,
         #[command(flatten)]
+        majority: MajorityOptions,
+        #[command(flatten)]
         options: MachineOptions,
     },
     /// Boot a rescue system from the network
@@ -46,6 +50,8 @@ pub enum HostsAction {
         /// Hosts, or ids of machines
         #[arg(required = true, value_name = "HOST")]
         hosts: Vec<String>,
+        #[command(flatten)]
+        majority: MajorityOptions,
         #[command(flatten)]
         options: MachineOptions,
     },
@@ -57,6 +63,8 @@ pub enum HostsAction {
         /// Do not ask for confirmation
         #[arg(short, long)]
         yes: bool,
+        #[command(flatten)]
+        majority: MajorityOptions,
         #[command(flatten)]
         options: MachineOptions,
     },

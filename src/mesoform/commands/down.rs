@@ -1,10 +1,12 @@
 use super::confirm::{Confirmation, confirm};
 use super::hosts::describe;
+use super::majority;
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::{Scope, SpecBuilder};
 use crate::cli::{DownArgs, OutputFormat};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, count, seconds};
+use mesoform_cluster::membership::Stop;
 use mesoform_cluster::{
     EtcdSpec, Removals, Run, RunError, RunEvent, RunObserver, down, drain, resolve, undrain,
 };
@@ -18,15 +20,15 @@ const DRAIN_TIMEOUT_SECS: u64 = 120;
 
 /// `mesoform down -i INV`.
 pub async fn run(args: DownArgs) -> anyhow::Result<Exit> {
-    if args.destroy { destroy(args).await } else { remove(args).await }
+    if args.destroy { destroy(args).await } else { remove(&args, args.yes).await }
 }
 
 /// Deletes the selected machines of cloud providers.
 async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let options = &args.hosts;
     let hosts = SpecBuilder::load_hosts(&options.inventory, &options.extra_vars)?;
-    let SpecBuilder { inventory, machines: Some(machines), .. } = hosts.find_machines().await?
-    else {
+    let builder = hosts.find_machines().await?;
+    let SpecBuilder { inventory, machines: Some(machines), .. } = &builder else {
         let message = "--destroy deletes machines of a cloud provider, and no host of the inventory has mesoform_provider";
         return Err(CommandError::Usage(message.to_owned()).into());
     };
@@ -35,7 +37,7 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
     let devices = machines.found.devices().map(|(_, device)| device);
     let devices = devices.filter(|device| is_selected(&device.labels.host));
     let devices: Vec<Device> = devices.cloned().collect();
-    let spec = resolve(&inventory)?;
+    let spec = resolve(inventory)?;
     let cluster = spec.name;
     let machine_hosts: BTreeSet<&str> = machines.fleet.hosts().collect();
     let non_cloud_hosts = spec.hosts.into_iter().map(|host| host.name);
@@ -56,7 +58,17 @@ async fn destroy(args: DownArgs) -> anyhow::Result<Exit> {
         // If there are machines to delete, the confirmation above has already covered the non-cloud
         // hosts.
         let yes = args.yes || !devices.is_empty();
-        remove(DownArgs { destroy: false, yes, ..args }).await.map_err(add_unreachable_hint)?;
+        let removed = remove(&args, yes).await.map_err(add_unreachable_hint)?;
+        // The voters of unreachable hosts have not left the quorum.
+        if removed == Exit::Unreachable && selected.is_some() {
+            let devices: Vec<&Device> = devices.iter().collect();
+            let checked = majority::check(&builder, options, Stop::Erase, &devices, args.majority);
+            checked.await.map_err(|error| {
+                let text =
+                    "the reachable hosts were removed, but deleting the machines was refused";
+                RunError::Unreachable(format!("{text}: {error:#}"))
+            })?;
+        }
     }
     let to_run_error = |error: FleetError| match removes_services {
         true => RunError::Failed(error.to_string()),
@@ -97,7 +109,8 @@ fn add_unreachable_hint(error: anyhow::Error) -> anyhow::Error {
     }
 }
 
-async fn remove(args: DownArgs) -> anyhow::Result<Exit> {
+/// Asks for confirmation unless `yes` is set.
+async fn remove(args: &DownArgs, yes: bool) -> anyhow::Result<Exit> {
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
@@ -108,13 +121,14 @@ async fn remove(args: DownArgs) -> anyhow::Result<Exit> {
     let selected = scope.selected_hosts();
     let mut drain_run = None;
     let settings = RunSettings::new(OperatorDirUse::MustExist);
-    let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
+    let run = scope.run(&args.hosts, observer.clone(), settings)?;
+    let mut run = run.with_majority_loss(args.majority.allow_majority_loss);
     let confirm_removal = async |removals: Removals| {
-        args.yes || confirm(removal_confirmation(&cluster, selected.as_deref(), &removals)).await
+        yes || confirm(removal_confirmation(&cluster, selected.as_deref(), &removals)).await
     };
     let move_instances = async || {
         if !agents.is_empty() {
-            drain_run = drain_agents(&args, cluster_scope, &agents, &observer).await;
+            drain_run = drain_agents(args, cluster_scope, &agents, &observer).await;
         }
         // Returns the drained hosts.
         if drain_run.is_some() { agents.clone() } else { Vec::new() }

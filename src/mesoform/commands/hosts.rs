@@ -1,14 +1,21 @@
 use super::confirm::{Confirmation, confirm};
 use super::find_cluster::find_inventory;
+use super::majority;
 use super::spec::SpecBuilder;
 use super::spec::machines::{Machines, to_run_error};
-use crate::cli::{HostsAction, HostsArgs, MachineOptions, OutputFormat, Power};
+use crate::cli::{
+    HostsAction, HostsArgs, InventoryOptions, LoginOptions, MachineOptions, OutputFormat, Power,
+};
 use crate::exit::{CommandError, Exit};
 use crate::render::{self, Table};
 use anyhow::bail;
 use futures::future::join_all;
+use mesoform_cluster::membership::Stop;
 use mesoform_provider::{Action, Device, FleetError, HostKeys};
 use serde_json::json;
+
+/// Enough connections for all voters at the same time.
+const FORKS: u16 = 9;
 
 /// `mesoform hosts`: machines of cloud providers.
 pub async fn run(mut args: HostsArgs) -> anyhow::Result<Exit> {
@@ -17,36 +24,73 @@ pub async fn run(mut args: HostsArgs) -> anyhow::Result<Exit> {
     }
     let options = args.action.options();
     let hosts = SpecBuilder::load_hosts(&options.inventory, &options.extra_vars)?;
-    let SpecBuilder { machines: Some(machines), .. } = hosts.find_machines().await? else {
+    let builder = hosts.find_machines().await?;
+    let Some(machines) = &builder.machines else {
         bail!(CommandError::Usage("no host of the inventory has mesoform_provider".to_owned()));
     };
+    check_majority(&builder, machines, &args.action).await?;
+    // The state may have changed while the operator answered.
+    let check_after_question = async |yes: bool| match yes {
+        true => Ok(()),
+        false => check_majority(&builder, machines, &args.action).await,
+    };
     match &args.action {
-        HostsAction::List { options } => list(&machines, options)?,
-        HostsAction::Events { host, options } => events(&machines, host, options).await?,
-        HostsAction::Power { state, hosts, options } => {
+        HostsAction::List { options } => list(machines, options)?,
+        HostsAction::Events { host, options } => events(machines, host, options).await?,
+        HostsAction::Power { state, hosts, options, .. } => {
             let (action, success_text) = match state {
                 Power::On => (Action::PowerOn, "is being switched on"),
                 Power::Off => (Action::PowerOff, "is being switched off"),
                 Power::Reboot => (Action::Reboot, "is being restarted"),
             };
-            change_machines(&machines, hosts, Some(action), success_text, options).await?;
+            change_machines(machines, hosts, Some(action), success_text, options).await?;
         }
-        HostsAction::Rescue { hosts, options } => {
+        HostsAction::Rescue { hosts, options, .. } => {
             let success_text = "boots a rescue system";
-            change_machines(&machines, hosts, Some(Action::Rescue), success_text, options).await?;
+            change_machines(machines, hosts, Some(Action::Rescue), success_text, options).await?;
         }
-        HostsAction::Reinstall { hosts, yes, options } => {
-            confirm_data_loss(&machines, hosts, *yes, "lose all data on its disks").await?;
+        HostsAction::Reinstall { hosts, yes, options, .. } => {
+            confirm_data_loss(machines, hosts, *yes, "lose all data on its disks").await?;
+            check_after_question(*yes).await?;
             let success_text = "is being installed";
-            change_machines(&machines, hosts, Some(Action::Reinstall), success_text, options)
+            change_machines(machines, hosts, Some(Action::Reinstall), success_text, options)
                 .await?;
         }
-        HostsAction::Delete { hosts, yes, options } => {
-            confirm_data_loss(&machines, hosts, *yes, "delete").await?;
-            change_machines(&machines, hosts, None, "was deleted", options).await?;
+        HostsAction::Delete { hosts, yes, options, .. } => {
+            confirm_data_loss(machines, hosts, *yes, "delete").await?;
+            check_after_question(*yes).await?;
+            change_machines(machines, hosts, None, "was deleted", options).await?;
         }
     }
     Ok(Exit::Success)
+}
+
+/// Refuses an action that stops voters which the quorum needs.
+async fn check_majority(
+    builder: &SpecBuilder,
+    machines: &Machines,
+    action: &HostsAction,
+) -> anyhow::Result<()> {
+    let (stop, hosts, majority) = match action {
+        HostsAction::List { .. }
+        | HostsAction::Events { .. }
+        | HostsAction::Power { state: Power::On, .. } => return Ok(()),
+        HostsAction::Power { state: Power::Reboot, hosts, majority, .. } => {
+            (Stop::Restart, hosts, majority)
+        }
+        HostsAction::Power { state: Power::Off, hosts, majority, .. }
+        | HostsAction::Rescue { hosts, majority, .. } => (Stop::SwitchOff, hosts, majority),
+        HostsAction::Reinstall { hosts, majority, .. }
+        | HostsAction::Delete { hosts, majority, .. } => (Stop::Erase, hosts, majority),
+    };
+    let options = InventoryOptions {
+        inventory: action.options().inventory.clone(),
+        limit: None,
+        extra_vars: action.options().extra_vars.clone(),
+        forks: FORKS,
+        login: LoginOptions::default(),
+    };
+    majority::check(builder, &options, stop, &find_all(machines, hosts)?, *majority).await
 }
 
 fn list(machines: &Machines, options: &MachineOptions) -> anyhow::Result<()> {

@@ -16,6 +16,7 @@ mod hosts;
 mod inventory;
 mod join;
 mod local;
+mod majority;
 mod pass_on;
 mod play;
 mod push;

@@ -33,6 +33,12 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
             args.service
         )));
     }
+    if args.majority.allow_majority_loss && args.service != Service::Quorum {
+        bail!(CommandError::Usage(format!(
+            "--allow-majority-loss: restarting the {} stops no voter",
+            args.service
+        )));
+    }
     if let Some(data_dir) = find_cluster(&mut args)? {
         return local::restart(&data_dir, &args).await;
     }
@@ -40,7 +46,8 @@ pub async fn run(mut args: RestartArgs) -> anyhow::Result<Exit> {
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
     let settings = RunSettings::new(OperatorDirUse::MustExist).with_timeout(args.timeout);
-    let mut run = scope.run(&args.hosts, observer.clone(), settings)?;
+    let run = scope.run(&args.hosts, observer.clone(), settings)?;
+    let mut run = run.with_majority_loss(args.majority.allow_majority_loss);
     let summary = if args.accept_quorum {
         let confirm_change = async |acceptance: &QuorumAcceptance| {
             args.yes || confirm(acceptance_confirmation(acceptance)).await
@@ -87,7 +94,8 @@ fn find_cluster(args: &mut RestartArgs) -> anyhow::Result<Option<PathBuf>> {
         }
         return Ok(None);
     }
-    if args.accept_quorum || args.force_new_cluster.is_some() || args.yes {
+    let is_recovery = args.accept_quorum || args.force_new_cluster.is_some();
+    if is_recovery || args.yes || args.majority.allow_majority_loss {
         bail!(CommandError::Usage(format!(
             "{NO_INVENTORY}; only a plain `mesoform restart SERVICE` finds the cluster by itself"
         )));

@@ -53,6 +53,9 @@ async fn set_up(
     };
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
     let run = run.with_prune(args.prune).with_role_moves(args.yes);
+    // With `--check`, the voters of machines that `up` would create cannot be counted.
+    let lacks_machines = args.check && to_create > 0;
+    let run = run.with_majority_loss(args.majority.allow_majority_loss || lacks_machines);
     let run = run.with_newest_format_level(mesoform_quorum::NEWEST_LEVEL);
     let mut run = run.with_binaries(binaries.clone());
     let summary = until_interrupted(&mut run, up).await;

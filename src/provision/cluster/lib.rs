@@ -40,8 +40,8 @@ pub use operator_dir::{AdminCredential, OperatorDir, OperatorDirError};
 pub use phases::{
     AdoptResult, DocumentError, DocumentPosition, HostConnection, LogPosition, NewClusterPreview,
     QuorumAcceptance, Removals, RestoreOptions, RestorePreview, VoterData, accept_quorum, adopt,
-    backup, connect_hosts, down, drain, force_new_cluster, has_quorum_data, push, restart, restore,
-    status, undrain, up,
+    backup, check_machines, connect_hosts, down, drain, force_new_cluster, has_quorum_data, push,
+    restart, restore, status, undrain, up,
 };
 pub use preflight::PreflightProblem;
 pub use progress::{RunEvent, RunObserver};

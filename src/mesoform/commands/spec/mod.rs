@@ -129,6 +129,16 @@ impl SpecBuilder {
         Ok(self.add_machines(scope))
     }
 
+    /// All hosts of the cluster, for a command that only reads their state.
+    ///
+    /// # Errors
+    /// Same as [`Self::select`].
+    pub fn select_all(&self, options: &InventoryOptions) -> anyhow::Result<Scope> {
+        let mut scope = select_in(&*self.inventory_for_logins()?, options)?.without_limit();
+        self.machines.iter().for_each(|machines| machines.put_host_keys(&mut scope.spec));
+        Ok(scope)
+    }
+
     /// Same as [`Self::select`], for the inventory of [`Self::load_hosts`].
     ///
     /// # Errors

@@ -39,6 +39,7 @@ pub async fn run(folder: &Folder, args: VagrantUpArgs) -> anyhow::Result<Exit> {
         check: false,
         prune: false,
         yes: false,
+        majority: crate::cli::MajorityOptions::default(),
         diff: false,
         replace_failed: false,
         timeout: args.timeout.unwrap_or(if is_emulated { EMULATED_TIMEOUT } else { TIMEOUT }),

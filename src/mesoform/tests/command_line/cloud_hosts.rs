@@ -1,6 +1,7 @@
 //! Hosts that are machines of a cloud provider, with a fake of its API on loopback. No command contacts a host.
 
 use crate::kit::{CommandOutput, Folder, HOST_FAILED, REFUSED, UNREACHABLE};
+use mesoform_cluster::OperatorDir;
 use mesoform_tests::clouds::{ApiFault, Hetzner, Metal};
 use mesoform_tests::eventually;
 use std::fs::Permissions;
@@ -134,6 +135,34 @@ fn data_are_deleted_only_after_confirmation() {
     let id = duplicate["id"].as_str().unwrap();
     call(&folder, &format!("hosts delete {id} m1 --yes")).expect_code(0);
     assert_eq!(metal.hostnames(), ["m2"]);
+}
+
+/// No voter answers here, so any of them may be needed.
+#[test]
+fn voters_in_an_unknown_state_are_stopped_only_with_the_flag_or_all_together() {
+    let metal = Metal::on_loopback();
+    let folder = metal_folder(&metal);
+    OperatorDir::open_or_create(&folder.path().join(".mesoform/hosts"), CLUSTER).unwrap();
+    for host in ["m1", "m2", "m3"] {
+        metal.add(CLUSTER, CLUSTER_ID, host);
+    }
+    let expect_refused = |line: &str| {
+        let refused = call(&folder, line).expect_code(REFUSED);
+        for text in ["the state of the quorum is unknown", "--allow-majority-loss"] {
+            assert!(refused.stderr.contains(text), "{refused:?}");
+        }
+    };
+    // Each command waits for the voters before it gives up.
+    std::thread::scope(|scope| {
+        for line in ["power off m1", "rescue m1", "reinstall m1 --yes", "delete m1 m2 --yes"] {
+            scope.spawn(move || expect_refused(&format!("hosts {line}")));
+        }
+    });
+    assert_eq!(call(&folder, "hosts events m1").stdout.matches("requested").count(), 0);
+    call(&folder, "hosts power reboot m1").expect_code(0);
+    call(&folder, "hosts delete m1 --yes --allow-majority-loss").expect_code(0);
+    call(&folder, "hosts delete m2 m3 --yes").expect_code(0);
+    assert!(metal.hostnames().is_empty());
 }
 
 #[test]

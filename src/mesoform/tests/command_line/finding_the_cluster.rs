@@ -61,6 +61,7 @@ fn other_commands_never_guess() {
         "hosts delete m1 --yes",
         "hosts power off m1",
         "restart quorum --yes",
+        "restart quorum --allow-majority-loss",
         "restart quorum --force-new-cluster m1",
         "restart agent --accept-quorum",
     ] {

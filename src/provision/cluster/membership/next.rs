@@ -66,6 +66,11 @@ pub fn next_step(wanted: &BTreeSet<String>, prune: bool, quorum: &QuorumState) -
     if let Some(message) = no_common_voter(wanted, quorum) {
         return NextStep::Refuse(message);
     }
+    // Each new voter may raise the majority, so dead voters leave before their replacements vote.
+    let is_gone = |voter: &&RaftMember| prune && !voter.alive && !wanted.contains(&voter.name);
+    if let Some(gone) = quorum.voters().find(is_gone) {
+        return check_majority(remove(gone), quorum);
+    }
     if let Some(step) = promotion(wanted, quorum) {
         return check_majority(step, quorum);
     }
@@ -140,13 +145,13 @@ fn stale_learner<'s>(wanted: &BTreeSet<String>, quorum: &'s QuorumState) -> Opti
     })
 }
 
-/// The next member to remove: learners first, then dead voters. Live voters stay until every host
+/// The next member to remove: learners first. Voters stay until every host
 /// in `wanted` has a voter.
 fn next_removal<'s>(wanted: &BTreeSet<String>, quorum: &'s QuorumState) -> Option<&'s RaftMember> {
     let all_wanted_vote = wanted.iter().all(|name| quorum.voter(name).is_some());
     let can_be_removed = |member: &&RaftMember| {
         let is_unlisted = !wanted.contains(&member.name);
-        is_unlisted && (all_wanted_vote || member.learner || !member.alive)
+        is_unlisted && (all_wanted_vote || member.learner)
     };
     let mut leaving: Vec<&RaftMember> = quorum.members.iter().filter(can_be_removed).collect();
     leaving.sort_by_key(|member| (!member.learner, member.alive, &member.name, member.id));

@@ -70,6 +70,7 @@ fn prune_removes_dead_voters_first() {
     assert_eq!(next("h1 h2 (h3) h4"), promote(3, "h3"));
     assert_eq!(next("h1 h2 h4"), NextStep::Done);
     assert_eq!(next("h1 h2 h4!"), remove_voter(4, "h4"));
+    assert_eq!(next("h1 h2 (h3) h4!"), remove_voter(4, "h4"), "never three of four alive");
 }
 
 #[test]

@@ -1,9 +1,10 @@
 //! Removes a cluster from its hosts.
 
-use super::{apply, connect, preflight};
-use crate::RunEvent;
+use super::{apply, connect, preflight, voter, voter_states, voter_stops};
 use crate::hostplan::removal_plan;
+use crate::membership::{Stop, check_stop};
 use crate::run::{Run, RunError, RunSummary};
+use crate::{RunEvent, Service};
 use mesoform_plan::{Change, changes};
 
 /// The resources to remove, by host.
@@ -11,10 +12,10 @@ pub type Removals = Vec<(String, Vec<Change>)>;
 
 /// Removes the cluster from its hosts. `confirm` receives the list of removals, and may cancel.
 /// Then `move_instances` may move app instances to the hosts that stay, and returns the names of
-/// the hosts that it has drained.
+/// the hosts that it has drained. If other hosts stay, the removed voters leave the quorum.
 ///
 /// # Errors
-/// `confirm` refused, or a host failed. The message names the drained hosts.
+/// The quorum would lose its majority, `confirm` refused, or a host failed. The message names the drained hosts.
 pub async fn down(
     run: &mut Run,
     keep_data: bool,
@@ -50,7 +51,8 @@ async fn remove(
         .filter(|host| !host.changes.is_empty())
         .map(|host| (host.spec.name.clone(), host.changes.clone()))
         .collect();
-    if !removals.is_empty() {
+    let voters = check_leaving_voters(run).await?;
+    if !removals.is_empty() || !voters.is_empty() {
         if !confirm(removals).await {
             return Err(RunError::Refused("nothing was removed".into()));
         }
@@ -59,10 +61,55 @@ async fn remove(
             .await;
         run.phase("open", "Open sessions", apply::open_sessions_for_removal).await?;
         run.phase("lock", "Lock the hosts", apply::lock).await?;
-        run.phase("remove", "Stop and remove", apply::apply).await?;
+        run.phase("remove", "Stop and remove", async |run: &mut Run| {
+            leave_quorum(run, &voters, keep_data).await?;
+            apply::apply(run).await
+        })
+        .await?;
         report_remaining_engines(run);
     }
     run.end()
+}
+
+/// Returns the hosts whose voters (servers of the key-value store) leave a cluster that keeps other
+/// hosts. Refuses to remove voters that the majority needs.
+async fn check_leaving_voters(run: &mut Run) -> Result<Vec<String>, RunError> {
+    let hosts = run.hosts.iter().filter(|h| h.failure.is_none() && voter_states::may_vote(h));
+    let mut hosts: Vec<String> = hosts.map(|host| host.spec.name.clone()).collect();
+    if hosts.is_empty() || run.hosts.len() == run.spec.hosts.len() {
+        return Ok(Vec::new());
+    }
+    let voters =
+        voter_stops::check_before_changes(run, |voters| check_stop(voters, Stop::Remove, &hosts))
+            .await?;
+    // A host on which nothing is installed may still be a member.
+    let is_member = |name: &str| voters.has_leader() && voters.on_host(name).is_some();
+    let has_changes =
+        |name: &str| run.hosts.iter().any(|h| h.spec.name == name && h.needs_changes());
+    hosts.retain(|name| is_member(name) || has_changes(name));
+    Ok(hosts)
+}
+
+async fn leave_quorum(run: &mut Run, hosts: &[String], keep_data: bool) -> Result<(), RunError> {
+    if !voter_stops::remove_members(run, hosts).await? {
+        let message = format!(
+            "the quorum cannot remove {} from its members now; `mesoform status` shows how to \
+             repair it",
+            hosts.join(", ")
+        );
+        run.observer.on_event(RunEvent::Notice { message });
+        return Ok(());
+    }
+    // With the data of a former member, a voter could not join again.
+    for name in hosts.iter().filter(|_| keep_data) {
+        let (deadline, unit) = (run.options.deadline, Service::Quorum.unit());
+        let host = voter::reachable_host(run, name)?;
+        if host.observed.units.get(&unit).is_some_and(|unit| unit.loaded) {
+            host.session()?.stop(vec![unit], deadline).await?;
+            voter::replace_data(run, name, voter::RESET_DATA_COMMAND).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Container engines remain on the hosts, since other programs may use them.
@@ -82,7 +129,6 @@ fn report_remaining_engines(run: &Run) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Service;
     use crate::phases::unselected_hosts::tests::{install, limited_run};
 
     #[tokio::test]

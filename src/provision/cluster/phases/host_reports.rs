@@ -48,7 +48,7 @@ pub(super) async fn query_voters(run: &mut Run) -> Reports {
 }
 
 /// Queries a host's report. Prefers an open session, since a new command may call sudo again.
-async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
+pub(super) async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
     if let (None, Some(session)) = (&host.failure, &host.session) {
         match session.report().await {
             Ok(Some(report)) => return Ok(report),

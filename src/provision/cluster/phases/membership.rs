@@ -2,11 +2,13 @@
 //! step at a time.
 
 use super::voter::replace_data;
-use super::{host_reports, remove_services, role_moves, units, unselected_hosts, voter};
+use super::{
+    host_reports, remove_services, role_moves, units, unselected_hosts, voter, voter_stops,
+};
 use crate::health::{CompetingQuorums, competing_quorums};
 use crate::membership::{
-    MemberList, MemberStep, MembershipChange, NextStep, QuorumState, membership_changes, next_step,
-    no_common_voter, voters_outside_inventory,
+    MemberList, MemberStep, MembershipChange, NextStep, QuorumState, Stop, membership_changes,
+    next_step, no_common_voter, voters_outside_inventory,
 };
 use crate::report::{QuorumView, quorum_views};
 use crate::run::{HostRun, Run, RunError};
@@ -263,6 +265,7 @@ async fn make_step(
 
 /// Moves a voter's data aside and restarts it.
 async fn replace_voter_data(run: &mut Run, name: &str) -> Result<(), RunError> {
+    voter_stops::check_again(run, Stop::Erase, &[name.to_owned()]).await?;
     let (observer, deadline) = (Arc::clone(&run.observer), run.options.deadline);
     let no_connection = || RunError::Failed(format!("there is no connection to {name}"));
     let host = run.hosts.iter_mut().find(|h| h.spec.name == name).ok_or_else(no_connection)?;

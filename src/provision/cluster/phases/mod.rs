@@ -19,6 +19,8 @@ mod units;
 mod unselected_hosts;
 mod voter;
 mod voter_data;
+mod voter_states;
+mod voter_stops;
 mod wait_healthy;
 
 // Commands.
@@ -48,3 +50,4 @@ pub use restore::{RestoreOptions, RestorePreview, restore};
 pub use status::status;
 pub use up::up;
 pub use voter_data::{LogPosition, VoterData, has_quorum_data};
+pub use voter_stops::check_machines;

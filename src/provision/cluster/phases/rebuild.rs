@@ -185,6 +185,8 @@ async fn start_voter(run: &mut Run, name: &str) -> Result<(), RunError> {
     let host = reachable_host(run, name)?;
     let units = units::of_services(host, &[Service::Quorum]);
     let started = units::start(host, units, deadline, &observer).await;
+    // The voter runs with its new files, so the rest of a restore need not restart it.
+    host.changes.retain(|c| !(c.kind.is_start() && c.subject == Service::Quorum.unit()));
     started.map_err(|error| error.on_host(name))
 }
 

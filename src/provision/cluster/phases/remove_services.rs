@@ -3,7 +3,8 @@
 
 use super::apply::apply_without_certificates;
 use super::drain::{self, AgentHost};
-use crate::membership::QuorumState;
+use super::voter_stops;
+use crate::membership::{QuorumState, Stop};
 use crate::run::{HostRun, Run, RunError};
 use crate::{HostPaths, RunEvent, Service, hostplan};
 use mesoform_plan::{PathDetail, StateQuery};
@@ -114,6 +115,9 @@ pub(super) async fn remove_service(
     name: &str,
     service: Service,
 ) -> Result<(), RunError> {
+    if service == Service::Quorum {
+        voter_stops::check_again(run, Stop::Erase, &[name.to_owned()]).await?;
+    }
     let (id, cluster) = (format!("{}-retire-{service}", run.id), run.spec.name.clone());
     let no_connection = || RunError::Failed(format!("there is no connection to {name}"));
     let host = run.hosts.iter_mut().find(|h| h.spec.name == name).ok_or_else(no_connection)?;

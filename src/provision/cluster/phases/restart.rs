@@ -1,15 +1,17 @@
 //! Rolling restart of a service.
 
-use super::{apply, connect, preflight, start, units, voter_data, wait_healthy};
+use super::voter_stops::{self, Restart};
+use super::{apply, connect, preflight, units, voter_data, wait_healthy};
 use crate::health::AllVoterDataLost;
+use crate::membership::{VoterState, Voters, check_rolling_restart};
 use crate::report::View;
 use crate::run::{HostRun, Run, RunError, RunSummary};
-use crate::{Reports, Service};
+use crate::{Reports, RunEvent, Service};
 use std::sync::Arc;
 
 /// Restarts `service` on the run's hosts. Stopped instances start first, all at once, so that the
 /// quorum (the key-value store) regains a lost majority. The running instances then restart one
-/// after the other, the leader last. Running voters do not restart if they are a bare majority.
+/// after the other, the leader last. Voters restart only while the others are a majority.
 /// Returns when there is a leader and the agents are registered again. If all voters have lost
 /// their data, `confirm` is asked before they form a new, empty quorum.
 ///
@@ -41,6 +43,7 @@ pub async fn restart(
     {
         return Err(RunError::Refused(format!("{lost}; nothing was started")));
     }
+    let repairs_voters = service == Service::Quorum && check_voters(run).await?;
     let (baseline, reports) = wait_healthy::record_baseline(run, service).await;
     let leader = leading_host(&reports, service);
     run.phase("lock", "Lock the hosts", open_and_lock).await?;
@@ -48,8 +51,9 @@ pub async fn restart(
         start_stopped(run, service).await
     })
     .await?;
-    run.phase("restart", "Restart one after the other", async |run: &mut Run| {
-        restart_one_by_one(run, service, leader.as_deref()).await
+    run.phase("restart", "Restart one after the other", async |run: &mut Run| match service {
+        Service::Quorum => restart_voters(run, repairs_voters).await,
+        _ => restart_one_by_one(run, service, leader.as_deref()).await,
     })
     .await?;
     run.phase("verify", "Wait until the cluster has recovered", async |run: &mut Run| {
@@ -88,16 +92,48 @@ async fn start_stopped(run: &mut Run, service: Service) -> Result<(), RunError> 
     run.check_reachable_hosts()
 }
 
+/// Refuses a restart that would lose the majority, or cannot regain it. Returns whether some of the
+/// run's voters are not alive. These always restart, which may make it safe to restart the others.
+async fn check_voters(run: &mut Run) -> Result<bool, RunError> {
+    let reachable = run.hosts.iter().filter(|host| host.failure.is_none());
+    let hosts: Vec<String> = reachable.map(|host| host.spec.name.clone()).collect();
+    let repairs = |voters: &Voters| hosts.iter().any(|host| !voters.is_alive(host));
+    let rule = |voters: &Voters| match repairs(voters) {
+        true => Ok(()),
+        false => check_rolling_restart(voters, &hosts),
+    };
+    let voters = voter_stops::check_before_changes(run, rule).await?;
+    let all_answer = voters.count(VoterState::NotAnswering) == 0;
+    let is_useless = !voters.has_leader() && voters.is_majority_unreachable() && all_answer;
+    if is_useless && !run.allows_majority_loss {
+        return Err(RunError::Unreachable(
+            "a restart cannot restore consensus, since most voters cannot be reached; nothing was \
+             changed; `mesoform status` shows the remedy"
+                .into(),
+        ));
+    }
+    Ok(repairs(&voters))
+}
+
+async fn restart_voters(run: &mut Run, repairs_voters: bool) -> Result<(), RunError> {
+    let has_run = |h: &&HostRun| h.failure.is_none() && units::was_active(h, Service::Quorum);
+    let running = run.hosts.iter().filter(has_run).map(|host| host.spec.name.clone()).collect();
+    match voter_stops::restart(run, running, Restart::All).await {
+        // The run has restored the majority, and still has to wait for the other services.
+        Err(RunError::Unreachable(reason)) if repairs_voters => {
+            let message = format!("the healthy voters were not restarted: {reason}");
+            run.observer.on_event(RunEvent::Notice { message });
+        }
+        result => result?,
+    }
+    run.check_reachable_hosts()
+}
+
 async fn restart_one_by_one(
     run: &mut Run,
     service: Service,
     leader: Option<&str>,
 ) -> Result<(), RunError> {
-    // If starting the stopped voters has just restored the majority, restarting another voter could
-    // lose it again.
-    if service == Service::Quorum && !start::running_voters_may_restart(run)? {
-        return Ok(());
-    }
     let (observer, deadline) = (Arc::clone(&run.observer), run.options.deadline);
     let mut order: Vec<&mut HostRun> = run
         .hosts
@@ -115,16 +151,15 @@ async fn restart_one_by_one(
     run.check_reachable_hosts()
 }
 
-/// The host with the leading instance of `service`, if it is known.
+/// The host with the leading master or scheduler, if it is known.
 fn leading_host(reports: &Reports, service: Service) -> Option<String> {
     let mut views = reports.iter().filter_map(|(host, report)| {
         Some((host, report.as_ref().ok()?.services.get(&service)?.view.as_ref()?))
     });
     let leads = |view: &View| match view {
-        View::Quorum(view) => view.leader_id != 0 && view.leader_id == view.member_id,
         View::Master(view) => view.leading,
         View::Scheduler(view) => view.leading,
-        View::Agent(_) => false,
+        View::Quorum(_) | View::Agent(_) => false,
     };
     views.find(|(_, view)| leads(view)).map(|(host, _)| host.clone())
 }

@@ -41,7 +41,6 @@ async fn compare(run: &mut Run) -> Result<(), RunError> {
         return Err(RunError::Refused(lost.to_string()));
     }
     apply::compare(run).await?;
-    start::check_planned_voter_restarts(run)
-        .map_err(|error| error.with_suffix("; nothing was changed"))?;
-    membership::compare(run).await
+    membership::compare(run).await?;
+    start::check_planned_voter_stops(run).await
 }

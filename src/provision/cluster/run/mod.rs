@@ -55,6 +55,10 @@ pub struct Run {
     pub(crate) id: String,
     /// Remove services and voters that are not in the inventory.
     pub(crate) prune: bool,
+    /// Stop voters even if the quorum loses its majority.
+    pub(crate) allows_majority_loss: bool,
+    /// The inventory's voters that are not among `hosts`, once they were asked for their state.
+    pub(crate) excluded_voters: Option<Vec<HostRun>>,
     /// Descriptions of services that an upgrade moves to other hosts, because the inventory has
     /// groups that mesoform's first release ignored.
     pub role_moves: Vec<String>,
@@ -98,6 +102,8 @@ impl Run {
                 rand::random::<u32>()
             ),
             prune: false,
+            allows_majority_loss: false,
+            excluded_voters: None,
             role_moves: Vec::new(),
             accepts_role_moves: false,
             etcd: None,
@@ -119,6 +125,12 @@ impl Run {
     #[must_use]
     pub fn with_prune(self, prune: bool) -> Self {
         Self { prune, ..self }
+    }
+
+    /// Sets whether voters may be stopped even if the quorum loses its majority.
+    #[must_use]
+    pub fn with_majority_loss(self, allows_majority_loss: bool) -> Self {
+        Self { allows_majority_loss, ..self }
     }
 
     /// Sets the newest on-disk format version ("level") that this binary can read. The run refuses to
