@@ -368,6 +368,9 @@ pub struct ReportArgs {
     /// Folder with the settings of the services
     #[arg(long, value_name = "DIR", default_value = "/etc/mesoform")]
     pub etc: PathBuf,
+    /// Also try the connections to other hosts, and ask the agent which tasks it cannot start
+    #[arg(long)]
+    pub diagnose: bool,
 }
 
 /// Whether an invalid command line contains `--output json`, or `-o json` if `-o` is short for `--output`.

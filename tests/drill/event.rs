@@ -5,6 +5,9 @@ use mesoform_tests::{Cluster, Fault, Host, Rig, eventually};
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
+use serde_json::json;
+
+use crate::symptom::Symptom;
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(240);
 /// How long the disk of a voter (a server of the key-value store) stays full.
@@ -18,6 +21,7 @@ const KILL_TASK: &str = "kill -KILL $(pgrep -ox busybox) || true";
 /// master removes an agent 12 s after its last response. That response can be 4 s older than the
 /// disconnection, and the agent needs time to reconnect.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(6);
+const SICK_APP: &str = "/sick";
 
 /// A fault, or a maintenance operation.
 pub enum Event {
@@ -37,12 +41,19 @@ pub enum Event {
     DataLost(Vec<Host>),
     Restart(&'static str),
     Drain(Host),
+    /// A service has invalid settings, and crashes in a loop.
+    CrashLoop {
+        host: Host,
+        service: &'static str,
+    },
+    /// A second app runs this command, with a health check that never passes.
+    SickApp(&'static str),
 }
 
 impl Event {
     pub fn random(masters: &[Host], hosts: &[Host], rng: &mut StdRng) -> Self {
         let host = hosts.choose(rng).unwrap().clone();
-        match rng.random_range(0..21) {
+        match rng.random_range(0..23) {
             0..11 => Self::Fault(Fault::random(masters, hosts, rng)),
             11..13 => Self::LeaderPowerCut(one_of(
                 &["leading_master", "leading_scheduler", "quorum_leader"],
@@ -53,7 +64,12 @@ impl Event {
             15 => Self::PowerCutOfAll(hosts.to_vec()),
             16 => Self::DataLost(masters.to_vec()),
             17..19 => Self::Restart(one_of(&["quorum", "master", "scheduler", "agent"], rng)),
-            _ => Self::Drain(host),
+            19..21 => Self::Drain(host),
+            21 => Self::CrashLoop {
+                host: masters.choose(rng).unwrap().clone(),
+                service: one_of(&["quorum", "master", "scheduler"], rng),
+            },
+            _ => Self::SickApp(one_of(&["exit 3", "exec sleep 600"], rng)),
         }
     }
 
@@ -64,11 +80,19 @@ impl Event {
 
     /// Whether the app must have all its instances all the time.
     pub fn keeps_app_running(&self) -> bool {
-        matches!(self, Self::DataLost(_) | Self::Restart(_) | Self::Drain(_))
+        matches!(self, Self::DataLost(_) | Self::Restart(_) | Self::Drain(_) | Self::SickApp(_))
     }
 
     /// Runs the event to completion, and returns the hosts whose instances may have died or failed to respond.
-    pub fn run(&self, rig: &Rig, cluster: &Cluster<'_>) -> Result<Vec<String>, String> {
+    /// Adds a failure if `status` does not name a fault that lasts.
+    pub fn run(
+        &self,
+        rig: &Rig,
+        cluster: &Cluster<'_>,
+        failures: &mut Vec<String>,
+    ) -> Result<Vec<String>, String> {
+        let mut expect =
+            |symptom: Symptom, time| failures.extend(symptom.expect_for(cluster, time).err());
         let name = |host: &Host| host.name().to_owned();
         let run_mesoform = |words: &[&str]| {
             let run = cluster.run(words);
@@ -76,7 +100,11 @@ impl Event {
         };
         match self {
             Self::Fault(fault) => {
-                fault.inject(rig);
+                // The check may prolong a fault, so a short one would affect tasks that it must not.
+                fault.inject_while(rig, |time| match time > AGENT_TIMEOUT {
+                    true => expect(Symptom::of(fault), time),
+                    false => std::thread::sleep(time),
+                });
                 Ok(affected_hosts(fault))
             }
             Self::LeaderPowerCut(leader) => {
@@ -88,7 +116,8 @@ impl Event {
                 let host = found.unwrap();
                 let leader = name(&host);
                 rig.log(&format!("the leader is {leader}"));
-                Fault::PowerCut { host, time: POWER_CUT_DURATION }.inject(rig);
+                let fault = Fault::PowerCut { host, time: POWER_CUT_DURATION };
+                fault.inject_while(rig, |time| expect(Symptom::of(&fault), time));
                 Ok(vec![leader])
             }
             Self::TaskKilled(host) => {
@@ -102,7 +131,7 @@ impl Event {
                 });
                 voter.fill_small_disk();
                 task_host.run(KILL_TASK);
-                std::thread::sleep(DISK_FULL_DURATION);
+                expect(Symptom::service(voter, "quorum", "nearly full"), DISK_FULL_DURATION);
                 voter.empty_small_disk();
                 eventually("the voter is healthy again", WAIT_TIMEOUT, || {
                     cluster.status().success()
@@ -112,6 +141,7 @@ impl Event {
             }
             Self::PowerCutOfAll(hosts) => {
                 hosts.iter().for_each(Host::kill);
+                expect(Symptom::Host(name(&hosts[0])), Duration::ZERO);
                 std::thread::scope(|scope| {
                     for host in hosts {
                         scope.spawn(|| host.boot());
@@ -128,6 +158,7 @@ impl Event {
                 for host in voters {
                     host.run("rm -r /var/lib/mesoform/quorum/*").expect_success();
                 }
+                expect(Symptom::Cluster("the data of the quorum is lost"), Duration::ZERO);
                 run_mesoform(&["restore", &file, "--yes"])?;
                 Ok(Vec::new())
             }
@@ -139,6 +170,23 @@ impl Event {
                 run_mesoform(&["drain", host.name()])?;
                 run_mesoform(&["undrain", host.name()])?;
                 Ok(vec![name(host)])
+            }
+            Self::CrashLoop { host, service } => {
+                let file = format!("/etc/mesoform/{service}.yml");
+                host.run(&format!("cp -p {file} {file}.kept && echo 'mistake: 1' >>{file}"))
+                    .expect_success();
+                host.service(service).kill();
+                expect(Symptom::service(host, service, "crashes in a loop"), Duration::ZERO);
+                host.run(&format!("mv {file}.kept {file}")).expect_success();
+                Ok(Vec::new())
+            }
+            Self::SickApp(cmd) => {
+                let check = json!({ "protocol": "TCP", "gracePeriodSeconds": 2 });
+                cluster.create_app(SICK_APP, &json!({ "cmd": cmd, "healthChecks": [check] }));
+                expect(Symptom::Cluster(SICK_APP), Duration::ZERO);
+                let path = format!("/v2/apps{SICK_APP}?force=true");
+                cluster.call_api("DELETE", &path, None).expect_status(200);
+                Ok(Vec::new())
             }
         }
     }
@@ -179,6 +227,10 @@ impl fmt::Display for Event {
             ),
             Self::PowerCutOfAll(_) => f.write_str("all hosts lose their power and boot"),
             Self::DataLost(_) => f.write_str("all voters lose their data, `mesoform restore`"),
+            Self::CrashLoop { host, service } => {
+                write!(f, "the {service} of {} crashes in a loop", host.name())
+            }
+            Self::SickApp(cmd) => write!(f, "an app with the command `{cmd}` never gets healthy"),
             Self::Restart(service) => write!(f, "`mesoform restart {service}`"),
             Self::Drain(host) => {
                 write!(f, "`mesoform drain {0}`, `mesoform undrain {0}`", host.name())

@@ -11,6 +11,7 @@
 )]
 
 mod event;
+mod symptom;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -103,7 +104,8 @@ impl Drill<'_> {
         self.rig.log(&format!("{number}. {event}"));
         let (began, load) = (Instant::now(), MachineLoad::measure());
         let mut failures = Vec::new();
-        let affected_hosts = event.run(self.rig, self.cluster).unwrap_or_else(|error| {
+        let affected_hosts = event.run(self.rig, self.cluster, &mut failures);
+        let affected_hosts = affected_hosts.unwrap_or_else(|error| {
             failures.push(error);
             Vec::new()
         });

@@ -57,6 +57,7 @@ mod release_is_upgraded;
 mod removed_master_still_runs;
 mod second_run_changes_nothing;
 mod services_restart;
+mod status_names_faults;
 mod suggested_commands;
 mod task_limits;
 mod tasks_are_confined;

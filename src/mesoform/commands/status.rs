@@ -3,6 +3,7 @@
 mod last_run;
 mod leaders;
 mod local;
+mod notes;
 
 use super::drain::by_framework;
 use super::find_cluster;
@@ -44,7 +45,7 @@ pub async fn run(mut args: StatusArgs) -> anyhow::Result<Exit> {
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": spec.name, "health": health, "hosts": reports_json(&reports),
-            "warnings": warnings::of(&spec),
+            "warnings": warnings::of(&spec), "notes": notes::of(&reports),
         })),
         OutputFormat::Text => {
             let style = Style::of_stdout(args.output.color);
@@ -97,6 +98,7 @@ fn summary(spec: &ClusterSpec, health: &Health, reports: &Reports, style: Style)
     }
     lines.extend(first_expiry(reports));
     lines.extend(warnings::of(spec).into_iter().map(|warning| style.bad(warning)));
+    lines.extend(notes::of(reports));
     if health.is_healthy() {
         lines.push(style.good("all is well"));
     }
@@ -260,6 +262,7 @@ fn service_status(report: Option<&ServiceReport>, leader_log_index: Option<u64>)
     match (&report.error, &report.view) {
         // The status text of a stopped service is outdated.
         _ if report.active == "inactive" => String::new(),
+        _ if report.crash_loop.is_some() => "crashes in a loop".to_owned(),
         _ if !report.is_up() => report.status.clone(),
         (Some(error), _) => error.clone(),
         (None, Some(View::Quorum(view))) => voter_status(view, leader_log_index),

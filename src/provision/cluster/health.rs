@@ -2,16 +2,20 @@
 //!
 //! The quorum is the bundled key-value store, and a voter is one of its Raft servers.
 
+mod apps;
 mod baseline;
 mod certificates;
 mod clocks;
 mod competing_quorums;
+mod crash_loops;
 mod disks;
 mod etcd;
 mod leaders;
 mod lost;
 mod masters;
 mod members;
+mod obstacles;
+mod partitions;
 
 pub(crate) use baseline::HealthBaseline;
 pub(crate) use competing_quorums::{CompetingQuorums, competing_quorums};
@@ -19,7 +23,8 @@ pub use etcd::etcd_members;
 pub use lost::AllVoterDataLost;
 
 use crate::report::{
-    AgentView, HostReport, MasterView, QuorumView, Reports, SchedulerView, ServiceReport, View,
+    AgentView, HostReport, MasterView, QuorumView, RESTART_PENDING, Reports, SchedulerView,
+    ServiceReport, View,
 };
 use crate::{ClusterSpec, HostSpec, RunError, Service};
 use serde::Serialize;
@@ -76,6 +81,14 @@ const RESTART_QUORUM: &str = "restart it with `mesoform restart zookeeper-equiva
 
 fn is_not_installed(report: &Result<HostReport, RunError>) -> bool {
     matches!(report, Err(RunError::Failed(cause)) if cause == NOT_INSTALLED)
+}
+
+/// Text of an app or a host as part of a message: on one line, and of limited length.
+fn excerpt(text: &str) -> String {
+    const MAX_CHARS: usize = 500;
+    let line = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let end = if line.chars().count() > MAX_CHARS { "…" } else { "" };
+    line.chars().take(MAX_CHARS).chain(end.chars()).collect()
 }
 
 /// Combines the messages for several stopped services of a host.
@@ -146,6 +159,7 @@ impl Health {
         lines
     }
 
+    /// The state of the services, which `up` and `restart` wait for.
     pub fn of(spec: &ClusterSpec, reports: &Reports) -> Self {
         let mut health = Self::default();
         if !reports.is_empty() && reports.values().all(is_not_installed) {
@@ -174,10 +188,24 @@ impl Health {
         health.check_full_voter_disks(&views);
         health.check_competing_quorums(&views);
         health.check_members(spec, &views);
+        health.check_cut_off_voters(spec, &views);
         health.check_etcd(spec, reports);
         health.check_masters(spec, &views);
         health.check_schedulers(spec, &views);
         health
+    }
+
+    /// Adds the problems that only `status` reports. `up` and `restart` are how operators repair a
+    /// cluster, so they must not wait for apps, container engines or the network.
+    #[must_use]
+    pub fn with_diagnosis(mut self, spec: &ClusterSpec, reports: &Reports) -> Self {
+        let views = Views::of(reports);
+        self.check_crash_loops(reports);
+        self.check_connections(spec, reports);
+        self.check_standbys(spec, &views);
+        self.check_obstacles(spec, &views);
+        self.check_apps(&views);
+        self
     }
 
     fn check_host(&mut self, host: &HostSpec, report: &HostReport) {
@@ -209,6 +237,14 @@ impl Health {
         }
         if let Some(dir) = &found.full_disk {
             return self.report_full_agent_disk(host, dir);
+        }
+        if let Some(crashes) = found.crash_loop.as_ref().filter(|_| !is_up || found.view.is_none())
+        {
+            return self.problems.push(crash_loops::problem(&host.name, service, crashes));
+        }
+        if found.status == RESTART_PENDING {
+            let message = format!("the {service} has crashed, and systemd will restart it");
+            return self.problems.push(problem(message, &logs));
         }
         if found.is_on_old_address() {
             let message = format!(
@@ -272,6 +308,12 @@ impl Health {
             self.problems.push(HealthProblem::new(message, "repair these hosts first"));
         } else if let Some(problem) = lost::unreachable_majority(spec, views) {
             self.problems.push(problem.with_service(Service::Quorum));
+        } else if !voters().all(|host| views.queried.contains(&host)) {
+            let message = "the voters that were asked know no leader: the quorum has no consensus, \
+                or they are cut off from the other voters";
+            let problem =
+                HealthProblem::new(message, "`mesoform status` without --limit shows which");
+            self.problems.push(problem.with_service(Service::Quorum));
         } else {
             let message = format!(
                 "the quorum has no consensus: no voter knows a leader ({} of {} must run)",
@@ -298,6 +340,7 @@ struct Views<'a> {
     quorum: Vec<(&'a str, &'a QuorumView)>,
     /// Hosts whose voter is stopped and has lost its data.
     voters_with_lost_data: Vec<&'a str>,
+    with_full_agent_disk: Vec<&'a str>,
     masters: Vec<(&'a str, &'a MasterView)>,
     schedulers: Vec<(&'a str, &'a SchedulerView)>,
     agents: Vec<(&'a str, &'a AgentView)>,
@@ -339,6 +382,9 @@ impl<'a> Views<'a> {
             let on_old_address =
                 report.services.iter().filter(|(_, found)| found.is_on_old_address());
             views.with_unknown_state.extend(on_old_address.map(|(service, _)| *service));
+            if report.services.values().any(|found| found.full_disk.is_some()) {
+                views.with_full_agent_disk.push(host);
+            }
             if report.voter_lost {
                 views.voters_with_lost_data.push(host);
             }

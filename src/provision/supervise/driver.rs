@@ -6,7 +6,7 @@ use crate::log::Log;
 use crate::notify::NotifySockets;
 use crate::process::Process;
 use crate::supervisor_socket::SupervisorSocket;
-use crate::{Failure, SuperviseError, SupervisorEvent, SupervisorLock, Unit, UnitExit};
+use crate::{Crashes, Failure, SuperviseError, SupervisorEvent, SupervisorLock, Unit, UnitExit};
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
@@ -24,6 +24,7 @@ type Reply = oneshot::Sender<Result<(), SuperviseError>>;
 pub(crate) enum Command {
     Restart { unit: usize, reply: Reply },
     Stop { grace: Duration, reply: Reply },
+    Crashes { reply: oneshot::Sender<Vec<Crashes>> },
 }
 
 /// Whether all units have been ready.
@@ -83,6 +84,7 @@ struct Slot {
     listener: Option<AbortHandle>,
     /// Callers that wait for a restart.
     restart_replies: Vec<Reply>,
+    crashes: Option<Crashes>,
 }
 
 impl Driver {
@@ -117,7 +119,13 @@ impl Driver {
         match command {
             Command::Restart { unit, reply } => {
                 self.slots[unit].restart_replies.push(reply);
+                self.slots[unit].crashes = None;
                 self.handle(Input::Restart { unit });
+            }
+            Command::Crashes { reply } => {
+                let crashes = self.slots.iter().filter_map(|slot| slot.crashes.clone());
+                // Fails if the caller no longer waits.
+                let _ = reply.send(crashes.collect());
             }
             Command::Stop { grace, reply } => {
                 self.stop_replies.push(reply);
@@ -168,6 +176,8 @@ impl Driver {
             Effect::Ended { unit, exit, restart_in } => {
                 let failure = self.failure(unit, exit.clone());
                 self.reply_to_restarts(unit, || Err(SuperviseError::Failed(failure.clone())));
+                let crashes = &mut self.slots[unit].crashes;
+                *crashes = Some(Crashes::after(crashes.take(), failure));
                 self.send_event(unit, |unit| SupervisorEvent::Ended { unit, exit, restart_in });
             }
             Effect::Stopped { unit, exit } => {
@@ -240,7 +250,14 @@ impl Driver {
 impl Slot {
     fn new(unit: Unit) -> Self {
         let log = Arc::new(Log::new(&unit.log));
-        Self { unit, log, process: None, listener: None, restart_replies: Vec::new() }
+        Self {
+            unit,
+            log,
+            process: None,
+            listener: None,
+            restart_replies: Vec::new(),
+            crashes: None,
+        }
     }
 
     /// Drops the resources of an ended process.

@@ -1,5 +1,5 @@
 use crate::driver::{self, Command, Readiness};
-use crate::{SuperviseError, SupervisorEvent, SupervisorLock, Unit};
+use crate::{Crashes, SuperviseError, SupervisorEvent, SupervisorLock, Unit};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -58,6 +58,14 @@ impl Handle {
             SuperviseError::UnknownUnit { name: name.to_owned(), known: self.names.clone() }
         })?;
         self.send_command(|reply| Command::Restart { unit, reply }).await
+    }
+
+    /// The crashes of the units that have had any. Empty if the supervisor has stopped.
+    pub async fn crashes(&self) -> Vec<Crashes> {
+        let (reply, response) = oneshot::channel();
+        // If this fails, `reply` is dropped, which ends the wait.
+        let _ = self.commands.send(Command::Crashes { reply }).await;
+        response.await.unwrap_or_default()
     }
 
     /// Stops all units, dependent ones first: sends SIGTERM, and SIGKILL after `grace`. Then waits

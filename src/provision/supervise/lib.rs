@@ -13,6 +13,7 @@
 
 mod backoff;
 mod core;
+mod crashes;
 mod driver;
 mod error;
 mod event;
@@ -27,6 +28,7 @@ mod unit;
 mod unit_exit;
 
 pub use backoff::Backoff;
+pub use crashes::Crashes;
 pub use error::{Failure, SuperviseError};
 pub use event::SupervisorEvent;
 pub use handle::{Handle, Supervisor};

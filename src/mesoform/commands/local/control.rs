@@ -1,7 +1,9 @@
 //! The socket on which `mesoform restart` asks the running `mesoform up` to restart a service. The
 //! request is a line with the name of the service. The reply follows when the service is ready:
-//! `null`, or the error as a JSON string.
+//! `null`, or the error as a JSON string. `mesoform status` sends the line `report` instead, and
+//! receives a [`SupervisorReport`].
 
+use super::supervisor_report::SupervisorReport;
 use anyhow::{Context as _, bail};
 use futures::StreamExt as _;
 use mesoform_cluster::Service;
@@ -15,6 +17,8 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::net::{UnixListener, UnixStream};
 
 const SOCKET: &str = "control.sock";
+const REPORT: &str = "report";
+const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_CLIENTS: usize = 8;
 const MAX_REQUEST_BYTES: u64 = 64;
 const MAX_REPLY_BYTES: u64 = 1 << 20;
@@ -57,6 +61,10 @@ async fn answer(mut client: UnixStream, supervisor: &Handle) -> io::Result<()> {
     let (reader, mut writer) = client.split();
     let (mut reader, mut name) = (BufReader::new(reader.take(MAX_REQUEST_BYTES)), String::new());
     tokio::time::timeout(REQUEST_TIMEOUT, reader.read_line(&mut name)).await??;
+    if name.trim() == REPORT {
+        let report = SupervisorReport::of(supervisor).await;
+        return writer.write_all(&serde_json::to_vec(&report)?).await;
+    }
     let error = tokio::select! {
         result = supervisor.restart(name.trim()) => result.err().map(|error| error.to_string()),
         // The client has the time-out, and then closes the connection.
@@ -82,6 +90,17 @@ pub async fn restart(mut connection: UnixStream, service: Service) -> anyhow::Re
         Ok(Some(error)) => bail!(error),
         Err(_) => bail!(STOPPED),
     }
+}
+
+/// `None` if `mesoform up` takes no requests: it is starting, or is an older version.
+pub async fn supervisor_report(data_dir: &Path) -> Option<SupervisorReport> {
+    let request = async {
+        let (mut connection, mut reply) = (connect(data_dir).await.ok()?, Vec::new());
+        connection.write_all(format!("{REPORT}\n").as_bytes()).await.ok()?;
+        connection.take(MAX_REPLY_BYTES).read_to_end(&mut reply).await.ok()?;
+        serde_json::from_slice(&reply).ok()
+    };
+    tokio::time::timeout(REPORT_TIMEOUT, request).await.ok()?
 }
 
 /// The path of a socket may have only 107 bytes, and that of the data folder may be longer.

@@ -3,8 +3,10 @@
 mod control;
 mod restart;
 mod service_output;
+mod supervisor_report;
 mod welcome;
 
+pub use control::supervisor_report;
 pub use restart::restart;
 
 use super::report;
@@ -166,7 +168,7 @@ async fn wait_until_ready(cluster: &LocalCluster, handle: &Handle) -> Result<(),
 async fn wait_until_healthy(cluster: &LocalCluster) {
     let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
     loop {
-        let report = report::without_systemd(&cluster.paths.etc).await;
+        let report = report::without_systemd(&cluster.paths.etc, report::Depth::Readiness).await;
         if Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(report))])).is_healthy() {
             return;
         }

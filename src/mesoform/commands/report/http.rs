@@ -4,28 +4,53 @@
 //! accept TLS, too. Password authentication is not possible, since the host has only the password's
 //! hash.
 
+use super::Depth;
 use anyhow::Context as _;
-use mesoform_cluster::report::{AgentView, MasterView, SchedulerView};
+use mesoform_cluster::report::{AgentView, MasterView, Obstacle, SchedulerView};
 use mesoform_identity::{Identity, Role};
 use mesoform_settings::{
     AgentSettings, HttpSettings, MasterSettings, PkiPaths, SchedulerSettings, load,
 };
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::path::Path;
 
+const STATUS: &str = "/mesoform/status";
+
+/// The parts of an agent's `/state` that say which tasks it cannot start.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct AgentState {
+    mesoform_obstacles: Vec<Obstacle>,
+    flags: AgentFlags,
+}
+
+#[derive(Default, Deserialize)]
+struct AgentFlags {
+    /// Set while the agent has a container engine.
+    docker_socket: Option<String>,
+}
+
 pub async fn master(config: &Path) -> anyhow::Result<MasterView> {
     let settings: MasterSettings = load(config)?;
-    get(&settings.http, &settings.pki, Role::Master).await
+    get(&service_client(&settings.pki, Role::Master)?, &settings.http, STATUS).await
 }
 
 pub async fn scheduler(config: &Path) -> anyhow::Result<SchedulerView> {
     let settings: SchedulerSettings = load(config)?;
-    get(&settings.http, &settings.pki, Role::Scheduler).await
+    get(&service_client(&settings.pki, Role::Scheduler)?, &settings.http, STATUS).await
 }
 
-pub async fn agent(config: &Path) -> anyhow::Result<AgentView> {
+pub async fn agent(config: &Path, depth: Depth) -> anyhow::Result<AgentView> {
     let settings: AgentSettings = load(config)?;
-    get(&settings.http, &settings.pki, Role::Agent).await
+    let client = service_client(&settings.pki, Role::Agent)?;
+    let view: AgentView = get(&client, &settings.http, STATUS).await?;
+    if depth == Depth::Readiness {
+        return Ok(view);
+    }
+    let state: AgentState = get(&client, &settings.http, "/state").await?;
+    let lacks_engine = state.flags.docker_socket.is_none();
+    Ok(AgentView { lacks_engine, obstacles: state.mesoform_obstacles, ..view })
 }
 
 /// An HTTP client with the certificate in `pki`. It accepts only servers with a certificate for
@@ -37,12 +62,11 @@ pub fn service_client(pki: &PkiPaths, role: Role) -> anyhow::Result<reqwest::Cli
 }
 
 async fn get<T: DeserializeOwned>(
+    client: &reqwest::Client,
     http: &HttpSettings,
-    pki: &PkiPaths,
-    role: Role,
+    path: &str,
 ) -> anyhow::Result<T> {
-    let client = service_client(pki, role)?;
-    let url = format!("https://{}/mesoform/status", http.advertise);
+    let url = format!("https://{}{path}", http.advertise);
     parse(client.get(&url).send().await?).await
 }
 

@@ -1,16 +1,20 @@
 //! `mesoform report`: queries the services of this host for their state, with their certificates, and
 //! prints it as JSON for the operator.
 
+mod connections;
+mod crashes;
 mod etcd;
 mod http;
+mod journal;
 mod quorum;
 mod systemd;
 
+pub use crashes::CrashHistory;
 pub use http::service_client;
 
 use crate::cli::ReportArgs;
 use crate::exit::Exit;
-use crate::render;
+use crate::{render, version};
 use jiff::Timestamp;
 use mesoform_cluster::report::{CertificateView, HostReport, RenewalView, ServiceReport, View};
 use mesoform_cluster::{Service, has_quorum_data};
@@ -31,16 +35,27 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(2);
 /// An agent's disk with fewer free bytes than this counts as full.
 const MIN_FREE_BYTES: u64 = 16 * 1024 * 1024;
 
+/// How much a report checks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Depth {
+    /// The state of the services, which `up` and `restart` poll.
+    Readiness,
+    /// Also the slower checks for `status`.
+    Diagnosis,
+}
+
 pub async fn run(args: ReportArgs) -> anyhow::Result<Exit> {
     let installed = installed(&args.etc);
     let states = tokio::time::timeout(SERVICE_TIMEOUT, systemd::states(&installed)).await;
-    render::json_line(&report(&args.etc, states.unwrap_or_default()).await);
+    let depth = if args.diagnose { Depth::Diagnosis } else { Depth::Readiness };
+    let report = report(&args.etc, states.unwrap_or_default(), depth).await;
+    render::json_line(&HostReport { unoptimised: !version::IS_OPTIMISED, ..report });
     Ok(Exit::Success)
 }
 
 /// Queries services that systemd does not manage. Reads their settings from the folder `etc`.
-pub async fn without_systemd(etc: &Path) -> HostReport {
-    report(etc, BTreeMap::new()).await
+pub async fn without_systemd(etc: &Path, depth: Depth) -> HostReport {
+    report(etc, BTreeMap::new(), depth).await
 }
 
 /// The services of this host, which are those with a settings file.
@@ -49,13 +64,27 @@ fn installed(etc: &Path) -> Vec<Service> {
     Service::ALL.into_iter().filter(has_settings).collect()
 }
 
-async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostReport {
+async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>, depth: Depth) -> HostReport {
     let installed = installed(etc);
-    let views = futures::future::join_all(installed.iter().map(|service| view(etc, *service)));
-    let (views, etcd) = tokio::join!(views, etcd::query(etc));
+    let views =
+        futures::future::join_all(installed.iter().map(|service| view(etc, *service, depth)));
+    let crash_loops = futures::future::join_all(installed.iter().map(|service| async {
+        journal::crash_loop(
+            *service,
+            states.get(service)?,
+            &etc.join(format!("{}.yml", service.name())),
+        )
+        .await
+    }));
+    let failed_connections = async {
+        if depth == Depth::Diagnosis { connections::failed(etc).await } else { Vec::new() }
+    };
+    let (views, etcd, crash_loops, failed_connections) =
+        tokio::join!(views, etcd::query(etc), crash_loops, failed_connections);
     let voter = states.get(&Service::Quorum);
     let voter_lost = voter.is_some_and(|voter| voter_lost(&etc.join("quorum.yml"), voter));
-    let services = installed.iter().zip(views).map(|(service, view)| {
+    let services = installed.iter().zip(views).zip(crash_loops);
+    let services = services.map(|((service, view), crash_loop)| {
         let state = states.remove(service).unwrap_or_default();
         let outdated = is_outdated(&etc.join(format!("{service}.yml")), &state);
         let timed_out = matches!(&view, Err(error) if error.is::<TimedOut>());
@@ -81,6 +110,7 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
             unreadable,
             full_disk,
             outdated,
+            crash_loop,
         };
         (*service, service_report)
     });
@@ -93,6 +123,8 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>) -> HostRep
         renewal: renewal(&etc.join("certificates.yml")),
         old_data_dirs: replaced_data(&etc.join("quorum.yml")),
         voter_lost,
+        unoptimised: false,
+        failed_connections,
     }
 }
 
@@ -211,14 +243,14 @@ fn renewal(config: &Path) -> Option<RenewalView> {
 }
 
 /// Queries a service for its state.
-async fn view(etc: &Path, service: Service) -> anyhow::Result<View> {
+async fn view(etc: &Path, service: Service, depth: Depth) -> anyhow::Result<View> {
     let config = etc.join(format!("{service}.yml"));
     let query_view = async {
         Ok(match service {
             Service::Quorum => View::Quorum(quorum::query(&config).await?),
             Service::Master => View::Master(http::master(&config).await?),
             Service::Scheduler => View::Scheduler(http::scheduler(&config).await?),
-            Service::Agent => View::Agent(http::agent(&config).await?),
+            Service::Agent => View::Agent(http::agent(&config, depth).await?),
         })
     };
     tokio::time::timeout(SERVICE_TIMEOUT, query_view).await.unwrap_or_else(|_| Err(TimedOut.into()))

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use mesoform_cluster::Service;
+use mesoform_cluster::report::RESTART_PENDING;
 use std::collections::BTreeMap;
 use tokio::process::Command;
 
@@ -14,10 +15,12 @@ pub struct UnitState {
     pub status: String,
     /// Start time of its process, if it runs.
     pub started_at: Option<Timestamp>,
+    /// `NRestarts`: the automatic restarts since the last start by the operator.
+    pub restarts: u32,
 }
 
 const PROPERTIES: &str =
-    "Id,ActiveState,SubState,StatusText,ExecMainPID,ExecMainStartTimestamp,Job,After";
+    "Id,ActiveState,SubState,StatusText,ExecMainPID,ExecMainStartTimestamp,Job,After,NRestarts";
 /// The target that all services are ordered after.
 const NETWORK: &str = "network-online.target";
 
@@ -75,11 +78,12 @@ fn parse(text: &str) -> BTreeMap<Service, UnitState> {
             };
         }
         if value("SubState") == "auto-restart" {
-            status = "it failed, and systemd will restart it".to_owned();
+            status = RESTART_PENDING.to_owned();
         }
         let started_at = parse_start_time(&value("ExecMainStartTimestamp"));
         let started_at = started_at.filter(|_| value("ExecMainPID") != "0");
-        Some((service, UnitState { active, status, started_at }))
+        let restarts = value("NRestarts").parse().unwrap_or(0);
+        Some((service, UnitState { active, status, started_at, restarts }))
     };
     blocks().filter_map(service_state).collect()
 }

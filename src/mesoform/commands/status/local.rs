@@ -1,6 +1,6 @@
 //! `mesoform status` for the cluster on this machine.
 
-use super::{exit_code, leaders, reports_json, table, waiting_app_lines};
+use super::{exit_code, leaders, notes, reports_json, table, waiting_app_lines};
 use crate::cli::{OutputFormat, StatusArgs};
 use crate::commands::{local, report};
 use crate::exit::{CommandError, Exit};
@@ -28,7 +28,8 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
             data_dir.display()
         )));
     }
-    let mut host_report = report::without_systemd(&cluster.paths.etc).await;
+    let mut host_report =
+        report::without_systemd(&cluster.paths.etc, report::Depth::Diagnosis).await;
     if host_report.services.values().all(|service| service.view.is_none())
         && !local::is_running(&data_dir)
     {
@@ -38,17 +39,19 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
             data_dir.display()
         );
     }
+    if let Some(supervisor) = local::supervisor_report(&data_dir).await {
+        supervisor.add_to(&mut host_report);
+    }
     let host = cluster.spec.hosts.first().map(|host| host.name.clone()).unwrap_or_default();
     // Compute the health before `add_systemd_fields`, so that only the answers of the services
     // count.
-    let health =
-        Health::of(&cluster.spec, &Reports::from([(host.clone(), Ok(host_report.clone()))]));
+    let health = health(&cluster, &Reports::from([(host.clone(), Ok(host_report.clone()))]));
     host_report.services.values_mut().for_each(add_systemd_fields);
     let reports = Reports::from([(host, Ok(host_report))]);
     match args.output.output {
         OutputFormat::Json => render::json_line(&json!({
             "event": "status", "cluster": cluster.spec.name, "health": health, "hosts": reports_json(&reports),
-            "warnings": [], "data_dir": data_dir,
+            "warnings": [], "notes": notes::of(&reports), "data_dir": data_dir,
         })),
         OutputFormat::Text => {
             render::print_result(&table(&cluster.spec, &reports).text(render::width()))?;
@@ -57,6 +60,16 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
         }
     }
     Ok(exit_code(&health, &reports))
+}
+
+/// The remedies for services name systemd and its journal, so the log files replace them.
+fn health(cluster: &LocalCluster, reports: &Reports) -> Health {
+    let mut health = Health::of(&cluster.spec, reports).with_diagnosis(&cluster.spec, reports);
+    let logs = cluster.paths.var.join("log");
+    for problem in health.problems.iter_mut().filter(|problem| !problem.permanent) {
+        problem.remedy = format!("see the logs in {}", log_path(&logs, problem.service).display());
+    }
+    health
 }
 
 /// Sets the fields that come from systemd on other hosts. The services of this cluster run without systemd.
@@ -100,14 +113,13 @@ fn summary(
     let mut lines = vec![String::new(), leaders::line(&cluster.spec, health, reports)];
     lines.extend(addresses(&cluster.paths.etc));
     lines.push(format!("data and logs: {}", data_dir.display()));
+    lines.extend(notes::of(reports));
     if health.is_healthy() {
         lines.push(style.good("all is well"));
     }
-    let logs = cluster.paths.var.join("log");
     let line = |problem: &HealthProblem| {
-        let log = log_path(&logs, problem.service);
-        let message = printable(&problem.message);
-        format!("{} {message}; see the logs in {}", style.bad("wrong:"), log.display())
+        let text = printable(&format!("{}; {}", problem.message, problem.remedy));
+        format!("{} {text}", style.bad("wrong:"))
     };
     lines.extend(health.problems.iter().map(line));
     lines.extend(waiting_app_lines(reports));

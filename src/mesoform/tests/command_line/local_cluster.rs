@@ -181,6 +181,9 @@ fn status_without_inventory_shows_local_cluster() {
     }
     let events = status("--output json").expect_code(0).events();
     assert_eq!(events[0]["cluster"], "local");
+    let is_unoptimised = env!("MESOFORM_OPT_LEVEL") == "0";
+    assert_eq!(stdout.contains("an unoptimised build"), is_unoptimised, "{stdout}");
+    assert_eq!(events[0]["notes"].as_array().unwrap().len(), usize::from(is_unoptimised));
     let none = cluster.folder.call("status").expect_code(USAGE);
     assert!(none.stderr.contains("`mesoform up` creates one"), "{none:?}");
 }
@@ -230,6 +233,44 @@ async fn commands_without_inventory_find_the_running_cluster() {
     assert!(several.contains("`-i hosts.ini`") && several.contains("--data-dir"), "{several}");
     let chosen = folder.call("restart master --data-dir state/mesoform/local --output json");
     assert_eq!(chosen.expect_code(0).events()[0]["service"], "master");
+}
+
+#[tokio::test]
+async fn status_names_crash_loops_and_restart_ignores_those_of_apps() {
+    let cluster = Cluster::start();
+    let call = |line: &str| cluster.folder.call(&format!("{line} --data-dir data"));
+    let problem = async |text: &str| {
+        let line_appears = async {
+            loop {
+                let status = call("status");
+                match status.stdout.lines().find(|line| line.contains(text)).map(str::to_owned) {
+                    Some(line) => break (line, status),
+                    None => tokio::time::sleep(Duration::from_millis(100)).await,
+                }
+            }
+        };
+        let (line, status) =
+            tokio::time::timeout(Duration::from_secs(120), line_appears).await.expect(text);
+        assert!(!status.expect_code(2).stdout.contains("all is well"));
+        line
+    };
+    let apps = format!("http://{}/v2/apps", cluster.address("scheduler"));
+    let app = serde_json::json!({ "id": "/a", "cmd": "exit 3", "cpus": 0.1, "backoffSeconds": 0 });
+    let created = cluster.browser().post(&apps).json(&app).send().await.unwrap();
+    assert_eq!(created.status(), StatusCode::CREATED);
+    let line = problem("times in a row").await;
+    assert!(line.contains("app /a") && line.contains("correct the app"), "{line}");
+    call("restart master").expect_code(0);
+
+    let settings = cluster.folder.read("data/etc/scheduler.yml") + "mistake: 1\n";
+    cluster.folder.write("data/etc/scheduler.yml", settings.as_bytes());
+    call("restart scheduler").expect_code(2);
+    let line = problem("the scheduler crashes in a loop").await;
+    for expected in ["exited with code 1", "mistake", "log/scheduler.log"] {
+        assert!(line.contains(expected), "{line}");
+    }
+    let status = &call("status --output json").events()[0];
+    assert!(status["health"]["ailments"].to_string().contains("crashes in a loop"), "{status}");
 }
 
 /// The folder in `/proc` of the process with this argument.

@@ -1,7 +1,7 @@
 //! Checks agents and frameworks with the data of the leading master.
 
 use super::leaders::KnownLeader;
-use super::{Health, HealthProblem, Views};
+use super::{Health, HealthProblem, Views, excerpt};
 use crate::report::{FencedEntry, FrameworkEntry, MasterView};
 use crate::{ClusterSpec, HostSpec, Service};
 
@@ -28,7 +28,7 @@ impl Health {
             } else if let Some(agent) = view.fenced.iter().find(|f| f.hostname == host.hostname) {
                 self.report_fenced_agent(host, agent, view);
             } else if !self.has_known_cause(host) {
-                self.report_unregistered_agent(host);
+                self.report_unregistered_agent(host, views);
             }
         }
         self.check_unlisted_agents(spec, view);
@@ -43,8 +43,13 @@ impl Health {
         }
     }
 
-    fn report_unregistered_agent(&mut self, host: &HostSpec) {
-        let problem = HealthProblem::new(NOT_REGISTERED, AGENT_LOGS).on_host(&host.name);
+    fn report_unregistered_agent(&mut self, host: &HostSpec, views: &Views) {
+        let agent = views.agents.iter().find(|(name, _)| *name == host.name);
+        let message = match agent.and_then(|(_, view)| view.registration_error.as_ref()) {
+            Some(cause) => format!("{NOT_REGISTERED}: {}", excerpt(cause)),
+            None => NOT_REGISTERED.to_owned(),
+        };
+        let problem = HealthProblem::new(message, AGENT_LOGS).on_host(&host.name);
         self.problems.push(problem.with_service(Service::Agent));
     }
 
@@ -85,7 +90,7 @@ impl Health {
         for (name, _) in views.agents.iter().filter(|(_, view)| !view.registered) {
             let host = spec.hosts_with(Service::Agent).find(|host| host.name == *name);
             if let Some(host) = host {
-                self.report_unregistered_agent(host);
+                self.report_unregistered_agent(host, views);
             }
         }
     }

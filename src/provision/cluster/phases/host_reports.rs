@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 /// The shell's exit code for "command not found".
 const COMMAND_NOT_FOUND: u32 = 127;
+/// The exit code of mesoform for an unknown option.
+const USAGE_ERROR: u32 = 5;
 /// Bounds of the pause between two queries of all hosts.
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
@@ -25,10 +27,20 @@ pub(super) async fn query_all(run: &Run) -> Reports {
     query_where(run, |_| true).await
 }
 
+/// Like [`query_all`], with the slower checks that only `status` needs.
+pub(super) async fn diagnose_all(run: &Run) -> Reports {
+    query(run, |_| true, &["--diagnose"]).await
+}
+
 /// Like [`query_all`], for the hosts that `wanted` selects.
 pub(super) async fn query_where(run: &Run, wanted: impl Fn(&HostRun) -> bool) -> Reports {
+    query(run, wanted, &[]).await
+}
+
+/// `options` are those of `mesoform report`. An open session ignores them.
+async fn query(run: &Run, wanted: impl Fn(&HostRun) -> bool, options: &[&str]) -> Reports {
     let queried = run.hosts.iter().filter(|host| wanted(host)).map(|host| async move {
-        let report = query_host(host).await;
+        let report = query_host(host, options).await;
         (host.spec.name.clone(), report.map_err(|error| error.without_host(&host.spec.name)))
     });
     futures::stream::iter(queried).buffer_unordered(run.options.forks).collect().await
@@ -48,7 +60,7 @@ pub(super) async fn query_voters(run: &mut Run) -> Reports {
 }
 
 /// Queries a host's report. Prefers an open session, since a new command may call sudo again.
-async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
+async fn query_host(host: &HostRun, options: &[&str]) -> Result<HostReport, RunError> {
     if let (None, Some(session)) = (&host.failure, &host.session) {
         match session.report().await {
             Ok(Some(report)) => return Ok(report),
@@ -61,15 +73,23 @@ async fn query_host(host: &HostRun) -> Result<HostReport, RunError> {
         // The first command on the host failed. Another command would fail in the same way, and
         // could send a wrong password again.
         (Some(_), Some(failure)) if !host.is_observed() => Err(failure.clone()),
-        (Some(connection), _) => query_by_command(connection).await,
+        (Some(connection), _) => query_by_command(connection, options).await,
         (None, Some(failure)) => Err(failure.clone()),
         (None, None) => Err(RunError::Unreachable("there is no connection to this host".into())),
     }
 }
 
-async fn query_by_command(connection: &Connection) -> Result<HostReport, RunError> {
+async fn query_by_command(
+    connection: &Connection,
+    options: &[&str],
+) -> Result<HostReport, RunError> {
     let command = format!("{} report", HostPaths::system().bin.join("mesoform").display());
-    let output = connection.exec_as_root(&command, b"").await?;
+    let with_options = [&[command.as_str()][..], options].concat().join(" ");
+    let mut output = connection.exec_as_root(&with_options, b"").await?;
+    // An older version does not know the options.
+    if !options.is_empty() && matches!(output.exit, Exit::Code(USAGE_ERROR)) {
+        output = connection.exec_as_root(&command, b"").await?;
+    }
     serde_json::from_slice(&output.stdout).map_err(|error| {
         RunError::Failed(match (&output.exit, output.stderr.trim()) {
             (Exit::Code(COMMAND_NOT_FOUND), _) => NOT_INSTALLED.to_owned(),

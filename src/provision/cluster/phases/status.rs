@@ -19,8 +19,8 @@ pub async fn status(run: &mut Run) -> Result<(Health, Reports), RunError> {
         run.observer = Arc::new(WithoutFailures(Arc::clone(&observer)));
         connect::inspect(run).await;
         run.observer = observer;
-        let reports = host_reports::query_all(run).await;
-        let health = Health::of(&run.spec, &reports);
+        let reports = host_reports::diagnose_all(run).await;
+        let health = Health::of(&run.spec, &reports).with_diagnosis(&run.spec, &reports);
         let operator_certs = run.operator_dir.certificates();
         let health = health.with_certificates(&reports, &operator_certs, Timestamp::now());
         let health = health.with_clocks(&clock_skews(run));

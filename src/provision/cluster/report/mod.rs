@@ -6,11 +6,13 @@
 mod certificate;
 mod drained;
 mod etcd;
+mod faults;
 mod renewal;
 
 pub use certificate::{CA, CertificateView};
 pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
+pub use faults::{AppProblem, CrashLoop, FailedConnection, Obstacle};
 pub use renewal::RenewalView;
 
 use crate::member_list::RaftMember;
@@ -18,6 +20,9 @@ use crate::{RunError, Service};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+
+/// The status text of a service whose process has failed. Released versions send this text, too.
+pub const RESTART_PENDING: &str = "it failed, and systemd will restart it";
 
 /// The reports of the hosts, or the errors of hosts without a report.
 pub type Reports = BTreeMap<String, Result<HostReport, RunError>>;
@@ -43,6 +48,10 @@ pub struct HostReport {
     pub old_data_dirs: Vec<PathBuf>,
     /// The host's voter ran before, is stopped, and has lost its data.
     pub voter_lost: bool,
+    /// The binary of the services was built without optimisation.
+    pub unoptimised: bool,
+    /// Only with `--diagnose`.
+    pub failed_connections: Vec<FailedConnection>,
 }
 
 impl HostReport {
@@ -93,6 +102,7 @@ pub struct ServiceReport {
     /// The settings file, which supplied the address for the query, has changed since the service
     /// started.
     pub outdated: bool,
+    pub crash_loop: Option<CrashLoop>,
 }
 
 impl ServiceReport {
@@ -242,6 +252,10 @@ pub struct SchedulerView {
     pub waiting: Vec<WaitingApp>,
     /// Set by the leading scheduler.
     pub drained: Vec<DrainedHost>,
+    /// Set by the leading scheduler.
+    pub apps_with_problems: usize,
+    /// The first of these problems.
+    pub app_problems: Vec<AppProblem>,
 }
 
 /// An app whose instances cannot start yet.
@@ -275,4 +289,8 @@ pub struct AgentView {
     pub seen_revision: i64,
     /// Number of tasks by state.
     pub tasks: BTreeMap<String, usize>,
+    /// The agent has found no container engine. `mesoform report --diagnose` adds this field.
+    pub lacks_engine: bool,
+    /// `mesoform report --diagnose` adds this field.
+    pub obstacles: Vec<Obstacle>,
 }

@@ -7,8 +7,8 @@ use crate::model::Timestamp;
 use axum::response::Response;
 use serde_json::{Value, json};
 
-/// Maximum number of waiting apps to list.
-const MAX_WAITING: usize = 100;
+/// Maximum length of each list of apps.
+const MAX_APPS: usize = 100;
 
 /// `GET /mesoform/status`, for `mesoform status`.
 pub fn show(api: &ApiServer) -> Response {
@@ -25,6 +25,8 @@ pub fn show(api: &ApiServer) -> Response {
         "deployments": null,
         "waiting": [],
         "drained": [],
+        "apps_with_problems": 0,
+        "app_problems": [],
     });
     if let Role::Leading(handle) = api.role() {
         let view = handle.view();
@@ -37,13 +39,16 @@ pub fn show(api: &ApiServer) -> Response {
         body["deployments"] = view.state.deployments().len().into();
         body["waiting"] = waiting(&view);
         body["drained"] = drained(&view);
+        let problems: Vec<_> = view.app_problems(Timestamp::now()).collect();
+        body["apps_with_problems"] = problems.len().into();
+        body["app_problems"] = problems.iter().take(MAX_APPS).map(|found| json!(found)).collect();
     }
     reply::ok(body)
 }
 
 /// Apps that lack instances, and why.
 fn waiting(view: &View) -> Value {
-    let waiting = view.waiting(Timestamp::now()).take(MAX_WAITING).map(|waiting| {
+    let waiting = view.waiting(Timestamp::now()).take(MAX_APPS).map(|waiting| {
         json!({
             "app": waiting.app,
             "instances": waiting.instances,

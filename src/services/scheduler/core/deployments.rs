@@ -140,6 +140,7 @@ impl Core {
             self.ports.remove(&before);
         }
         self.state.failures.remove(app);
+        self.failure_streaks.remove(app);
         self.backoffs.reset(app);
         self.prune_versions(app, output);
     }

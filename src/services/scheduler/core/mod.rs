@@ -6,6 +6,7 @@
 //! a status before it is acknowledged, and a change of an app before it has any effect. If a commit
 //! fails, the core is discarded, and the next leader loads the records.
 
+mod app_problems;
 mod apps;
 mod backoffs;
 mod changes;
@@ -20,6 +21,7 @@ mod disconnected_agents;
 mod drain;
 mod effect;
 mod events;
+mod failure_streaks;
 mod group_versions;
 mod groups;
 mod health;
@@ -65,9 +67,10 @@ pub use totals::Totals;
 pub use view::{QueueItem, View};
 
 use crate::model::{AppId, GroupId, InstanceId, Timestamp};
-use crate::shared_map::SharedSet;
+use crate::shared_map::{SharedMap, SharedSet};
 use backoffs::Backoffs;
 use events::EventLog;
+use failure_streaks::FailureStreak;
 use health::Health;
 use kills::Kills;
 use launch_queue::LaunchQueue;
@@ -97,6 +100,8 @@ pub struct Core {
     /// app is `None` only in the bounds of range queries.
     unfinished_by_deployment: BTreeMap<Arc<str>, BTreeSet<(u32, Option<AppId>)>>,
     backoffs: Backoffs,
+    failure_streaks: SharedMap<AppId, FailureStreak>,
+    leading_since: Timestamp,
     kills: Kills,
     health: Health,
     unreachable_instances: UnreachableInstances,
@@ -131,6 +136,8 @@ impl Core {
             subscription: Subscription::default(),
             launch_queue: LaunchQueue::default(),
             backoffs: Backoffs::default(),
+            failure_streaks: SharedMap::default(),
+            leading_since: now.wall,
             kills: Kills::default(),
             health: Health::default(),
             unreachable_instances: UnreachableInstances::default(),

@@ -141,7 +141,9 @@ impl Core {
             version: instance.version,
             slave_id: instance.agent_id.clone(),
         };
-        self.state.failures.insert(instance.app.clone(), Arc::new(failure));
+        let failure = Arc::new(failure);
+        self.state.failures.insert(instance.app.clone(), failure.clone());
+        self.count_failure(instance, failure, now);
     }
 }
 

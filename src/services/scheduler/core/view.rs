@@ -1,4 +1,5 @@
 use super::events::EventLog;
+use super::failure_streaks::FailureStreak;
 use super::launch_queue::PendingLaunches;
 use super::{Core, Now, OfferStats, Results, State, Totals};
 use crate::model::{AppDefinition, AppId, InstanceId, Timestamp};
@@ -25,6 +26,8 @@ pub struct View {
     launch_queue: SharedMap<AppId, PendingLaunches>,
     /// Apps in deployments that have not reached their goal yet.
     pub unfinished: SharedSet<AppId>,
+    pub(super) failure_streaks: SharedMap<AppId, FailureStreak>,
+    pub(super) leading_since: Timestamp,
     /// Results of health checks.
     pub health: SharedMap<AppId, Results>,
     /// Instances whose agent does not answer the master.
@@ -43,6 +46,8 @@ impl View {
             state: core.state.clone(),
             launch_queue: core.launch_queue.all().clone(),
             unfinished: core.unfinished.clone(),
+            failure_streaks: core.failure_streaks.clone(),
+            leading_since: core.leading_since,
             health: core.health.results().clone(),
             on_disconnected_agents: core.on_disconnected_agents.clone(),
             master: core.subscription.master().map(str::to_owned),

@@ -2,6 +2,7 @@
 
 mod agents;
 mod certificates;
+mod diagnosis;
 mod disks;
 mod leaders;
 mod quorum;

@@ -1,3 +1,4 @@
+mod app_problems;
 mod commands;
 mod cost;
 mod delaying;

@@ -1,0 +1,36 @@
+//! Remarks that are neither problems nor warnings, and do not change the exit code.
+
+use mesoform_cluster::Reports;
+
+/// With more hosts than this, a note has their number instead of their names.
+const MAX_NAMES: usize = 5;
+
+pub fn of(reports: &Reports) -> Vec<String> {
+    let unoptimised =
+        reports.iter().filter(|(_, report)| report.as_ref().is_ok_and(|r| r.unoptimised));
+    let names: Vec<&str> = unoptimised.map(|(host, _)| host.as_str()).collect();
+    let hosts = match names.len() {
+        0 => return Vec::new(),
+        1..=MAX_NAMES => names.join(", "),
+        count => format!("{count} hosts"),
+    };
+    vec![format!(
+        "note: the services on {hosts} are an unoptimised build, which is slow under load; for \
+         production, run `up` with a binary of `cargo build --release`"
+    )]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use mesoform_cluster::report::HostReport;
+
+    #[test]
+    fn only_unoptimised_hosts_are_noted() {
+        let host = |unoptimised| Ok(HostReport { unoptimised, ..HostReport::default() });
+        let mut reports = Reports::from([("h1".to_owned(), host(false))]);
+        assert_eq!(of(&reports), [""; 0]);
+        reports.insert("h2".to_owned(), host(true));
+        assert!(of(&reports)[0].starts_with("note: the services on h2 are an unoptimised build"));
+    }
+}

@@ -1,0 +1,52 @@
+//! Faults that a host or a service has found itself.
+
+use crate::Service;
+use serde::{Deserialize, Serialize};
+
+/// A service that crashes again and again.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CrashLoop {
+    /// Automatic restarts since the operator started the service.
+    pub restarts: u32,
+    /// How the last process ended, such as `exited with code 1`.
+    pub exit: Option<String>,
+    /// The error that the last process printed.
+    pub error: Option<String>,
+}
+
+/// A connection to another host that a service needs, and that could not be opened.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FailedConnection {
+    /// The service that should listen at `address`.
+    pub service: Service,
+    /// `host:port`.
+    pub address: String,
+    pub cause: String,
+}
+
+/// A reason why an agent takes no tasks: an item of `mesoform_obstacles` in its `/state`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Obstacle {
+    /// `all` or `containers`.
+    pub tasks: String,
+    /// `disk` or `engine`. Newer agents may know more kinds.
+    pub kind: String,
+    pub reason: String,
+}
+
+/// An app that does not run as it is defined, according to the leading scheduler.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AppProblem {
+    pub app: String,
+    /// `crashing`, `unhealthy`, `waiting`, `staging`, `unreachable` or `stalled`. Newer schedulers
+    /// may know more kinds.
+    pub kind: String,
+    pub cause: String,
+    /// The id of the deployment that cannot end because of this problem.
+    pub deployment: Option<String>,
+    /// Whether that deployment replaces an older configuration.
+    pub is_update: bool,
+}

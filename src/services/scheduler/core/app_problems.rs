@@ -1,0 +1,241 @@
+//! Finds the apps that need their operator, for `mesoform status`. An app that is merely starting
+//! has no problem. To add a kind of problem, write a method of [`Check`], and list it in `problem`.
+
+use super::failure_streaks::{FailureStreak, LONG_RUN_SECONDS};
+use super::{CheckResult, View};
+use crate::model::{Action, AppDefinition, AppId, Deployment, Goal, Instance, Timestamp};
+use mesoform_mesos::TaskState;
+use serde::Serialize;
+
+/// How long instances may be missing or unreachable, and a new leader may lack health results.
+const MAX_WAIT_SECONDS: f64 = 30.0;
+/// How long a task may fetch its files and its image.
+const MAX_STAGING_SECONDS: f64 = 120.0;
+/// How long a deployment may launch nothing, beyond the time that its tasks need to start and stop.
+const MAX_IDLE_SECONDS: f64 = 300.0;
+/// This many failures in a row are a crash loop.
+const CRASH_LOOP_FAILURES: u32 = 3;
+/// A crash loop is over when a task has run half as long again as the last failed one, plus this.
+const CRASH_MARGIN_SECONDS: f64 = 10.0;
+
+/// Why an app does not run as it is defined.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct AppProblem {
+    pub app: AppId,
+    pub kind: Kind,
+    pub cause: String,
+    /// The id of the deployment that cannot end because of this problem.
+    pub deployment: Option<String>,
+    /// Whether that deployment replaces an older configuration.
+    pub is_update: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Kind {
+    Crashing,
+    Unhealthy,
+    Waiting,
+    Staging,
+    Unreachable,
+    Stalled,
+}
+
+impl View {
+    /// At most one problem for each app.
+    pub fn app_problems(&self, now: Timestamp) -> impl Iterator<Item = AppProblem> {
+        self.state.apps.keys().filter_map(move |id| {
+            let app = self.state.effective_definition(id)?;
+            Check { view: self, app: &app, now }.problem()
+        })
+    }
+}
+
+/// The check of one app at one time.
+struct Check<'a> {
+    view: &'a View,
+    app: &'a AppDefinition,
+    now: Timestamp,
+}
+
+impl Check<'_> {
+    fn problem(&self) -> Option<AppProblem> {
+        let as_kind = |kind, cause: Option<String>| Some((kind, cause?));
+        let blocking = as_kind(Kind::Crashing, self.crash_loop())
+            .or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.current())))
+            .or_else(|| as_kind(Kind::Unhealthy, self.killed_as_unhealthy()))
+            .or_else(|| as_kind(Kind::Waiting, self.long_wait()))
+            .or_else(|| as_kind(Kind::Staging, self.long_staging()))
+            .or_else(|| as_kind(Kind::Unreachable, self.unreachable()))
+            .or_else(|| as_kind(Kind::Stalled, self.stalled_deployment()));
+        let deployment = self.deployment().filter(|_| blocking.is_some());
+        // Unhealthy instances of an older configuration do not block the update that replaces them.
+        let (kind, cause) =
+            blocking.or_else(|| as_kind(Kind::Unhealthy, self.failing_checks(self.instances())))?;
+        Some(AppProblem {
+            app: self.app.id.clone(),
+            kind,
+            cause,
+            deployment: deployment.map(|(deployment, _)| deployment.id.clone()),
+            is_update: deployment.is_some_and(|(_, action)| action == Action::Restart),
+        })
+    }
+
+    fn crash_loop(&self) -> Option<String> {
+        let streak = self.streak().filter(|streak| streak.count >= CRASH_LOOP_FAILURES)?;
+        let min_run = streak.run_seconds * 1.5 + CRASH_MARGIN_SECONDS;
+        let last = &streak.last;
+        let message = if last.message.is_empty() { last.state.as_str() } else { &last.message };
+        (!self.has_recovered(streak, min_run)).then(|| {
+            format!(
+                "its tasks failed {} times in a row, last on {}: {message}",
+                streak.count, last.host
+            )
+        })
+    }
+
+    /// A replacement has a new grace period, which must not hide that the app is not healthy.
+    fn killed_as_unhealthy(&self) -> Option<String> {
+        let streak = self.streak().filter(|streak| streak.last.state == TaskState::Killed)?;
+        let last = &streak.last;
+        (!self.has_recovered(streak, 0.0)).then(|| {
+            format!(
+                "the replacement of a task on {} is not healthy yet: {}",
+                last.host, last.message
+            )
+        })
+    }
+
+    fn failing_checks<'i>(&self, instances: impl Iterator<Item = &'i Instance>) -> Option<String> {
+        let running = instances.filter(|i| self.view.state_of(i) == TaskState::Running);
+        let mut failing = running.filter_map(|i| Some((&i.host, self.check_failure(i)?)));
+        let (host, cause) = failing.next()?;
+        let share = self.share(1 + failing.count());
+        Some(format!("the health check fails for {share} (on {host}: {cause})"))
+    }
+
+    fn check_failure(&self, instance: &Instance) -> Option<String> {
+        let results = self.results(instance);
+        if let Some(failed) = results.iter().find(|result| result.alive == Some(false)) {
+            let cause = failed.last_failure_cause.clone().filter(|cause| !cause.is_empty());
+            return Some(cause.unwrap_or_else(|| "no cause was reported".to_owned()));
+        }
+        // A new leader begins a new grace period, in which it records no failures.
+        let age = self.age(instance.started_at?);
+        let is_overdue = results.iter().any(|result| result.alive.is_none())
+            && age > self.start_seconds()
+            && self.age(self.view.leading_since) > MAX_WAIT_SECONDS;
+        is_overdue.then(|| format!("no success, {age:.0} s after its start"))
+    }
+
+    fn long_wait(&self) -> Option<String> {
+        let item = self.view.queue_item(&self.app.id)?;
+        let since = item.since.max(self.app.version);
+        let waited = self.age(item.offers.last_used_at.map_or(since, |at| at.max(since)));
+        (waited > MAX_WAIT_SECONDS).then(|| {
+            let (share, reason) = (self.share(item.count), self.view.reason(&item, self.now));
+            format!("{share} could not be launched for {waited:.0} s: {reason}")
+        })
+    }
+
+    fn long_staging(&self) -> Option<String> {
+        let is_late = |instance: &&Instance| {
+            matches!(instance.state, TaskState::Staging | TaskState::Starting)
+                && self.age(instance.staged_at) > MAX_STAGING_SECONDS
+        };
+        let late = || self.current().filter(is_late);
+        let first = late().min_by_key(|instance| instance.staged_at)?;
+        let (share, age) = (self.share(late().count()), self.age(first.staged_at));
+        let (host, state) = (&first.host, first.state.as_str());
+        Some(format!("{share} did not start (on {host}: {state} after {age:.0} s)"))
+    }
+
+    /// The app's `unreachableStrategy` may delay the replacement, or forbid it.
+    fn unreachable(&self) -> Option<String> {
+        let is_lost = |instance: &&Instance| {
+            instance.unreachable_since.is_some_and(|at| self.age(at) > MAX_WAIT_SECONDS)
+        };
+        let host = &self.current().find(is_lost)?.host;
+        let reachable = self.instances().filter(|i| i.unreachable_since.is_none()).count();
+        let missing = (self.app.instances as usize).saturating_sub(reachable);
+        (missing > 0).then(|| {
+            format!("{} cannot be reached (on {host}), without a replacement", self.share(missing))
+        })
+    }
+
+    fn stalled_deployment(&self) -> Option<String> {
+        let (deployment, _) = self.deployment()?;
+        let launches = self.instances().map(|instance| instance.staged_at);
+        let idle = self.age(launches.chain([deployment.version, self.view.leading_since]).max()?);
+        let stop_seconds = self.app.task_kill_grace_period_seconds.unwrap_or(0) as f64;
+        (idle > MAX_IDLE_SECONDS + self.start_seconds() + stop_seconds)
+            .then(|| format!("no instance was launched for {idle:.0} s"))
+    }
+
+    /// The deployment that waits for this app.
+    fn deployment(&self) -> Option<(&Deployment, Action)> {
+        let mut locks = self.view.state.locks(&self.app.id);
+        let lock = locks.find(|lock| !lock.waits_for_dependencies())?;
+        let is_unfinished = self.view.unfinished.contains_key(&self.app.id);
+        is_unfinished.then_some((&**lock.deployment, lock.target.action))
+    }
+
+    /// The failures of the current configuration, unless a replacement has long had its chance.
+    fn streak(&self) -> Option<&FailureStreak> {
+        let delay = self.app.max_launch_delay_seconds as f64;
+        let max_age = delay + self.start_seconds() + 2.0 * LONG_RUN_SECONDS;
+        self.view.failure_streaks.get(&self.app.id).filter(|streak| {
+            streak.config_version == self.app.config_version()
+                && self.age(streak.last.timestamp) < max_age
+        })
+    }
+
+    /// Whether a replacement, or every instance, is healthy and has run for `min_run` seconds.
+    fn has_recovered(&self, streak: &FailureStreak, min_run: f64) -> bool {
+        let is_stable = |instance: &&Instance| {
+            instance.is_running()
+                && instance.started_at.is_some_and(|at| self.age(at) >= min_run)
+                && self.results(instance).iter().all(|result| result.alive == Some(true))
+        };
+        let stable = || self.current().filter(is_stable);
+        stable().any(|instance| instance.staged_at > streak.last.timestamp)
+            || stable().count() >= self.app.instances as usize
+    }
+
+    /// The time after which each health check of a running task must have a result.
+    fn start_seconds(&self) -> f64 {
+        let limits = self.app.health_checks.iter().map(|check| {
+            let first = [check.delay_seconds, check.grace_period_seconds];
+            first.into_iter().chain([check.interval_seconds, check.timeout_seconds]).map(f64::from)
+        });
+        limits.map(|seconds| seconds.sum::<f64>()).fold(0.0, f64::max)
+    }
+
+    /// The instances that are not being killed.
+    fn instances(&self) -> impl Iterator<Item = &Instance> {
+        let all = self.view.state.instances_of(&self.app.id).map(|instance| &**instance);
+        all.filter(|instance| instance.goal == Goal::Running)
+    }
+
+    /// Those of [`Self::instances`] with the current configuration.
+    fn current(&self) -> impl Iterator<Item = &Instance> {
+        self.instances().filter(|instance| instance.config_version == self.app.config_version())
+    }
+
+    fn results(&self, instance: &Instance) -> &[CheckResult] {
+        let results = self.view.health.get(&instance.app).and_then(|all| all.get(&instance.id));
+        results.map(|results| results.as_slice()).unwrap_or_default()
+    }
+
+    /// `2 of 3 instances`.
+    fn share(&self, count: usize) -> String {
+        match count.max(self.app.instances as usize) {
+            1 => "its instance".to_owned(),
+            all => format!("{count} of {all} instances"),
+        }
+    }
+
+    fn age(&self, time: Timestamp) -> f64 {
+        time.seconds_until(self.now)
+    }
+}

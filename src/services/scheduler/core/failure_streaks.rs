@@ -1,0 +1,50 @@
+//! Counts how often the tasks of an app have failed in a row. The counts are only kept in memory.
+
+use super::{Core, Now};
+use crate::model::{Instance, TaskFailure, Timestamp, delays_next_launch};
+use mesoform_mesos::TaskState;
+use std::sync::Arc;
+
+/// The failure of a task that ran for this many seconds begins a new streak.
+pub(super) const LONG_RUN_SECONDS: f64 = 120.0;
+
+/// Consecutive failures of the tasks of one configuration of an app.
+#[derive(Debug, Clone, PartialEq)]
+pub struct FailureStreak {
+    pub config_version: Timestamp,
+    /// Tasks that ran at the same time count once, so one failed host is not a loop.
+    pub count: u32,
+    /// When `count` was last increased.
+    counted_at: Timestamp,
+    pub last: Arc<TaskFailure>,
+    /// How long the last task ran.
+    pub run_seconds: f64,
+}
+
+impl Core {
+    /// Adds the failure of `instance` to the streak of its app.
+    pub(super) fn count_failure(&mut self, instance: &Instance, last: Arc<TaskFailure>, now: Now) {
+        let Some(app) = self.state.effective_definition(&instance.app) else { return };
+        let config_version = app.config_version();
+        let is_counted = delays_next_launch(last.state) || last.state == TaskState::Killed;
+        if !is_counted || instance.config_version != config_version {
+            return;
+        }
+        let run_seconds = instance.started_at.map_or(0.0, |at| at.seconds_until(now.wall));
+        let max_delay = app.max_launch_delay_seconds as f64 + LONG_RUN_SECONDS;
+        let continues = |streak: &&FailureStreak| {
+            streak.config_version == config_version
+                && run_seconds < LONG_RUN_SECONDS
+                && streak.last.timestamp.seconds_until(instance.staged_at) < max_delay
+        };
+        let (count, counted_at) = match self.failure_streaks.get(&app.id).filter(continues) {
+            Some(streak) if instance.staged_at <= streak.counted_at => {
+                (streak.count, streak.counted_at)
+            }
+            Some(streak) => (streak.count.saturating_add(1), now.wall),
+            None => (1, now.wall),
+        };
+        let streak = FailureStreak { config_version, count, counted_at, last, run_seconds };
+        self.failure_streaks.insert(app.id.clone(), streak);
+    }
+}
