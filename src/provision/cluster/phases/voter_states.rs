@@ -33,7 +33,7 @@ async fn query_once(run: &Run) -> Voters {
     let queries = hosts(run).map(|host| async move {
         let report = match &host.failure {
             Some(failure) => Err(failure.clone()),
-            None => host_reports::query_host(host).await,
+            None => host_reports::query_host(host, &[]).await,
         };
         (host.spec.name.clone(), report)
     });
