@@ -17,4 +17,5 @@ mod service;
 mod shared_map;
 
 pub use error::SchedulerError;
+pub use records::{FORMAT as RECORD_FORMAT, PREFIX as RECORD_PREFIX};
 pub use service::run;

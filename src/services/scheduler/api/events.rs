@@ -39,7 +39,7 @@ struct Subscription {
     filter: Arc<Filter>,
 }
 
-/// Sends events until this scheduler loses the leadership.
+/// Sends events until this scheduler loses the leadership, or the client falls too far behind.
 pub fn open(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
     // A read-only scheduler produces no events, so the client must try again later.
     if let Some(cause) = &handle.read_only_reason {
@@ -65,7 +65,7 @@ pub fn open(handle: &LeaderHandle, request: &ApiRequest) -> HandlerResult {
 }
 
 impl Subscription {
-    /// Waits for the next events. `None`: the leadership has ended.
+    /// Waits for the next events. `None`: the leadership has ended, or events are lost.
     async fn receive(&mut self) -> Option<String> {
         let deadline = Instant::now() + MAX_IDLE;
         loop {
@@ -78,6 +78,12 @@ impl Subscription {
             let first = std::mem::replace(&mut self.next, view.events.next_number());
             if first == self.next {
                 continue;
+            }
+            if !view.events.has_all_since(first) {
+                // Only the end of the stream tells a client to read the current state again.
+                let unread = self.next - first;
+                tracing::warn!(unread, "closing an event stream whose client reads too slowly");
+                return None;
             }
             let filter = self.filter.clone();
             // Format the events on a blocking thread, since plans of deployments may contain

@@ -1,7 +1,7 @@
 //! Brings the instances of an app in line with its definition.
 
 use super::{Core, Now, Output};
-use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection};
+use crate::model::{Action, AppDefinition, AppId, Goal, Instance, InstanceId, KillSelection};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,12 +31,11 @@ impl Core {
         let diff = match self.state.effective_definition(app) {
             Some(definition) => {
                 let is_on_drained_host = |instance: &Instance| self.is_on_drained_host(instance);
-                diff_instances(
-                    &definition,
-                    &reachable.collect::<Vec<_>>(),
-                    &ready,
-                    is_on_drained_host,
-                )
+                let reachable: Vec<_> = reachable.collect();
+                let diff = diff_instances(&definition, &reachable, &ready, is_on_drained_host);
+                // Killed instances count until they have ended, since they may still write data.
+                let free_capacity = self.capacity(&definition).saturating_sub(reachable.len());
+                InstanceDiff { missing: diff.missing.min(free_capacity), ..diff }
             }
             None => InstanceDiff { to_kill: ids(&instances), missing: 0 },
         };
@@ -44,6 +43,15 @@ impl Core {
             self.stop_instance(instance, Goal::Decommissioned, output);
         }
         self.queue_launches(app, diff.missing, now);
+    }
+
+    /// The maximum number of instances of `app`. During a scale-down, the previous number is
+    /// allowed too, so that the surplus does not delay the replacement of a failed instance.
+    fn capacity(&self, app: &AppDefinition) -> usize {
+        let scaling = self.state.locks(&app.id).filter(|lock| lock.target.action == Action::Scale);
+        let previous = scaling.filter_map(|lock| self.state.definition_of(lock.original?));
+        let capacity = app.upgrade_strategy.max_capacity(app.instances as usize);
+        previous.map(|previous| previous.instances as usize).fold(capacity, usize::max)
     }
 
     /// Records the new `goal` of `instance`, and schedules a kill.
@@ -96,7 +104,6 @@ fn diff_instances(
         return InstanceDiff { to_kill, missing };
     }
     let strategy = &app.upgrade_strategy;
-    let free_capacity = strategy.max_capacity(wanted).saturating_sub(all.len());
     let ready_count =
         new.iter().filter(|i| ready.contains(&i.id) && !to_kill.contains(&i.id)).count();
     let (running, not_running): (Vec<_>, Vec<_>) = old.into_iter().partition(|i| i.is_running());
@@ -107,7 +114,7 @@ fn diff_instances(
     to_kill.extend(not_running.iter().map(|i| i.id.clone()));
     let removed = kill_order(app, running, ready).into_iter().take(removable);
     to_kill.extend(removed.map(|i| i.id.clone()));
-    InstanceDiff { to_kill, missing: missing.min(free_capacity) }
+    InstanceDiff { to_kill, missing }
 }
 
 /// The instances to kill so that `wanted` are left.

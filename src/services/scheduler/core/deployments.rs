@@ -1,8 +1,8 @@
 use super::changes::{Draft, PlannedChange, invalid};
 use super::{CommandResult, Core, Event, Now, Output, Refusal};
 use crate::model::{
-    Action, AppDefinition, AppId, Deployment, Group, GroupId, Instance, OriginalApp, OriginalGroup,
-    Target, Timestamp, VersionInfo,
+    Action, AppDefinition, AppId, Deployment, Goal, Group, GroupId, Instance, OriginalApp,
+    OriginalGroup, Target, Timestamp, VersionInfo,
 };
 use crate::records;
 use std::collections::{BTreeMap, BTreeSet};
@@ -294,14 +294,19 @@ impl Core {
         locks.into_iter().map(|(id, _)| id).collect()
     }
 
-    /// Whether the app has exactly the wanted instances, and all are up to date and healthy.
+    /// Whether the app has exactly the wanted instances, all with its current configuration, and
+    /// those that its latest version has launched are healthy. As in Marathon, scaling does not
+    /// depend on the health of the instances that it keeps. Neither does a rollback.
     pub(super) fn has_reached_goal(&self, app: &AppId) -> bool {
-        let wanted = self.state.apps.get(app);
-        let count = wanted.map_or(0, |app| app.instances as usize);
-        let version = wanted.map(|app| app.config_version());
-        let is_up_to_date = |i: &Instance| self.is_ready(i) && Some(i.config_version) == version;
         let reachable =
             || self.state.instances_of(app).filter(|i| !self.is_unreachable_too_long(i));
-        reachable().count() == count && reachable().all(|i| is_up_to_date(i))
+        let Some(wanted) = self.state.apps.get(app) else { return reachable().next().is_none() };
+        let is_kept = |i: &Instance| {
+            i.version != wanted.version && i.goal == Goal::Running && i.started_at.is_some()
+        };
+        let is_done = |i: &Instance| {
+            i.config_version == wanted.config_version() && (is_kept(i) || self.is_ready(i))
+        };
+        reachable().count() == wanted.instances as usize && reachable().all(|i| is_done(i))
     }
 }

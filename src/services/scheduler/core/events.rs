@@ -5,7 +5,7 @@ use crate::model::{AppDefinition, Deployment, GroupId, Instance, Timestamp};
 use crate::shared_map::SharedMap;
 use std::sync::Arc;
 
-/// The number of events that are kept. A client that reads too slowly misses older ones.
+/// The number of events that are kept. The stream of a client that needs older ones is closed.
 const MAX_EVENTS: usize = 1000;
 
 #[derive(Debug, PartialEq)]
@@ -58,6 +58,11 @@ impl EventLog {
         self.next
     }
 
+    /// Whether all events from this sequence number on are still kept.
+    pub fn has_all_since(&self, number: usize) -> bool {
+        self.next.saturating_sub(number) <= MAX_EVENTS
+    }
+
     /// The events from this sequence number on, each with its time.
     pub fn since(&self, number: usize) -> impl Iterator<Item = &(Timestamp, Arc<Event>)> {
         self.events.iter_from(&number).map(|(_, event)| event)
@@ -79,6 +84,7 @@ mod tests {
             log.add(Now::default(), event(number));
         }
         assert_eq!((log.next_number(), log.since(0).count()), (MAX_EVENTS + 5, MAX_EVENTS));
+        assert!(log.has_all_since(5) && !log.has_all_since(4));
         let last: Vec<&Event> = log.since(MAX_EVENTS + 3).map(|(_, event)| &**event).collect();
         assert_eq!(last, [&event(MAX_EVENTS + 3), &event(MAX_EVENTS + 4)]);
         assert_eq!(log.since(log.next_number()).count(), 0);

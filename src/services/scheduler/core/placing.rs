@@ -65,8 +65,9 @@ impl Core {
         let Some(app) = self.state.effective_definition(id) else { return };
         let Some(mut pending) = self.launch_queue.remove(id) else { return };
         let rules = PlacementRules::of(&app);
+        // Constraints count a killed instance until it has ended.
         let is_current = |i: &&Arc<Instance>| {
-            i.is_active() && i.config_version == app.config_version() && !self.is_on_drained_host(i)
+            i.config_version == app.config_version() && !self.is_on_drained_host(i)
         };
         let mut placed: Vec<Arc<Instance>> =
             self.state.instances_of(id).filter(is_current).cloned().collect();

@@ -97,3 +97,16 @@ async fn the_stream_ends_with_the_leadership() {
     drop(scheduler);
     assert!(timeout(TEST_TIMEOUT, stream.next()).await.unwrap().is_none());
 }
+
+#[tokio::test]
+async fn the_stream_ends_if_the_client_has_missed_events() {
+    let scheduler = scheduler_without_offers();
+    let mut stream = subscribe(&scheduler, "").await;
+    read_until(&mut stream, "event_stream_attached").await;
+    // Each change causes at least two events, and the scheduler keeps 1,000.
+    for number in 0..501 {
+        let app = json!({ "cmd": format!("run {number}"), "instances": 0 });
+        scheduler.send("PUT", "/v2/apps/web?force=true", app).await;
+    }
+    assert!(timeout(TEST_TIMEOUT, stream.next()).await.unwrap().is_none());
+}

@@ -1,5 +1,5 @@
 use super::simulation::{Simulation, id};
-use crate::core::{Input, MAX_PROBES, ProbeResult};
+use crate::core::{Command, Input, MAX_PROBES, ProbeResult};
 use mesoform_mesos::TaskState;
 use serde_json::{Value, json};
 
@@ -201,4 +201,35 @@ fn probes_are_spread_and_their_number_is_bounded() {
         }
     }
     assert!(max_effects < 150, "{max_effects} at once");
+}
+
+/// Two deployed instances that have become unhealthy, and are never killed for that.
+fn with_unhealthy_instances() -> Simulation {
+    let mut simulation = Simulation::with_agents(2);
+    let checks = json!([{ "intervalSeconds": 1, "maxConsecutiveFailures": 0 }]);
+    simulation.create(app_with_health_checks(2, json!({ "healthChecks": checks })));
+    simulation.send_offers().run_all_tasks().wait(3.0).expect_deployed();
+    simulation.fail_health_checks("/web").wait(3.0);
+    assert_eq!(alive(&simulation), [Some(false), Some(false)]);
+    simulation
+}
+
+#[test]
+fn scaling_waits_only_for_the_health_of_added_instances() {
+    let mut simulation = with_unhealthy_instances();
+    simulation.all_unhealthy = true;
+    simulation.scale("/web", 3).send_offers().run_all_tasks().wait(5.0).expect_deploying();
+    simulation.failover().wait(5.0).expect_deploying();
+    simulation.all_unhealthy = false;
+    simulation.wait(3.0).expect_deployed().expect_running("/web", 3);
+    simulation.scale("/web", 2).expect_deployed().expect_running("/web", 2);
+}
+
+#[test]
+fn a_rollback_does_not_wait_for_the_health_of_the_instances_that_it_keeps() {
+    let mut simulation = with_unhealthy_instances();
+    simulation.put("/web", json!({ "cmd": "worse" })).unwrap();
+    let deployment = simulation.send_offers().last_deployment_id.clone();
+    simulation.command(Command::Cancel { deployment, force: false }).unwrap();
+    simulation.expect_deployed().expect_running("/web", 2);
 }

@@ -1,3 +1,4 @@
+mod capacity;
 mod commands;
 mod cost;
 mod delaying;

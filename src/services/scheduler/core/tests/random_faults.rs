@@ -24,6 +24,7 @@ enum Step {
     Group(u8),
     Unhealthy(usize),
     AllUnhealthy(bool),
+    SlowKills(bool),
     Delete(usize),
     Restart(usize),
     Kill {
@@ -86,6 +87,7 @@ fn step() -> impl Strategy<Value = Step> {
         1 => (0..3u8).prop_map(Step::Group),
         2 => (0..20usize).prop_map(Step::Unhealthy),
         1 => any::<bool>().prop_map(Step::AllUnhealthy),
+        3 => any::<bool>().prop_map(Step::SlowKills),
         1 => app.clone().prop_map(Step::Delete),
         1 => app.clone().prop_map(Step::Restart),
         1 => (app, any::<bool>()).prop_map(|(app, scale)| Step::Kill { app, scale }),
@@ -108,6 +110,8 @@ fn perform(simulation: &mut Simulation, step: Step) {
         Step::Put { app, instances, command, app_options } => {
             let checks = json!([{ "intervalSeconds": 5, "gracePeriodSeconds": 30 }]);
             let depends = app_options.depends && app > 0;
+            // The strategy of the first app allows no additional instance.
+            let share = if app == 0 { 0.0 } else { 0.5 };
             let fields = json!({
                 "healthChecks": if app_options.has_health_checks { checks } else { json!([]) },
                 "dependencies": if depends { json!([APPS[0]]) } else { json!([]) },
@@ -116,7 +120,7 @@ fn perform(simulation: &mut Simulation, step: Step) {
                     "expungeAfterSeconds": app_options.inactive_after * 5,
                 },
                 "cmd": format!("run {command}"), "cpus": 0.5, "instances": instances,
-                "upgradeStrategy": { "minimumHealthCapacity": 0.5, "maximumOverCapacity": 0.5 },
+                "upgradeStrategy": { "minimumHealthCapacity": share, "maximumOverCapacity": share },
             });
             let _ = match command {
                 0 => simulation.force_put(APPS[app], fields),
@@ -141,6 +145,7 @@ fn perform(simulation: &mut Simulation, step: Step) {
             simulation.unhealthy.extend(all.get(n % all.len().max(1)).cloned());
         }
         Step::AllUnhealthy(unhealthy) => simulation.all_unhealthy = unhealthy,
+        Step::SlowKills(slow) => simulation.slow_kills = slow,
         Step::Delete(app) => {
             let _ = simulation.command(Command::Delete { app: id(APPS[app]), force: true });
         }
@@ -201,12 +206,13 @@ fn end_all_faults(simulation: &mut Simulation) {
     simulation.connect();
     simulation.unhealthy.clear();
     simulation.all_unhealthy = false;
+    simulation.slow_kills = false;
     (0..3).for_each(|agent| {
         simulation.agent_back(agent);
     });
     for _ in 0..30 {
         // Wait longer than the maximum launch delay after failures, which is 300 s.
-        simulation.wait(310.0).send_offers().run_all_tasks();
+        simulation.end_killed_tasks().wait(310.0).send_offers().run_all_tasks();
     }
 }
 

@@ -81,6 +81,14 @@ impl Simulation {
         self
     }
 
+    /// Ends the grace period of all killed tasks.
+    pub fn end_killed_tasks(&mut self) -> &mut Self {
+        for task in self.tasks_where(|t| t.state == TaskState::Killing) {
+            self.set_task_state(&task, TaskState::Killed);
+        }
+        self
+    }
+
     pub fn tasks_where(&self, predicate: impl Fn(&Task) -> bool) -> Vec<String> {
         self.tasks.iter().filter(|(_, t)| predicate(t)).map(|(id, _)| id.clone()).collect()
     }

@@ -2,7 +2,7 @@
 
 use super::{Simulation, Task};
 use crate::core::{Effect, Launch, Output, TaskRef};
-use crate::model::{AppId, Goal};
+use crate::model::{Action, AppId};
 use mesoform_mesos::TaskState;
 
 impl Simulation {
@@ -55,21 +55,30 @@ impl Simulation {
         }
     }
 
-    /// Checks that an upgrade does not run more instances than the app's strategy allows.
+    /// Checks that an app has no more instances than its strategy allows, or than it had before a
+    /// scale-down in progress. Instances count until they have ended.
     pub(super) fn check_capacity(&self, app: &AppId) {
         let state = self.core.view(self.now).state;
         let Some(definition) = state.effective_definition(app) else { return };
         let reachable = state.instances_of(app).filter(|i| i.state != TaskState::Unreachable);
-        let active = reachable.filter(|i| i.goal != Goal::Decommissioned).count();
-        let wanted = definition.instances as usize;
-        let capacity = definition.upgrade_strategy.max_capacity(wanted);
-        assert!(active <= capacity, "{app} has {active} instances, {capacity} are allowed");
+        let count = reachable.count();
+        let scaling = state.locks(app).filter(|lock| lock.target.action == Action::Scale);
+        let before = scaling.filter_map(|lock| state.definition_of(lock.original?));
+        let capacity = definition.upgrade_strategy.max_capacity(definition.instances as usize);
+        let capacity = before.map(|app| app.instances as usize).fold(capacity, usize::max);
+        assert!(count <= capacity, "{app} has {count} instances, {capacity} are allowed");
     }
 
     pub(super) fn kill_task(&mut self, task: &TaskRef) {
         self.calls.push("KILL");
         let known = self.tasks.get(&task.task_id).map(|t| t.agent);
         match known {
+            Some(agent) if self.agents[agent].reachable && self.slow_kills => {
+                let state = &mut self.tasks.get_mut(&task.task_id).unwrap().state;
+                if std::mem::replace(state, TaskState::Killing) != TaskState::Killing {
+                    self.push_agent_update(&task.task_id, agent, TaskState::Killing);
+                }
+            }
             Some(agent) if self.agents[agent].reachable => {
                 self.tasks.remove(&task.task_id);
                 self.push_agent_update(&task.task_id, agent, TaskState::Killed);

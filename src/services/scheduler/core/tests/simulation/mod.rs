@@ -63,6 +63,8 @@ pub struct Simulation {
     pub unhealthy: BTreeSet<String>,
     /// All checks fail, as if the scheduler could reach no agent.
     pub all_unhealthy: bool,
+    /// Killed tasks continue to run until [`Self::end_killed_tasks`], as in a grace period.
+    pub slow_kills: bool,
     pub last_deployment_id: String,
 }
 
@@ -105,6 +107,7 @@ impl Simulation {
             probes: Vec::new(),
             unhealthy: BTreeSet::new(),
             all_unhealthy: false,
+            slow_kills: false,
             last_deployment_id: String::new(),
         };
         simulation.connect();
