@@ -54,19 +54,20 @@ struct LeaderStatus {
 struct RaftView {
     metrics: watch::Receiver<RaftMetrics<u64, Member>>,
     own_id: u64,
-    /// This voter does not count as the leader if no majority has answered it for this time.
-    quorum_timeout: Duration,
+    /// A follower has no leader after this time without a message from it. This voter does not
+    /// count as the leader if no majority has answered it for twice this time.
+    election_timeout: Duration,
     last_contact: Arc<Mutex<Option<Instant>>>,
 }
 
 impl Leadership {
     /// Starts the task that follows Raft's metrics. The task ends when the last clone of this value
     /// is dropped.
-    pub fn new(raft: &Raft, own_id: u64, quorum_timeout: Duration) -> Self {
+    pub fn new(raft: &Raft, own_id: u64, election_timeout: Duration) -> Self {
         let view = RaftView {
             metrics: raft.metrics(),
             own_id,
-            quorum_timeout,
+            election_timeout,
             last_contact: Arc::default(),
         };
         let (status_sender, status) = watch::channel(view.status());
@@ -205,7 +206,7 @@ impl RaftView {
         let metrics = self.metrics.borrow();
         match metrics.current_leader {
             Some(id) if id == self.own_id => self.own_leadership(&metrics),
-            Some(_) if metrics.state.is_learner() && self.has_lost_leader_contact() => Leader::None,
+            Some(_) if self.has_lost_leader_contact(metrics.state) => Leader::None,
             Some(id) => match metrics.membership_config.membership().get_node(&id) {
                 Some(member) => Leader::Other { id, member: member.clone() },
                 None => Leader::None,
@@ -218,7 +219,7 @@ impl RaftView {
         let since_quorum_ack = metrics.millis_since_quorum_ack.map(Duration::from_millis);
         let is_only_voter = metrics.membership_config.membership().voter_ids().count() == 1;
         let has_contact =
-            is_only_voter || since_quorum_ack.is_some_and(|time| time < self.quorum_timeout);
+            is_only_voter || since_quorum_ack.is_some_and(|time| time < self.election_timeout * 2);
         if metrics.state == ServerState::Leader && has_contact {
             Leader::ThisVoter
         } else {
@@ -226,10 +227,12 @@ impl RaftView {
         }
     }
 
-    /// A learner never starts an election, so its Raft does not notice that the leader is gone.
-    fn has_lost_leader_contact(&self) -> bool {
+    /// Raft forgets its leader only when it starts an election. A learner never does that, and a
+    /// voter only with the consent of a majority.
+    fn has_lost_leader_contact(&self, state: ServerState) -> bool {
+        let limit = if state.is_learner() { LEADER_LOST_AFTER } else { self.election_timeout };
         let last_contact = self.last_contact.lock().unwrap_or_else(PoisonError::into_inner);
-        last_contact.is_none_or(|last_contact| last_contact.elapsed() > LEADER_LOST_AFTER)
+        last_contact.is_none_or(|last_contact| last_contact.elapsed() > limit)
     }
 
     fn status(&self) -> LeaderStatus {

@@ -35,6 +35,7 @@ mod leader_transfer;
 mod leadership;
 mod members;
 mod peer;
+mod pre_vote;
 mod propose;
 mod read_index;
 

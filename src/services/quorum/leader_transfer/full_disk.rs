@@ -1,5 +1,6 @@
 use super::LeaderTransfer;
 use crate::disk_space::DiskSpace;
+use crate::peer::Peers;
 use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
@@ -12,22 +13,16 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// compact.
 const MAX_LEADERLESS: Duration = Duration::from_secs(3);
 
-/// Keeps a voter whose disk is nearly full from leading while another voter can. Never returns.
+/// Transfers the leadership of a voter whose disk is nearly full, if another voter can lead. Never
+/// returns.
 pub async fn avoid_leading_without_space(leader_transfer: LeaderTransfer) {
-    let peers = &leader_transfer.peers;
-    let alarms = &peers.alarms;
+    let alarms = &leader_transfer.peers.alarms;
     let mut check_interval = interval(INTERVAL);
     check_interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (start, mut next_attempt) = (Instant::now(), Instant::now());
+    let mut next_attempt = Instant::now();
     loop {
         check_interval.tick().await;
         alarms.update_pause();
-        let leaderless_time =
-            peers.leadership.since_leader_contact().unwrap_or_else(|| start.elapsed());
-        let may_campaign = alarms.own_space() == DiskSpace::Plenty
-            || leaderless_time > MAX_LEADERLESS
-            || is_only_voter(&leader_transfer);
-        peers.raft.runtime_config().elect(may_campaign);
         if Instant::now() >= next_attempt && alarms.should_transfer_leadership() {
             tracing::info!("the disk is nearly full: transferring the leadership to another voter");
             if let Err(error) = leader_transfer.transfer_to(None).await {
@@ -38,7 +33,13 @@ pub async fn avoid_leading_without_space(leader_transfer: LeaderTransfer) {
     }
 }
 
-fn is_only_voter(leader_transfer: &LeaderTransfer) -> bool {
-    let membership = leader_transfer.peers.leadership.metrics().membership_config;
-    membership.membership().voter_ids().count() <= 1
+/// Whether this voter, which runs since `started_at`, must not start an election yet because its
+/// disk is nearly full.
+pub fn leaves_election_to_others(peers: &Peers, started_at: Instant) -> bool {
+    let leaderless_time =
+        peers.leadership.since_leader_contact().unwrap_or_else(|| started_at.elapsed());
+    let membership = peers.leadership.metrics().membership_config;
+    peers.alarms.own_space() != DiskSpace::Plenty
+        && leaderless_time <= MAX_LEADERLESS
+        && membership.membership().voter_ids().count() > 1
 }

@@ -11,5 +11,5 @@ mod successor;
 mod transfer;
 
 pub use failover::{Failover, FailoverOnDrop};
-pub use full_disk::avoid_leading_without_space;
+pub use full_disk::{avoid_leading_without_space, leaves_election_to_others};
 pub use transfer::{LeaderTransfer, TransferError};

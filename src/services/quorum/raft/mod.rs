@@ -8,6 +8,7 @@
 //! | [`follow_higher_votes`] | a higher vote in a response can stop Raft, so a task handles it |
 //! | [`uncommit_vote`] | a leader that restarts with a committed vote keeps leading without an election |
 //! | [`election_timeouts`] | a voter refuses votes for the maximum timeout after it has heard from its leader |
+//! | `pre_vote` | with `elect(false)` only the timer starts no election; `trigger().elect()` still does |
 //! | `log::early_ack` | the leader replicates entries only after its own log has acknowledged them |
 //! | `log::purge` | the log is purged before the state machine has installed a snapshot |
 //! | `peer::inflight_append` | an append that takes longer than a heartbeat is sent again |

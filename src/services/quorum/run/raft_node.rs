@@ -84,8 +84,8 @@ impl RaftNode {
         let config = Arc::new(raft_config(&settings, &tuning)?);
         let raft =
             Raft::new(own_id, config, network, log.clone(), machine).await.map_err(raft_error)?;
-        let quorum_timeout = Duration::from_millis(settings.election_timeout_ms * 2);
-        let leadership = Leadership::new(&raft, own_id, quorum_timeout);
+        let election_timeout = Duration::from_millis(settings.election_timeout_ms);
+        let leadership = Leadership::new(&raft, own_id, election_timeout);
         alarms.connect_raft(leadership.voters_if_leader(), tuning.can_pause);
         let peers = Peers {
             own_id,

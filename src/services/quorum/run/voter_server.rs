@@ -10,6 +10,7 @@ use crate::log::LogSizeLimit;
 use crate::members::{LevelRaiser, MembershipManager};
 use crate::peer::{MAX_MESSAGE_BYTES, Peers};
 use crate::peer_service::PeerService;
+use crate::pre_vote::control_elections;
 use crate::raft::{Vote, follow_higher_votes};
 use crate::state_machine::defragment_when_full;
 use crate::wire::PeerServer;
@@ -110,6 +111,7 @@ impl VoterServer {
     /// Starts the background tasks.
     pub fn spawn_tasks(self, tasks: &mut JoinSet<Result<()>>) {
         let api = self.api;
+        tasks.spawn(infallible(control_elections(self.peers.clone(), self.discovery.clone())));
         tasks.spawn(infallible(api.leases.clone().revoke_expired_leases()));
         tasks.spawn(infallible(self.log_size_limit.run()));
         tasks.spawn(infallible(self.members.finish_interrupted_changes()));

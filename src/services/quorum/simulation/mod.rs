@@ -21,6 +21,7 @@ mod network;
 mod power_cuts;
 mod power_switch;
 mod random;
+mod returning_voters;
 mod rounds;
 mod scenario;
 mod seeds;

@@ -139,6 +139,10 @@ impl SimulatedVoter {
         self.raft.metrics().borrow().state.is_leader()
     }
 
+    pub fn term(&self) -> u64 {
+        self.raft.metrics().borrow().current_term
+    }
+
     pub fn log_size(&self) -> u64 {
         *self.log.byte_size().borrow()
     }

@@ -203,6 +203,11 @@ impl Scenario {
         self.voters[index].as_ref().is_some_and(SimulatedVoter::leads)
     }
 
+    /// The highest term of all running voters.
+    pub fn term(&self) -> u64 {
+        self.voters.iter().flatten().map(SimulatedVoter::term).max().unwrap_or_default()
+    }
+
     /// Starts to defragment a voter's data file.
     pub fn defragment(&self, index: usize) {
         if let Some(voter) = &self.voters[index] {
