@@ -1,6 +1,6 @@
 //! Exit codes, which are the same as Ansible's, except the one for Ctrl-C.
 
-use crate::render;
+use crate::{journal, render};
 use mesoform_cluster::RunError;
 use serde_json::json;
 use std::io::Write;
@@ -88,8 +88,12 @@ pub fn print_usage(error: &clap::Error, as_json: bool) -> ExitCode {
 /// exit code.
 pub fn print_error(error: &anyhow::Error, as_json: bool) -> ExitCode {
     let (exit, message) = (Exit::of(error), format!("{error:#}"));
+    let mut text = format!("mesoform: {}\n", render::printable(&message));
+    if journal::receives_stderr() {
+        text = journal::with_priority(tracing::Level::ERROR, &text);
+    }
     // Ignore a closed terminal.
-    let _ = writeln!(std::io::stderr().lock(), "mesoform: {}", render::printable(&message));
+    let _ = std::io::stderr().write_all(text.as_bytes());
     if as_json {
         print_json(exit, &message);
     }

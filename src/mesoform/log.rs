@@ -1,6 +1,8 @@
 //! Logs of the services go to standard error, which systemd sends to the journal.
 
+use crate::journal::{self, JournalWriter};
 use std::io::IsTerminal;
+use tracing::Level;
 use tracing_subscriber::EnvFilter;
 
 /// The default filter. It silences openraft, which logs every heartbeat that a dead voter does not
@@ -18,8 +20,8 @@ pub fn start() {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal());
     // The journal adds the time to each line.
-    let result = if std::env::var_os("JOURNAL_STREAM").is_some() {
-        format.without_time().try_init()
+    let result = if journal::receives_stderr() {
+        format.with_writer(JournalWriter(Level::INFO)).without_time().try_init()
     } else {
         format.try_init()
     };
