@@ -368,6 +368,18 @@ pub struct ReportArgs {
     /// Folder with the settings of the services
     #[arg(long, value_name = "DIR", default_value = "/etc/mesoform")]
     pub etc: PathBuf,
+    /// Report the formats of the stored data instead
+    #[arg(long, value_name = "SCOPE")]
+    pub formats: Option<FormatScope>,
+}
+
+/// The data whose formats are reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum FormatScope {
+    /// The files of this host
+    Files,
+    /// Also the records in the quorum
+    All,
 }
 
 /// Whether an invalid command line contains `--output json`, or `-o json` if `-o` is short for `--output`.

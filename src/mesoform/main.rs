@@ -3,6 +3,7 @@
 mod cli;
 mod commands;
 mod exit;
+mod formats;
 mod journal;
 mod log;
 #[cfg(all(target_arch = "x86_64", any(target_env = "musl", test)))]

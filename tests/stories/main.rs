@@ -26,6 +26,7 @@ mod containers_fail;
 mod disks_as_cloud_init_does;
 mod docker_is_installed;
 mod down_leaves_nothing;
+mod downgrade_is_refused;
 mod external_etcd;
 mod faults;
 mod first_cluster;

@@ -147,6 +147,7 @@ fn new_cluster_confirmation(preview: &NewClusterPreview) -> Confirmation {
     for (other, _) in preview.perhaps_ahead() {
         lines.push(format!("warning: {other} may have data that {host} lacks"));
     }
+    lines.push("all leases will end, and keys with a lease will be deleted".into());
     lines.push("agents will accept only the masters of the new quorum".into());
     lines.push(format!("acknowledged writes that did not reach {host} will be lost"));
     Confirmation {

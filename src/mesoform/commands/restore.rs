@@ -4,10 +4,11 @@ use super::spec::Scope;
 use super::warnings;
 use crate::cli::RestoreArgs;
 use crate::exit::Exit;
+use crate::formats;
 use crate::render::{self, Style, count, seconds};
 use anyhow::{Context as _, bail};
 use jiff::Timestamp;
-use mesoform_cluster::{RestoreOptions, RestorePreview, restore};
+use mesoform_cluster::{RestoreOptions, RestorePreview, StoredFormat, restore};
 use mesoform_quorum::{BackupInfo, check_backup};
 use serde_json::json;
 use std::fs::File;
@@ -15,7 +16,7 @@ use std::path::Path;
 
 /// `mesoform restore`: starts a new quorum (key-value store) with the data of a backup.
 pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
-    let info = read_backup_info(&args.file)?;
+    let (info, stored) = read_backup_info(&args.file)?;
     let observer = render::observer(args.output);
     let scope = Scope::of(&args.hosts, &*observer).await?;
     let cluster = scope.spec.name.clone();
@@ -28,7 +29,7 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     let without = args.without.iter().cloned().collect();
     let options = RestoreOptions { overwrite: args.overwrite, without };
     let summary = until_interrupted(&mut run, async |run| {
-        restore(run, &args.file, &options, confirm_restore).await
+        restore(run, &args.file, &stored, &options, confirm_restore).await
     })
     .await?;
     // Ends the live progress.
@@ -49,7 +50,7 @@ pub async fn run(args: RestoreArgs) -> anyhow::Result<Exit> {
     finish(args.output, &summary, &object, &text)
 }
 
-fn read_backup_info(path: &Path) -> anyhow::Result<BackupInfo> {
+fn read_backup_info(path: &Path) -> anyhow::Result<(BackupInfo, Vec<StoredFormat>)> {
     let name = path.display();
     let mut file = File::open(path).with_context(|| format!("cannot read {name}"))?;
     // Refuse folders, and pipes, which cannot be read twice.
@@ -58,7 +59,9 @@ fn read_backup_info(path: &Path) -> anyhow::Result<BackupInfo> {
         let kind = if kind.is_dir() { "a directory" } else { "not a regular file" };
         bail!("{name} is {kind}; name a file that `mesoform backup` has written");
     }
-    check_backup(&mut file).with_context(|| name.to_string())
+    let info = check_backup(&mut file).with_context(|| name.to_string())?;
+    let stored = formats::in_backup(&mut file, &info);
+    Ok((info, stored))
 }
 
 /// Checks that the backup belongs to this cluster, or to the cluster that `--from-cluster` names.
@@ -100,6 +103,7 @@ fn confirmation(cluster: &str, info: &BackupInfo, preview: &RestorePreview) -> C
         ));
     }
     lines.push(format!("{}: its voter starts a new quorum, and the others join", preview.host));
+    lines.push("all leases will end, and keys with a lease will be deleted".into());
     lines.push("agents will accept only the masters of the new quorum".into());
     lines.push(
         "writes after the backup will be lost, and tasks that it does not contain will be killed"

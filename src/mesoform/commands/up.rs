@@ -53,7 +53,6 @@ async fn set_up(
     };
     let run = scope.run(&args.hosts, observer.clone(), settings)?;
     let run = run.with_prune(args.prune).with_role_moves(args.yes);
-    let run = run.with_newest_format_level(mesoform_quorum::NEWEST_LEVEL);
     let mut run = run.with_binaries(binaries.clone());
     let summary = until_interrupted(&mut run, up).await;
     let summary = match summary {

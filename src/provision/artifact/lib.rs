@@ -12,6 +12,7 @@ mod elf;
 mod error;
 mod fetch;
 mod find;
+mod formats;
 mod named;
 mod target;
 
@@ -21,5 +22,6 @@ pub use checkout::{BuildEvent, Checkout};
 pub use error::ArtifactError;
 pub use fetch::ReleaseServer;
 pub use find::{Search, SearchScope};
+pub use formats::SupportedFormats;
 pub use named::{ExplicitBinaries, VERSION_MARKER};
 pub use target::{Target, binary_name, static_target};

@@ -7,6 +7,7 @@
 mod artifact;
 mod distribution;
 mod error;
+mod formats;
 mod graph;
 mod health;
 mod host_paths;
@@ -30,6 +31,7 @@ mod spec;
 
 pub use artifact::{build_reporter, find_artifact};
 pub use error::HostPlanError;
+pub use formats::{FormatReport, StoredFormat};
 pub use graph::{GraphError, UnitDependencies, service_dependencies, start_order};
 pub use health::{AllVoterDataLost, Health, HealthProblem, etcd_members};
 pub use host_paths::HostPaths;

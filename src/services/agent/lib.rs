@@ -18,6 +18,7 @@ mod engine;
 mod error;
 mod event;
 pub mod executor;
+mod formats;
 mod gc;
 mod host;
 mod launcher;
@@ -32,6 +33,7 @@ mod watch;
 
 pub use disk::DiskError;
 pub use error::AgentError;
+pub use formats::{FILE_FORMATS, files_with_format};
 pub use launcher::ExecutorCommand;
 pub use master_connection::ConnectionError;
 pub use run::{run, run_with};

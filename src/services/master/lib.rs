@@ -24,5 +24,9 @@ mod run;
 #[cfg(test)]
 mod service_tests;
 
+pub use consensus::AGENTS_PREFIX as RECORD_PREFIX;
 pub use error::MasterError;
 pub use run::run;
+
+/// The newest format of the records below [`RECORD_PREFIX`] that this version reads and writes.
+pub const RECORD_FORMAT: u32 = core::AgentRecord::FORMAT;

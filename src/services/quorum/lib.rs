@@ -54,7 +54,10 @@ mod watch;
 #[cfg(test)]
 mod simulation;
 
-pub use backup::{BackupInfo, StagedQuorum, check as check_backup};
+pub use backup::{
+    BackupInfo, StagedQuorum, check as check_backup, visit_backup_values, visit_own_values,
+};
+pub use data_dir::VOTER as VOTER_FILE;
 pub use disk_space::FreeSpace;
 pub use error::QuorumError;
 pub use levels::{LevelError, LevelRange, NEWEST as NEWEST_LEVEL};
@@ -64,11 +67,7 @@ pub use tuning::Tuning;
 use mesoform_settings::QuorumSettings;
 use std::io::Read;
 use std::path::PathBuf;
-
-/// Added to the revision of a new quorum that starts from old data, so that it never reuses a
-/// revision that clients have seen. No quorum creates this many revisions between a backup and the
-/// loss of its data; etcd's documentation recommends the same number.
-pub const REVISION_BUMP: i64 = 1_000_000_000;
+use std::time::SystemTime;
 
 /// Prepares the data of a new quorum from `backup`. The quorum's only member will be the voter that
 /// `settings` describe. That voter may be running. [`activate_staged_data`] then replaces its data.
@@ -79,7 +78,7 @@ pub fn stage_backup(
     settings: &QuorumSettings,
     backup: &mut impl Read,
 ) -> Result<StagedQuorum, QuorumError> {
-    backup::stage(settings, backup, REVISION_BUMP)
+    backup::stage(settings, backup, unix_micros())
 }
 
 /// Like [`stage_backup`], but from the voter's own data, including its whole log. The voter must be stopped. Its
@@ -88,7 +87,7 @@ pub fn stage_backup(
 /// # Errors
 /// The voter is running or has no usable data, or the disk fails.
 pub fn stage_own_data(settings: &QuorumSettings) -> Result<StagedQuorum, QuorumError> {
-    backup::stage_own_data(settings, REVISION_BUMP)
+    backup::stage_own_data(settings, unix_micros())
 }
 
 /// Activates the prepared data. The voter must be stopped. If the voter already has data, this
@@ -110,4 +109,9 @@ pub fn activate_staged_data(
 /// The voter is running, or the disk fails.
 pub fn set_data_aside(settings: &QuorumSettings) -> Result<Option<PathBuf>, QuorumError> {
     data_dir::set_aside(&settings.data_dir)
+}
+
+fn unix_micros() -> i64 {
+    let since_epoch = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    i64::try_from(since_epoch.as_micros()).unwrap_or_default()
 }

@@ -10,6 +10,7 @@ pub use restart::restart;
 use super::report;
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::{CommandError, Exit};
+use crate::formats;
 use crate::render::{self, Style};
 use anyhow::{Context as _, anyhow, bail};
 use mesoform_apply::apply_local;
@@ -46,6 +47,7 @@ pub async fn run(args: UpArgs) -> anyhow::Result<Exit> {
     create_private_dir(&data_dir)?;
     let lock = SupervisorLock::take(&data_dir)?;
     check_ports(&cluster)?;
+    formats::check_local_cluster(&cluster.paths.etc)?;
     apply_plan(&cluster)?;
     let executable = std::env::current_exe().context("the path of this program is unknown")?;
     let units = cluster.services(&executable).into_iter().map(unit).collect();

@@ -8,9 +8,9 @@ mod systemd;
 
 pub use http::service_client;
 
-use crate::cli::ReportArgs;
+use crate::cli::{FormatScope, ReportArgs};
 use crate::exit::Exit;
-use crate::render;
+use crate::{formats, render};
 use jiff::Timestamp;
 use mesoform_cluster::report::{CertificateView, HostReport, RenewalView, ServiceReport, View};
 use mesoform_cluster::{Service, has_quorum_data};
@@ -32,6 +32,10 @@ const SERVICE_TIMEOUT: Duration = Duration::from_secs(2);
 const MIN_FREE_BYTES: u64 = 16 * 1024 * 1024;
 
 pub async fn run(args: ReportArgs) -> anyhow::Result<Exit> {
+    if let Some(scope) = args.formats {
+        render::json_line(&formats::report(&args.etc, scope == FormatScope::All).await);
+        return Ok(Exit::Success);
+    }
     let installed = installed(&args.etc);
     let states = tokio::time::timeout(SERVICE_TIMEOUT, systemd::states(&installed)).await;
     render::json_line(&report(&args.etc, states.unwrap_or_default()).await);

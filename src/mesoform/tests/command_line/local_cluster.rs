@@ -126,6 +126,33 @@ async fn expect_refused(browser: &Client, url: &str) {
 }
 
 #[tokio::test]
+async fn data_of_a_later_version_is_refused_before_a_service_starts() {
+    use mesoform_settings::{SchedulerSettings, load};
+    let mut cluster = Cluster::start();
+    let (record, later) = ("/mesoform/scheduler/groups/later", r#"{"format":99}"#);
+    let settings = cluster.folder.path().join("data/etc/scheduler.yml");
+    let settings: SchedulerSettings = load(&settings).unwrap();
+    let identity = Identity::load(&settings.pki).unwrap();
+    let quorum = mesoform_coordination::Coordination::connect(&settings.quorum, &identity).unwrap();
+    quorum.compare_and_swap(record, later.to_owned(), None, Vec::new()).await.unwrap();
+    let pid = nix::unistd::Pid::from_raw(cluster.child.id().cast_signed());
+    nix::sys::signal::kill(pid, nix::sys::signal::SIGTERM).unwrap();
+    cluster.child.wait().unwrap();
+    cluster.folder.write("data/var/agent/agent.json", later.as_bytes());
+    let log = cluster.folder.read("data/var/log/quorum.log");
+
+    let port = |(name, port): (&&str, &Port)| {
+        format!(" -e mesoform_{name}_port={}", port.address().port())
+    };
+    let ports: String = cluster.ports.iter().map(port).collect();
+    let output = cluster.folder.call(&format!("up --data-dir data{ports}"));
+    let message = output.expect_code(crate::kit::REFUSED).stderr;
+    assert!(message.contains(&format!("the record {record} is in format 99")), "{message}");
+    assert!(message.contains("agent.json is in format 99"), "{message}");
+    assert_eq!(cluster.folder.read("data/var/log/quorum.log"), log);
+}
+
+#[tokio::test]
 async fn cross_origin_writes_are_refused() {
     let cluster = Cluster::start();
     let browser = cluster.browser();

@@ -6,8 +6,8 @@ use crate::report::{FencedEntry, FrameworkEntry, MasterView};
 use crate::{ClusterSpec, HostSpec, Service};
 
 const NOT_REGISTERED: &str = "its agent is not registered with the leading master";
-/// A restore and `--force-new-cluster` raise the revision of the quorum (the key-value store) by
-/// this much. Same as `REVISION_BUMP` in the crate `quorum`.
+/// A restore and `--force-new-cluster` raise the revision of the quorum (the key-value store) above
+/// this number.
 const REVISION_BUMP: i64 = 1_000_000_000;
 const AGENT_LOGS: &str = "see `journalctl -u mesoform-agent` there";
 

@@ -31,7 +31,6 @@ pub(super) async fn compare(run: &mut Run) -> Result<(), RunError> {
     }
     let reports = host_reports::query_voters(run).await;
     refuse_competing_quorums(&reports)?;
-    check_format_level(run.newest_format_level, &reports)?;
     let quorum = QuorumState::of(&reports);
     let wanted = wanted_voters(run);
     let unselected = unselected_hosts::inspect(run, &quorum).await;
@@ -68,26 +67,6 @@ fn refuse_competing_quorums(reports: &Reports) -> Result<(), RunError> {
             "{message}; nothing was changed; `mesoform status` shows the remedy"
         )))
     })
-}
-
-/// Refuses a downgrade to a binary that cannot read the quorum's data. A format level is a version
-/// of the on-disk format, and `newest` is the highest one that the new binary supports.
-fn check_format_level(newest: Option<u32>, reports: &Reports) -> Result<(), RunError> {
-    let voters = reports.values().flatten().filter_map(|report| {
-        let view = report.quorum()?;
-        Some((view.format_level, report.version.as_str()))
-    });
-    match (voters.max(), newest) {
-        (Some((level, version)), Some(newest)) if level > newest => {
-            Err(RunError::Refused(format!(
-                "the quorum uses format level {level}, but this version of mesoform ({}) supports \
-                 levels up to {newest}, so its voters would not start; nothing was changed; use \
-                 the version that is on the hosts ({version}), or a later one",
-                env!("CARGO_PKG_VERSION")
-            )))
-        }
-        _ => Ok(()),
-    }
 }
 
 pub(super) fn find_competing_quorums(reports: &Reports) -> Option<CompetingQuorums> {
@@ -311,30 +290,5 @@ impl StepAttempts {
             }
             Err(StepError::Temporary(_)) => Ok(()),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::report::{HostReport, ServiceReport, View};
-
-    #[test]
-    fn version_that_cannot_read_the_data_is_refused() {
-        let view = View::Quorum(QuorumView { format_level: 4, ..QuorumView::default() });
-        let quorum = ServiceReport { view: Some(view), ..ServiceReport::default() };
-        let report = HostReport {
-            version: "9.1.0".into(),
-            services: [(Service::Quorum, quorum)].into(),
-            ..HostReport::default()
-        };
-        let unreachable = Err(RunError::Unreachable("timed out".into()));
-        let reports =
-            Reports::from([("h1".to_owned(), Ok(report)), ("h2".to_owned(), unreachable)]);
-        for supported in [None, Some(4), Some(5)] {
-            assert_eq!(check_format_level(supported, &reports), Ok(()));
-        }
-        let refused = check_format_level(Some(3), &reports).unwrap_err().to_string();
-        assert!(refused.contains("(9.1.0), or a later one"), "{refused}");
     }
 }

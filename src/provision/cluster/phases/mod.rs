@@ -5,6 +5,7 @@ mod apply;
 mod connect;
 mod copy;
 mod etcd;
+mod formats;
 mod host_plans;
 mod host_reports;
 mod master_ca;

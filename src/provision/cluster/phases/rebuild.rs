@@ -26,6 +26,26 @@ const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 struct NewQuorum {
     cluster_id: u64,
     revision: i64,
+    /// The number of keys of other clients than mesoform that were deleted with their leases.
+    #[serde(default)]
+    leased_keys: usize,
+    /// Some of these keys.
+    #[serde(default)]
+    leased_examples: Vec<String>,
+}
+
+impl NewQuorum {
+    fn lease_notice(&self) -> Option<String> {
+        let more = if self.leased_keys > self.leased_examples.len() { ", …" } else { "" };
+        (self.leased_keys > 0).then(|| {
+            format!(
+                "all leases have ended, so their keys are deleted ({}: {}{more}); the clients \
+                 that own them must write them again",
+                self.leased_keys,
+                self.leased_examples.join(", ")
+            )
+        })
+    }
 }
 
 /// Source of the new quorum's data.
@@ -108,6 +128,9 @@ async fn switch_to_new_quorum(
         new_quorum.cluster_id, new_quorum.revision
     );
     run.observer.on_event(RunEvent::Notice { message });
+    if let Some(message) = new_quorum.lease_notice() {
+        run.observer.on_event(RunEvent::Notice { message });
+    }
     start_voter(run, host).await?;
     trust_quorum_on_agents(run, new_quorum.cluster_id).await?;
     for other in &others {

@@ -3,11 +3,12 @@
 use super::rebuild::{Source, start_new_quorum};
 use super::voter_data::{self, VoterData};
 use super::{
-    apply, connect, host_reports, master_ca, operator_folder, preflight, start, wait_healthy,
+    apply, connect, formats, host_reports, master_ca, operator_folder, preflight, start,
+    wait_healthy,
 };
-use crate::HostSpec;
 use crate::membership::QuorumState;
 use crate::run::{Run, RunError, RunSummary};
+use crate::{HostSpec, StoredFormat};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use voter_data::has_reachable_voter;
@@ -32,7 +33,7 @@ pub struct RestoreOptions {
     pub without: BTreeSet<String>,
 }
 
-/// Sets up the cluster with the data of the backup in `file`. Existing data of voters may only be
+/// Sets up the cluster with the data of the backup in `file`, which has the formats `stored`. Existing data of voters may only be
 /// moved aside with `options.overwrite`, and unreachable voters that are a majority must be in
 /// `options.without`. `confirm` receives the details, and may refuse.
 ///
@@ -42,6 +43,7 @@ pub struct RestoreOptions {
 pub async fn restore(
     run: &mut Run,
     file: &Path,
+    stored: &[StoredFormat],
     options: &RestoreOptions,
     confirm: impl AsyncFnOnce(&RestorePreview) -> bool,
 ) -> Result<RunSummary, RunError> {
@@ -51,6 +53,7 @@ pub async fn restore(
     operator_folder::reload_if_created_by_another_run(run)?;
     run.phase("preflight", "Check requirements", preflight::check).await?;
     run.phase("plan", "Compare with the inventory", apply::compare).await?;
+    formats::check_for_restore(run, stored).await?;
     check_old_quorum_can_be_stopped(run, &options.without).await?;
     let overwrite = options.overwrite;
     let found = check_existing_data(voter_data::read_all(run).await?, overwrite)?;

@@ -1,8 +1,8 @@
 //! Sets up a cluster, or updates it.
 
 use super::{
-    apply, connect, etcd, master_ca, membership, operator_folder, preflight, remove_services,
-    start, voter_data, wait_healthy,
+    apply, connect, etcd, formats, master_ca, membership, operator_folder, preflight,
+    remove_services, start, voter_data, wait_healthy,
 };
 use crate::run::{HostRun, Run, RunError, RunSummary};
 
@@ -40,6 +40,7 @@ async fn compare(run: &mut Run) -> Result<(), RunError> {
     if let Some(lost) = voter_data::find_lost_quorum(run).await? {
         return Err(RunError::Refused(lost.to_string()));
     }
+    formats::check(run).await?;
     apply::compare(run).await?;
     start::check_planned_voter_restarts(run)
         .map_err(|error| error.with_suffix("; nothing was changed"))?;

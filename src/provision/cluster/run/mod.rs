@@ -66,8 +66,6 @@ pub struct Run {
     pub(crate) membership_changes: Vec<MembershipChange>,
     /// Hosts that this run may have drained. If the run ends early, its error message names them.
     pub(crate) drained: Vec<String>,
-    /// The newest level (version of the quorum's data format) that this binary can read, if known.
-    pub(crate) newest_format_level: Option<u32>,
     /// Counts the changes that are reported to `observer`.
     changes: Arc<ChangeCounter>,
     /// Name and title of the current phase.
@@ -103,7 +101,6 @@ impl Run {
             etcd: None,
             membership_changes: Vec::new(),
             drained: Vec::new(),
-            newest_format_level: None,
             artifacts: BTreeMap::new(),
             binaries: ExplicitBinaries::default(),
             spec,
@@ -119,13 +116,6 @@ impl Run {
     #[must_use]
     pub fn with_prune(self, prune: bool) -> Self {
         Self { prune, ..self }
-    }
-
-    /// Sets the newest on-disk format version ("level") that this binary can read. The run refuses to
-    /// continue if the quorum's data has a higher level.
-    #[must_use]
-    pub fn with_newest_format_level(self, level: u32) -> Self {
-        Self { newest_format_level: Some(level), ..self }
     }
 
     /// Sets whether voters and schedulers may move to other hosts; see [`Self::role_moves`].

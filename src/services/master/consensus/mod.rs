@@ -3,7 +3,7 @@
 
 mod quorum;
 
-pub use quorum::Quorum;
+pub use quorum::{AGENTS_PREFIX, Quorum};
 
 use crate::core::{AgentRecord, RegistryWrite};
 use mesoform_mesos::agent_protocol::FencingToken;

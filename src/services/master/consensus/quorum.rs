@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 const ELECTION: &str = "master";
-const AGENTS_PREFIX: &str = "/mesoform/master/agents/";
+pub const AGENTS_PREFIX: &str = "/mesoform/master/agents/";
 
 /// A client of the quorum (the cluster's key-value store). Cheap to clone.
 #[derive(Debug, Clone)]

@@ -15,12 +15,14 @@ mod info;
 mod read;
 mod salvage;
 mod stage;
+mod values;
 mod write;
 
 pub use info::BackupInfo;
 pub use read::{check, open};
 use salvage::salvage;
 pub use stage::{StagedQuorum, stage, stage_own_data};
+pub use values::{visit_backup_values, visit_own_values};
 pub use write::write;
 
 /// The first line of a backup.

@@ -1,5 +1,5 @@
 use super::tables::{Tables, WriteTables};
-use super::{Result, Writer, leases, meta};
+use super::{Result, Writer, keys_of_lease, leases, meta};
 use crate::commands::command::Kind;
 use crate::commands::{Command, Refusal};
 use bytes::Bytes;
@@ -38,22 +38,24 @@ pub(super) fn compact(
 
 impl Writer<'_> {
     /// Adds `by` to the revision, revokes all leases, and compacts all earlier revisions. Returns
-    /// the new revision.
+    /// the new revision, and the keys that were deleted with their leases.
     ///
     /// The leases must end, since a service that became the leader with a lease from before the restore must
     /// not remain the leader.
     ///
     /// # Errors
     /// The storage failed.
-    pub fn bump_revisions(&mut self, by: i64) -> Result<i64> {
+    pub fn bump_revisions(&mut self, by: i64) -> Result<(i64, Vec<Bytes>)> {
         self.tables.revision = self.tables.revision.saturating_add(by);
         meta::set_revision(&mut self.tables.meta, self.tables.revision)?;
+        let mut leased_keys = Vec::new();
         for (id, _) in leases(&self.tables)? {
+            leased_keys.extend(keys_of_lease(&self.tables, id)?);
             self.apply(&Command::from(Kind::LeaseRevoke(LeaseRevokeRequest { id })))?;
         }
         let revision = self.tables.revision;
         compact(self, CompactionRequest { revision, physical: true })?;
-        Ok(revision)
+        Ok((revision, leased_keys))
     }
 }
 

@@ -4,7 +4,7 @@ mod received;
 mod records;
 
 pub use received::ReceivedSnapshot;
-pub use records::{read_records, write_records};
+pub use records::{read_events, read_records, write_records};
 
 use crate::disk_space::SpaceError;
 use crate::mvcc::ReadTables;

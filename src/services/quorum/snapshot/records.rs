@@ -4,6 +4,7 @@
 use crate::levels::{LevelError, LevelRange};
 use crate::mvcc::{self, MvccError, ReadTables, Tables, WriteTables};
 use bytes::{Bytes, BytesMut};
+use mesoform_etcd::pb::Event;
 use prost::Message;
 use redb::ReadableTable;
 use std::fs::File;
@@ -138,6 +139,21 @@ pub fn read_records(
     let mut reader = Reader { records: 0, source: &mut source };
     while let Some(kind) = reader.next()? {
         restore(tables, kind, supported)?;
+    }
+    Ok(())
+}
+
+/// Calls `visit` with each event in the records from the file's current position on.
+///
+/// # Errors
+/// The records are damaged.
+pub fn read_events(file: &mut File, mut visit: impl FnMut(Event)) -> mvcc::Result<()> {
+    let mut source = BufReader::with_capacity(CHUNK_BYTES, file);
+    let mut reader = Reader { records: 0, source: &mut source };
+    while let Some(kind) = reader.next()? {
+        if let Kind::RecordedEvent(recorded) = kind {
+            visit(Event::decode(recorded.event)?);
+        }
     }
     Ok(())
 }

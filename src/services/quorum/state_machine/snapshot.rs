@@ -114,7 +114,8 @@ fn read_file(
 /// service uses the state machine.
 impl State {
     /// Replaces the state machine with the records from the file's current position. Then adds
-    /// `bump` to the revision, and returns the new revision.
+    /// `bump` to the revision. Returns the new revision, and the keys that were deleted with their
+    /// leases.
     ///
     /// # Errors
     /// The records are damaged, or the storage failed.
@@ -123,7 +124,7 @@ impl State {
         snapshot_meta: &SnapshotMeta,
         records: &mut File,
         bump: i64,
-    ) -> mvcc::Result<i64> {
+    ) -> mvcc::Result<(i64, Vec<Bytes>)> {
         let mut transaction = self.begin_write()?;
         transaction.set_quick_repair(true);
         clear(&transaction)?;
@@ -132,12 +133,12 @@ impl State {
         store_position(&mut tables, snapshot_meta)?;
         drop(tables);
         let mut writer = Writer::open(&transaction)?;
-        let revision = writer.bump_revisions(bump)?;
+        let (revision, leased_keys) = writer.bump_revisions(bump)?;
         writer.finish()?;
         transaction.commit()?;
         self.raise_level(mvcc::level(&self.read()?)?);
         self.set_progress(Progress { applied: snapshot_meta.last_log_id, revision });
-        Ok(revision)
+        Ok((revision, leased_keys))
     }
 
     /// Applies log entries and flushes them.

@@ -121,21 +121,24 @@ fn staged_voter_has_new_ids_and_bumped_revision() {
     let settings = settings(dir.path());
     let mut file = backup(dir.path(), 5);
     let staged = stage(&settings, &mut read_all(&mut file), 1_000_000).unwrap();
-    assert_eq!(staged.revision, 1_000_006);
+    assert_eq!(staged.revision, 1_000_000);
     assert_eq!(activate(&settings.data_dir, !OVERWRITE).unwrap(), None);
     let data_dir = data_dir::DataDir::open(&settings.data_dir, "c").unwrap();
     assert_eq!((data_dir.node_id(), data_dir.cluster_id()), (staged.node_id, staged.cluster_id));
     let state = open_state(&settings.data_dir.join(data_dir::STATE));
     let view = state.read().unwrap();
-    assert_eq!((view.revision(), view.compacted()), (1_000_006, 1_000_006));
+    assert_eq!((view.revision(), view.compacted()), (1_000_000, 1_000_000));
     let kv = view.current().get(&b"k"[..]).unwrap().unwrap();
     let kv = KeyValue::decode(kv.value()).unwrap();
     assert_eq!((kv.value.as_ref(), kv.mod_revision, kv.create_revision), (&b"4"[..], 6, 2));
     drop(data_dir);
     // Each attempt creates new ids.
-    let again = stage(&settings, &mut read_all(&mut file), 1_000_000).unwrap();
+    let again = stage(&settings, &mut read_all(&mut file), 2_000_000).unwrap();
+    assert_eq!(again.revision, 2_000_000, "a later restore repeats no revision");
     activate(&settings.data_dir, OVERWRITE).unwrap().unwrap();
     assert_ne!((again.node_id, again.cluster_id), (staged.node_id, staged.cluster_id));
+    let with_wrong_clock = stage(&settings, &mut read_all(&mut file), 0).unwrap();
+    assert_eq!(with_wrong_clock.revision, 1_000_000_006);
 }
 
 #[test]

@@ -70,7 +70,11 @@ async fn quorum_is_restored_from_a_backup() {
     }
 
     backup.rewind().unwrap();
+    let earlier = mesoform_quorum::stage_backup(&cluster.settings(1), &mut backup).unwrap();
+    backup.rewind().unwrap();
     let staged = mesoform_quorum::stage_backup(&cluster.settings(1), &mut backup).unwrap();
+    assert!(staged.revision > earlier.revision, "two restores repeat no revision");
+    assert_eq!(staged.leased_keys, ["held"]);
     mesoform_quorum::activate_staged_data(&cluster.settings(1), !OVERWRITE).unwrap();
     for slot in cluster.slots() {
         cluster.start(slot).await;
