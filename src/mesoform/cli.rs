@@ -379,6 +379,18 @@ pub struct ReportArgs {
     /// Also try the connections to other hosts, and ask the agent which tasks it cannot start
     #[arg(long)]
     pub diagnose: bool,
+    /// Report the formats of the stored data instead
+    #[arg(long, value_name = "SCOPE")]
+    pub formats: Option<FormatScope>,
+}
+
+/// The data whose formats are reported.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum FormatScope {
+    /// The files of this host
+    Files,
+    /// Also the records in the quorum
+    All,
 }
 
 /// Whether an invalid command line contains `--output json`, or `-o json` if `-o` is short for `--output`.

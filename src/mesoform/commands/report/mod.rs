@@ -12,9 +12,9 @@ mod systemd;
 pub use crashes::CrashHistory;
 pub use http::service_client;
 
-use crate::cli::ReportArgs;
+use crate::cli::{FormatScope, ReportArgs};
 use crate::exit::Exit;
-use crate::{render, version};
+use crate::{formats, render, version};
 use jiff::Timestamp;
 use mesoform_cluster::report::{CertificateView, HostReport, RenewalView, ServiceReport, View};
 use mesoform_cluster::{Service, has_quorum_data};
@@ -45,6 +45,10 @@ pub enum Depth {
 }
 
 pub async fn run(args: ReportArgs) -> anyhow::Result<Exit> {
+    if let Some(scope) = args.formats {
+        render::json_line(&formats::report(&args.etc, scope == FormatScope::All).await);
+        return Ok(Exit::Success);
+    }
     let installed = installed(&args.etc);
     let states = tokio::time::timeout(SERVICE_TIMEOUT, systemd::states(&installed)).await;
     let depth = if args.diagnose { Depth::Diagnosis } else { Depth::Readiness };

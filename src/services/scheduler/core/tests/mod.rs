@@ -1,4 +1,5 @@
 mod app_problems;
+mod capacity;
 mod commands;
 mod cost;
 mod delaying;
