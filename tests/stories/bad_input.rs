@@ -278,6 +278,7 @@ fn agent_disk_fills_up(host: &Host, cluster: &Cluster<'_>) {
         host.run(&lines).text().to_owned()
     };
     assert_eq!(count("cannot store the state"), count("the state is stored again"));
+    assert_eq!(count("all tasks can start again"), "1");
 }
 
 /// The keys of a client fill the disk of the only voter (server of the key-value store). The

@@ -10,6 +10,7 @@
 )]
 
 mod agents_join_through_masters;
+mod agents_with_obstacles;
 mod apps_are_checked;
 mod as_cloud_init_does;
 mod bad_input;

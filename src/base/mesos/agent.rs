@@ -27,7 +27,19 @@ pub struct AgentInfo {
     pub extra: Extra,
 }
 
+/// Specific to mesoform: the attributes that an agent has while it cannot start a kind of task.
+/// Their text is the reason, for users.
+pub mod obstacle {
+    pub const ALL_TASKS: &str = "mesoform_obstacle_all";
+    pub const CONTAINERS: &str = "mesoform_obstacle_containers";
+}
+
 impl AgentInfo {
+    /// Whether the agent can start any kind of task.
+    pub fn starts_tasks(&self) -> bool {
+        !self.attributes.iter().any(|attribute| attribute.name == obstacle::ALL_TASKS)
+    }
+
     /// The port of the agent's HTTP API, or Mesos' default.
     pub fn api_port(&self) -> u16 {
         self.port.unwrap_or(5051)

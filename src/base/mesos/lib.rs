@@ -36,7 +36,7 @@ mod task;
 mod time;
 mod value;
 
-pub use agent::AgentInfo;
+pub use agent::{AgentInfo, obstacle};
 pub use binary::Binary;
 pub use client::{ClientError, ClientEvent, ClientOptions, SchedulerClient};
 pub use command::{CommandInfo, CommandUri, Environment, EnvironmentVariable};

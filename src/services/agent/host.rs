@@ -1,7 +1,6 @@
 //! Describes the host to the masters: its resources, as Mesos determines them, and its attributes.
 
 use crate::AgentError;
-use crate::engine::EngineInfo;
 use mesoform_mesos::{AgentInfo, Attribute, Extra, Resource, online_cores};
 use mesoform_settings::{AgentSettings, ResourceSettings};
 use nix::sys::statvfs::statvfs;
@@ -100,22 +99,6 @@ pub fn disk_usage(dir: &Path) -> Option<f64> {
     let stat = statvfs(dir).ok()?;
     let total = stat.blocks() as f64;
     (total > 0.0).then(|| 1.0 - stat.blocks_available() as f64 / total)
-}
-
-/// The name of the attribute that lists the supported containerizers.
-const CONTAINERIZERS: &str = "containerizers";
-
-/// The supported containerizers, with Mesos' names. Images need a container engine.
-pub fn containerizers(engine: Option<&EngineInfo>) -> &'static str {
-    if engine.is_some() { "docker,mesos" } else { "mesos" }
-}
-
-/// Adds the attribute with the containerizers, which depend on the container engine.
-pub fn with_engine(info: &AgentInfo, engine: Option<&EngineInfo>) -> AgentInfo {
-    let mut info = info.clone();
-    info.attributes.retain(|attribute| attribute.name != CONTAINERIZERS);
-    info.attributes.push(Attribute::text(CONTAINERIZERS, containerizers(engine)));
-    info
 }
 
 fn attributes(settings: &AgentSettings) -> Vec<Attribute> {

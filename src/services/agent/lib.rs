@@ -5,12 +5,14 @@
 //! - `watch`: connections to executors. `master_connection`: the connection to the leading master.
 //! - `launcher`: starts executors. `prepare`: builds their settings.
 //! - `engine`: clients of Docker and Podman. `container`: requests for containers.
+//! - `condition`: what keeps the host from starting tasks, such as a full disk.
 //! - `store`: the state on the disk. `gc`: when old tasks are removed. `cgroup`: finds cgroups.
 //! - `api`: the agent's HTTP API.
 
 mod agent_loop;
 mod api;
 mod cgroup;
+mod condition;
 mod container;
 mod core;
 mod disk;

@@ -1,4 +1,5 @@
 use crate::agent_loop::{AgentLoop, AgentLoopParts};
+use crate::condition::{HostCondition, Monitor};
 use crate::core::{Core, Host};
 use crate::launcher::{self, ExecutorCommand};
 use crate::master_connection::{ConnectionState, MasterConnection};
@@ -14,6 +15,7 @@ use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 use std::fs::File;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
@@ -24,12 +26,12 @@ const MAX_EVENTS: usize = 1024;
 const MAX_OUTGOING: usize = 256;
 /// Time limit for checking existing executors before the agent reports READY.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
-/// Time limit for the first search for a container engine.
-const ENGINE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time limit for the first search for a container engine, and for the first check of the disks.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Runs the agent until `shutdown`. Its tasks continue to run, since only their executors end them.
 /// Reports READY to the service manager when the API is available and every existing executor was
-/// checked. STATUS shows the state of the connection to the masters, and any disk error.
+/// checked. STATUS shows the state of the connection to the masters, and why tasks cannot start.
 /// # Errors
 /// The settings, the identity or a folder cannot be used, the port is in use, or a master
 /// has shut the agent down.
@@ -67,34 +69,23 @@ pub async fn run_with(
     let (connection_sender, connection_state) =
         watch::channel(ConnectionState::Searching { last_error: None });
     let tls = identity.client_config_to(&[Role::Master], &[b"h2", b"http/1.1"])?;
-    let sockets =
-        engine::sockets(settings.containers.sockets.as_deref(), |name| std::env::var(name).ok());
-    // The first registration should include the engine. If the engine responds too slowly, the
-    // periodic search finds it later.
-    let found = tokio::time::timeout(ENGINE_TIMEOUT, engine::find(&sockets)).await.ok().flatten();
-    if let Some(found) = &found {
-        tracing::info!(
-            engine = %found, socket = %found.socket.display(),
-            "found a container engine"
-        );
-    }
-    let (engine_sender, engine) = watch::channel(found);
+    let monitor = monitor(&settings, &store).await;
+    let condition = monitor.condition.subscribe();
     let master_connection = MasterConnection::new(
         &settings.masters,
         tls,
         events.clone(),
         outgoing_queue,
         connection_sender,
-        engine.clone(),
+        condition.clone(),
     )?;
-    let (disk_error_sender, disk_error) = watch::channel(None);
     let router = api::router(api::Api {
         events: events.clone(),
         info: info.clone(),
         connection: connection_state.clone(),
         paths: store.paths.clone(),
         started: std::time::SystemTime::now(),
-        engine: engine.clone(),
+        condition: condition.clone(),
         changes: core.changes(),
         responses: SharedResponses::default(),
     });
@@ -106,10 +97,10 @@ pub async fn run_with(
         stored,
         defaults: TaskDefaults::of(&settings)?,
         launcher: launcher::of(&settings, command),
-        engine,
+        condition: monitor.condition.clone(),
+        engine_used: monitor.engine_used.clone(),
         events,
         outgoing,
-        disk_error: disk_error_sender,
         shutdown: shutdown.clone(),
     };
     let mut agent_loop = AgentLoop::new(parts);
@@ -120,9 +111,9 @@ pub async fn run_with(
     // Wait for the executors before the agent registers, so that the registration contains the
     // present states of the tasks.
     wait_for_executors(checks, &notifier, &shutdown).await;
-    tokio::spawn(engine::search_repeatedly(sockets, engine_sender, shutdown.clone()));
+    tokio::spawn(monitor.run(shutdown.clone()));
     tokio::spawn(master_connection.run(shutdown.clone()));
-    tokio::spawn(show_status(connection_state, disk_error, notifier.clone(), shutdown.clone()));
+    tokio::spawn(show_status(connection_state, condition, notifier.clone(), shutdown.clone()));
     notifier.ready();
     let result = tokio::select! {
         result = agent_loop => result.unwrap_or(Err(AgentError::ComponentExited { part: "the agent's main loop" })),
@@ -133,6 +124,21 @@ pub async fn run_with(
     };
     notifier.stopping();
     result
+}
+
+/// Checks the host once, so that the first registration says what it can run.
+async fn monitor(settings: &AgentSettings, store: &Store) -> Monitor {
+    let variable = |name: &str| std::env::var(name).ok();
+    let monitor = Monitor {
+        work_dir: store.paths.work_dir.clone(),
+        sockets: engine::sockets(settings.containers.sockets.as_deref(), variable),
+        condition: watch::Sender::default(),
+        engine_used: Arc::default(),
+    };
+    // If the engine responds too slowly, the periodic search finds it later.
+    let _ = tokio::time::timeout(CHECK_TIMEOUT, monitor.check_engine()).await;
+    let _ = tokio::time::timeout(CHECK_TIMEOUT, monitor.check_disks()).await;
+    monitor
 }
 
 /// Loads the agent's certificate, and checks that it is for this host. The masters would reject it otherwise.
@@ -185,10 +191,10 @@ async fn wait_for_executors(
     }
 }
 
-/// Shows the connection to the masters and errors of the disk as the status of the service, until `shutdown`.
+/// Shows the connection to the masters and the first obstacle as the status of the service, until `shutdown`.
 async fn show_status(
     mut connection_state: watch::Receiver<ConnectionState>,
-    mut disk_error: watch::Receiver<Option<String>>,
+    mut condition: watch::Receiver<HostCondition>,
     notifier: Notifier,
     shutdown: CancellationToken,
 ) {
@@ -203,17 +209,15 @@ async fn show_status(
             }
             ConnectionState::Fenced { message } => message.clone(),
         };
-        let status = match &*disk_error.borrow_and_update() {
-            Some(error) => {
-                format!("cannot store the state, so new tasks have to wait: {error}; {connection}")
-            }
+        let status = match condition.borrow_and_update().obstacles().first() {
+            Some(obstacle) => format!("{}; {connection}", obstacle.reason),
             None => connection,
         };
         // Do not log the status: the important changes are logged already.
         notifier.set_status_without_log(&status);
         tokio::select! {
             changed = connection_state.changed() => if changed.is_err() { return },
-            changed = disk_error.changed() => if changed.is_err() { return },
+            changed = condition.changed() => if changed.is_err() { return },
             () = shutdown.cancelled() => return,
         }
     }

@@ -1,6 +1,7 @@
 //! Removes the folders of old tasks, unused images, and containers whose executor has died.
 
 use super::{AgentLoop, Event};
+use crate::core::Task;
 use crate::engine::containers::{self, AgentContainer};
 use crate::engine::{Engine, EngineError, EngineInfo, images};
 use crate::executor::now_ms;
@@ -8,18 +9,32 @@ use crate::{gc, host};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
+
+/// An engine is idle if no container has run for this time.
+const IDLE_AFTER: Duration = Duration::from_secs(5 * 60);
+/// Interval of the clean-up of an idle Podman, since each clean-up starts its service.
+const IDLE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// A clean-up of the container engine. With a slow engine, a clean-up can still be running when the
 /// next one is due.
 #[derive(Default)]
-pub struct EngineCleanup(Option<JoinHandle<()>>);
+pub struct EngineCleanup {
+    task: Option<JoinHandle<()>>,
+    started: Option<Instant>,
+}
 
 impl EngineCleanup {
     /// Starts `cleanup`, unless the previous one still runs: both would write `images.json`.
     fn start(&mut self, cleanup: impl Future<Output = ()> + Send + 'static) {
-        if self.0.as_ref().is_none_or(JoinHandle::is_finished) {
-            self.0 = Some(tokio::spawn(cleanup));
+        if self.task.as_ref().is_none_or(JoinHandle::is_finished) {
+            self.task = Some(tokio::spawn(cleanup));
+            self.started = Some(Instant::now());
         }
+    }
+
+    fn ran_within(&self, time: Duration) -> bool {
+        self.started.is_some_and(|started| started.elapsed() < time)
     }
 }
 
@@ -27,8 +42,9 @@ impl AgentLoop {
     /// Starts to remove old task folders. Each removal is reported as an event.
     pub(super) fn start_task_cleanup(&mut self) {
         let ended = self.core.tasks().filter(|(key, task)| {
+            // A task whose end cannot be stored keeps its executor, but its files may fill the disk.
             task.is_ended_and_acknowledged()
-                && !self.executor_watches.contains_key(*key)
+                && (!self.executor_watches.contains_key(*key) || self.unsaved.has_task(key))
                 && !self.removing.contains(*key)
         });
         let ended = ended.map(|(key, task)| gc::EndedTask {
@@ -50,7 +66,17 @@ impl AgentLoop {
 
     /// Starts to remove unused images and containers.
     pub(super) fn start_engine_cleanup(&mut self) {
-        let Some(info) = self.context.engine.borrow().clone() else { return };
+        let Some(info) = self.condition.borrow().engine().cloned() else {
+            // Containers may be left from the outage, so clean up as soon as the engine answers.
+            self.engine_cleanup.started = None;
+            return;
+        };
+        if info.is_podman()
+            && self.is_engine_idle()
+            && self.engine_cleanup.ran_within(IDLE_INTERVAL)
+        {
+            return;
+        }
         let (events, labels) =
             (self.context.events.clone(), self.defaults.containers.labels.clone());
         let work_dir = self.store.paths.work_dir.clone();
@@ -64,9 +90,19 @@ impl AgentLoop {
                 images::clean(&engine, &work_dir, max_image_age(&info), now_ms()).await
             };
             if let Err(error) = cleaned.await {
-                tracing::warn!(%error, "cannot remove old containers and images; trying again in a minute");
+                tracing::warn!(%error, "cannot remove old containers and images; trying again later");
             }
         });
+    }
+
+    /// Whether no container has run for a while, and no disk is full.
+    fn is_engine_idle(&self) -> bool {
+        let is_recent =
+            |ended_ms| Duration::from_millis(now_ms().saturating_sub(ended_ms)) < IDLE_AFTER;
+        let uses_engine =
+            |task: &Task| task.has_image() && task.progress.ended_ms.is_none_or(is_recent);
+        self.condition.borrow().obstacles().is_empty()
+            && !self.core.tasks().any(|(_, task)| uses_engine(task))
     }
 
     /// Removes containers of tasks that have ended, if their executors have not done so.
@@ -75,9 +111,8 @@ impl AgentLoop {
         let running: BTreeSet<String> = running.map(|(key, _)| key.short_name()).collect();
         let stale: Vec<AgentContainer> =
             found.into_iter().filter(|container| !running.contains(&container.task)).collect();
-        let Some(info) = self.context.engine.borrow().clone().filter(|_| !stale.is_empty()) else {
-            return;
-        };
+        let engine = self.condition.borrow().engine().cloned();
+        let Some(info) = engine.filter(|_| !stale.is_empty()) else { return };
         tokio::spawn(async move {
             let removed = async {
                 let engine = Engine::connect(&info.socket).await?;
@@ -91,15 +126,15 @@ impl AgentLoop {
                 Ok::<_, EngineError>(())
             };
             if let Err(error) = removed.await {
-                tracing::warn!(%error, "cannot remove the containers of ended tasks; trying again in a minute");
+                tracing::warn!(%error, "cannot remove the containers of ended tasks; trying again later");
             }
         });
     }
 }
 
-/// The fuller the engine's disk, the shorter unused images are kept.
+/// The fuller their disk, the shorter unused images are kept.
 fn max_image_age(info: &EngineInfo) -> Duration {
-    let usage = info.data_dir.as_deref().and_then(host::disk_usage);
+    let usage = info.data_dirs.first().and_then(|dir| host::disk_usage(dir));
     gc::max_age(usage.unwrap_or(0.0))
 }
 
@@ -126,18 +161,15 @@ mod tests {
             engine_cleanup.start(cleanup());
             engine_cleanup.start(cleanup());
             finish_permits.add_permits(1);
-            engine_cleanup.0.as_mut().unwrap().await.unwrap();
+            engine_cleanup.task.as_mut().unwrap().await.unwrap();
             assert_eq!(started.load(Ordering::Relaxed), expected);
         }
     }
 
     #[test]
     fn images_are_kept_for_less_time_if_the_disk_of_the_engine_is_fuller() {
-        let max_age = |data_dir| {
-            let (socket, kind, version) = Default::default();
-            max_image_age(&EngineInfo { socket, kind, version, data_dir, selinux: false })
-        };
-        assert_eq!(max_age(None), gc::max_age(0.0));
-        assert!(max_age(Some(env!("CARGO_MANIFEST_DIR").into())) < max_age(None));
+        let max_age = |data_dirs| max_image_age(&EngineInfo { data_dirs, ..Default::default() });
+        assert_eq!(max_age(vec![]), gc::max_age(0.0));
+        assert!(max_age(vec![env!("CARGO_MANIFEST_DIR").into()]) < max_age(vec![]));
     }
 }

@@ -7,6 +7,7 @@ use crate::executor::protocol::ExecutorRequest;
 use crate::master_connection::Outgoing;
 use crate::prepare;
 use crate::watch::{ConnectMode, ExecutorWatch};
+use std::sync::atomic::Ordering;
 use tokio::sync::oneshot;
 
 impl AgentLoop {
@@ -59,9 +60,18 @@ impl AgentLoop {
         let paths = self.store.paths.clone();
         tracing::info!(task = %key, dir = %paths.task(&key).display(), "starting");
         let (agent, defaults) = (self.core.agent_id().cloned(), self.defaults.clone());
-        let (engine, task_key) = (self.context.engine.borrow().clone(), key.clone());
-        let prepare = move || {
-            prepare::prepare(&task_key, &task, agent.as_ref(), &paths, &defaults, engine.as_ref())
+        let (condition, task_key) = (self.condition.borrow().clone(), key.clone());
+        let has_image = task.has_image();
+        self.engine_used.fetch_or(has_image, Ordering::Relaxed);
+        // The framework may have accepted an offer before the master learned of the obstacle. A
+        // task whose state was not stored fails here, too.
+        let obstacle = condition.obstacle_for(has_image);
+        let prepare = move || match obstacle {
+            Some(reason) => Err(format!("this host cannot start the task: {reason}")),
+            None => {
+                let (agent, engine) = (agent.as_ref(), condition.engine());
+                prepare::prepare(&task_key, &task, agent, &paths, &defaults, engine)
+            }
         };
         self.watch(key, ConnectMode::Launch(Box::new(prepare)));
     }

@@ -4,8 +4,9 @@ mod clean;
 mod effects;
 mod save;
 
+use crate::AgentError;
+use crate::condition::HostCondition;
 use crate::core::{Core, Input, Now, TaskKey};
-use crate::engine::EngineInfo;
 use crate::event::Event;
 use crate::executor::now_ms;
 use crate::executor::protocol::ExecutorRequest;
@@ -15,7 +16,6 @@ use crate::prepare::TaskDefaults;
 use crate::store::{AgentState, Store};
 use crate::view::View;
 use crate::watch::WatchContext;
-use crate::{AgentError, host};
 use clean::EngineCleanup;
 use mesoform_http::Tracked;
 use mesoform_mesos::AgentInfo;
@@ -23,6 +23,7 @@ use mesoform_mesos::agent_protocol::{PROTOCOL, Subscribe};
 use save::{RETRY_PAUSE, Unsaved};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::time::Instant;
@@ -36,7 +37,7 @@ const CLEAN_INTERVAL: Duration = Duration::from_secs(60);
 pub struct AgentLoop {
     /// The state machine. `Tracked` notifies the HTTP API of each change.
     core: Tracked<Core>,
-    /// The description of the agent for the masters. The details of the container engine are added
+    /// The description of the agent for the masters. The attributes of `condition` are added
     /// when the agent subscribes.
     info: AgentInfo,
     store: Store,
@@ -55,8 +56,10 @@ pub struct AgentLoop {
     removing: BTreeSet<TaskKey>,
     engine_cleanup: EngineCleanup,
     unsaved: Unsaved,
-    /// The last error from writing state to the disk, or `None` while writes succeed.
-    disk_error: watch::Sender<Option<String>>,
+    /// This loop sets `write_error`, and the monitor of the host all other fields.
+    condition: watch::Sender<HostCondition>,
+    /// Tells the monitor of the host that a container was launched.
+    engine_used: Arc<AtomicBool>,
     /// The start of the core's monotonic clock.
     start_time: Instant,
     shutdown: CancellationToken,
@@ -70,10 +73,10 @@ pub struct AgentLoopParts {
     pub stored: AgentState,
     pub defaults: TaskDefaults,
     pub launcher: Arc<dyn Launcher>,
-    pub engine: watch::Receiver<Option<EngineInfo>>,
+    pub condition: watch::Sender<HostCondition>,
+    pub engine_used: Arc<AtomicBool>,
     pub events: mpsc::Sender<Event>,
     pub outgoing: mpsc::Sender<Outgoing>,
-    pub disk_error: watch::Sender<Option<String>>,
     pub shutdown: CancellationToken,
 }
 
@@ -86,14 +89,14 @@ impl AgentLoop {
             stored,
             defaults,
             launcher,
-            engine,
+            condition,
+            engine_used,
             events,
             outgoing,
-            disk_error,
             shutdown,
         } = parts;
         let starts = Arc::new(Semaphore::new(MAX_STARTS));
-        let context = WatchContext { launcher, events, starts, engine };
+        let context = WatchContext { launcher, events, starts, condition: condition.subscribe() };
         Self {
             core,
             info,
@@ -107,7 +110,8 @@ impl AgentLoop {
             removing: BTreeSet::new(),
             engine_cleanup: EngineCleanup::default(),
             unsaved: Unsaved::default(),
-            disk_error,
+            condition,
+            engine_used,
             start_time: Instant::now(),
             shutdown,
         }
@@ -174,11 +178,10 @@ impl AgentLoop {
 
     /// The request with which the agent registers with a master.
     fn subscribe_request(&self) -> Subscribe {
-        let info = host::with_engine(&self.info, self.context.engine.borrow().as_ref());
         Subscribe {
             protocol: PROTOCOL,
             agent_id: self.core.agent_id().cloned(),
-            info: AgentInfo { id: self.core.agent_id().cloned(), ..info },
+            info: AgentInfo { id: self.core.agent_id().cloned(), ..self.info.clone() },
             tasks: self.core.task_reports(),
             seen_revision: self.core.newest_leader().map_or(0, |leader| leader.revision),
             seen_quorum: self.core.newest_leader().map(|leader| leader.quorum),

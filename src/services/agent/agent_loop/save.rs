@@ -1,6 +1,6 @@
 //! Writes state to the disk. While writes fail, for example because the disk is full, running tasks
-//! stay supervised: the agent kills them on request, and reports their states. Only actions that
-//! depend on the stored state are delayed.
+//! stay supervised: the agent kills them on request, and reports their states. New tasks fail
+//! at once, and an executor stays until the end of its task is stored.
 //!
 //! An agent that restarts before its state is stored may repeat updates. It may also accept messages from the previous
 //! leading master, until that master notices that its lease has ended.
@@ -29,13 +29,11 @@ pub struct Unsaved {
 impl Unsaved {
     /// Whether `effect` needs state that could not be written yet.
     pub(super) fn must_delay(&self, effect: &Effect) -> bool {
-        match effect {
-            Effect::Launch { key } => self.agent || self.tasks.contains(key),
-            Effect::Release { key } => self.tasks.contains(key),
-            // The task has no executor yet that could receive the request.
-            Effect::Kill { key, .. } => self.delayed.contains(&Effect::Launch { key: key.clone() }),
-            _ => false,
-        }
+        matches!(effect, Effect::Release { key } if self.has_task(key))
+    }
+
+    pub(super) fn has_task(&self, key: &TaskKey) -> bool {
+        self.tasks.contains(key)
     }
 
     /// Delays `effect` until the state is on the disk.
@@ -91,7 +89,7 @@ impl AgentLoop {
 
     /// Whether a write has failed since the last successful [`Self::retry_saves`].
     pub(super) fn has_disk_error(&self) -> bool {
-        self.disk_error.borrow().is_some()
+        self.condition.borrow().write_error.is_some()
     }
 
     /// Writes all state that could not be written before, and carries out the delayed effects.
@@ -113,14 +111,15 @@ impl AgentLoop {
         for effect in std::mem::take(&mut self.unsaved.delayed) {
             self.perform(effect).await?;
         }
-        if !self.unsaved.agent && self.unsaved.tasks.is_empty() {
+        // The state may also be complete because its tasks were removed, so test the disk.
+        if !self.unsaved.agent && self.unsaved.tasks.is_empty() && self.write(Store::probe).await {
             tracing::info!("the state is stored again");
-            self.disk_error.send_replace(None);
+            self.condition.send_modify(|condition| condition.write_error = None);
         }
         Ok(())
     }
 
-    /// Runs `write`, and returns whether it was successful. Only the first of several errors is logged.
+    /// Runs `write`, and returns whether it was successful. Only the first of several errors is logged and reported.
     async fn write<F>(&mut self, write: F) -> bool
     where
         F: FnOnce(&Store) -> Result<(), DiskError> + Send + 'static,
@@ -133,8 +132,9 @@ impl AgentLoop {
         };
         if !self.has_disk_error() {
             tracing::error!(error, "cannot store the state; retrying");
+            let error = format!("cannot store the state of the agent: {error}");
+            self.condition.send_modify(|condition| condition.write_error = Some(error));
         }
-        self.disk_error.send_replace(Some(error));
         false
     }
 }

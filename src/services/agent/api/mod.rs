@@ -12,7 +12,7 @@ mod status;
 #[cfg(test)]
 mod tests;
 
-use crate::engine::EngineInfo;
+use crate::condition::HostCondition;
 use crate::event::Event;
 use crate::master_connection::ConnectionState;
 use crate::paths::AgentPaths;
@@ -37,14 +37,14 @@ const STATE_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct Api {
     /// Requests to the main loop.
     pub events: mpsc::Sender<Event>,
-    /// The description of the agent for the masters, without the container engine.
+    /// The description of the agent for the masters, without the attributes of `condition`.
     pub info: AgentInfo,
     /// The agent's registration with a master.
     pub connection: watch::Receiver<ConnectionState>,
     pub paths: AgentPaths,
     /// When the agent process started.
     pub started: SystemTime,
-    pub engine: watch::Receiver<Option<EngineInfo>>,
+    pub condition: watch::Receiver<HostCondition>,
     /// Notifies of each change of the main loop's state.
     pub changes: watch::Receiver<()>,
     /// Builds large responses on other threads.
@@ -120,7 +120,7 @@ async fn flags(State(api): State<Arc<Api>>) -> Response {
 }
 
 async fn state(State(api): State<Arc<Api>>) -> Response {
-    let source = (api.changes.clone(), (api.engine.clone(), api.connection.clone()));
+    let source = (api.changes.clone(), (api.condition.clone(), api.connection.clone()));
     api.respond("state", source, state::of).await
 }
 
@@ -133,6 +133,6 @@ async fn statistics(State(api): State<Arc<Api>>) -> Response {
 }
 
 async fn status(State(api): State<Arc<Api>>) -> Response {
-    let source = (api.changes.clone(), (api.engine.clone(), api.connection.clone()));
+    let source = (api.changes.clone(), (api.condition.clone(), api.connection.clone()));
     api.respond("status", source, |view, api| json!(status::of(view, api))).await
 }

@@ -1,7 +1,6 @@
 //! `GET /state` in the format of Mesos' agents, with the parts that web UIs and tools use.
 
 use super::Api;
-use crate::host;
 use crate::master_connection::ConnectionState;
 use crate::view::{TaskView, View};
 use mesoform_mesos::{Resource, attributes_json};
@@ -11,7 +10,7 @@ use std::time::UNIX_EPOCH;
 
 pub fn of(view: &View, api: &Api) -> Value {
     let (active, completed) = frameworks(&view.tasks);
-    let engine = api.engine.borrow().clone();
+    let condition = api.condition.borrow().clone();
     let started = api.started.duration_since(UNIX_EPOCH).map_or(0.0, |d| d.as_secs_f64());
     let mut state = json!({
         "version": env!("CARGO_PKG_VERSION"),
@@ -20,10 +19,11 @@ pub fn of(view: &View, api: &Api) -> Value {
         "hostname": api.info.hostname,
         "start_time": started,
         "resources": resources(&api.info.resources),
-        "attributes": attributes_json(&host::with_engine(&api.info, engine.as_ref()).attributes),
+        "attributes": attributes_json(&condition.add_to(&api.info).attributes),
         "frameworks": active,
         "completed_frameworks": completed,
         "flags": flags(api),
+        "mesoform_obstacles": condition.obstacles(),
     });
     // Datadog's check of an agent needs this field to ask the master for the cluster's name.
     if let ConnectionState::Registered { master } = &*api.connection.borrow() {
@@ -35,11 +35,11 @@ pub fn of(view: &View, api: &Api) -> Value {
 
 /// Settings as text, with the names of Mesos' flags.
 pub fn flags(api: &Api) -> Map<String, Value> {
-    let engine = api.engine.borrow().clone();
+    let condition = api.condition.borrow().clone();
     let mut flags = Map::new();
     flags.insert("work_dir".into(), json!(api.paths.work_dir));
-    flags.insert("containerizers".into(), json!(host::containerizers(engine.as_ref())));
-    if let Some(engine) = engine {
+    flags.insert("containerizers".into(), json!(condition.containerizers()));
+    if let Some(engine) = condition.engine() {
         flags.insert("docker_socket".into(), json!(engine.socket));
     }
     flags

@@ -63,7 +63,7 @@ pub fn of<'a>(view: &'a View, api: &'a Api) -> Status<'a> {
         fenced,
         seen_revision: view.newest_leader.map_or(0, |leader| leader.revision),
         seen_quorum: view.newest_leader.map(|leader| leader.quorum),
-        engine: api.engine.borrow().clone().map(|engine| Engine {
+        engine: api.condition.borrow().engine().cloned().map(|engine| Engine {
             kind: engine.kind,
             version: engine.version,
             socket: engine.socket,

@@ -1,7 +1,7 @@
 //! Tests of the HTTP API. Each test takes the place of the agent's main loop.
 
 use super::{Api, router};
-use crate::engine::EngineInfo;
+use crate::condition::HostCondition;
 use crate::event::Event;
 use crate::master_connection::ConnectionState;
 use crate::paths::AgentPaths;
@@ -26,8 +26,8 @@ struct TestApi {
     /// Reports changes of the main loop's state.
     changes: watch::Sender<()>,
     connection: watch::Sender<ConnectionState>,
-    /// Keeps the channel of `Api::engine` open.
-    _engine: watch::Sender<Option<EngineInfo>>,
+    /// Keeps the channel of `Api::condition` open.
+    _condition: watch::Sender<HostCondition>,
 }
 
 impl TestApi {
@@ -36,18 +36,18 @@ impl TestApi {
         let (changes, changed) = watch::channel(());
         let (connection, connected) =
             watch::channel(ConnectionState::Searching { last_error: None });
-        let (_engine, engine) = watch::channel(None);
+        let (_condition, condition) = watch::channel(HostCondition::default());
         let router = router(Api {
             events: sender,
             info: AgentInfo::default(),
             connection: connected,
             paths: AgentPaths { work_dir: "/w".into(), run_dir: "/r".into() },
             started: SystemTime::now(),
-            engine,
+            condition,
             changes: changed,
             responses: SharedResponses::default(),
         });
-        Self { router, events, changes, connection, _engine }
+        Self { router, events, changes, connection, _condition }
     }
 }
 
@@ -69,7 +69,7 @@ async fn health_does_not_wait_for_the_main_loop() {
 /// The clock is paused, so that no cached response expires during the test.
 #[tokio::test(start_paused = true)]
 async fn the_main_loop_is_asked_once_for_each_change() {
-    let TestApi { router, mut events, changes, connection, _engine } = TestApi::new();
+    let TestApi { router, mut events, changes, connection, _condition } = TestApi::new();
     let views = Arc::new(AtomicUsize::new(0));
     let sent_views = views.clone();
     tokio::spawn(async move {

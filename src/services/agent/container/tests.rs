@@ -13,7 +13,7 @@ fn engine() -> EngineInfo {
         socket: "/run/docker.sock".into(),
         kind: "docker".into(),
         version: "20".into(),
-        data_dir: None,
+        data_dirs: Vec::new(),
         selinux: false,
     }
 }

@@ -115,7 +115,10 @@ impl Core {
         ];
         match refusal {
             Some(_) => *self.ended_tasks.entry(task.progress.state).or_default() += 1,
-            None => effects.push(Effect::Launch { key: key.clone() }),
+            None => {
+                task.launch_timer.start(now.monotonic);
+                effects.push(Effect::Launch { key: key.clone() });
+            }
         }
         self.tasks.insert(key, task);
         effects

@@ -6,6 +6,7 @@
 mod effect;
 mod input;
 mod key;
+mod launch_timer;
 mod messages;
 mod progress;
 mod refusal;
@@ -130,13 +131,14 @@ impl Core {
 
     /// When [`Input::Tick`] is due, on the clock of [`Now::monotonic`].
     pub fn wake_at(&self) -> Option<Duration> {
-        self.registered_leader?;
-        self.tasks.values().filter_map(Task::due).min()
+        let updates = self.tasks.values().filter_map(Task::due);
+        let launches = self.tasks.values().filter_map(|task| task.launch_timer.deadline());
+        updates.filter(|_| self.registered_leader.is_some()).chain(launches).min()
     }
 
     pub fn handle(&mut self, input: Input, now: Now) -> Vec<Effect> {
         match input {
-            Input::Recovered => self.recover(),
+            Input::Recovered => self.recover(now),
             Input::Message(message) => self.handle_message(message, now),
             Input::Disconnected => {
                 self.registered_leader = None;
@@ -149,14 +151,18 @@ impl Core {
                 self.tasks.remove(&key);
                 vec![]
             }
-            Input::Tick => self.send_due_updates(now),
+            Input::Tick => {
+                let mut effects = self.kill_stalled_launches(now);
+                effects.extend(self.send_due_updates(now));
+                effects
+            }
         }
     }
 
     /// Connects to the executors of all tasks that had not ended.
-    fn recover(&mut self) -> Vec<Effect> {
+    fn recover(&mut self, now: Now) -> Vec<Effect> {
         let mut effects = Vec::new();
-        for (key, task) in self.tasks.iter().filter(|(_, task)| !task.is_ended()) {
+        for (key, task) in self.tasks.iter_mut().filter(|(_, task)| !task.is_ended()) {
             let rebooted = task.launch.boot_id != self.boot_id;
             let may_be_starting = task.progress.state != TaskState::Running && !rebooted;
             effects.push(Effect::Reconnect { key: key.clone(), may_be_starting });
@@ -164,6 +170,18 @@ impl Core {
                 // The executor may not have received the request of the earlier agent process.
                 let grace = task.progress.kill_grace_ms.map(Duration::from_millis);
                 effects.push(Effect::Kill { key: key.clone(), grace: task.grace(grace) });
+            } else if may_be_starting {
+                task.launch_timer.start(now.monotonic);
+            }
+        }
+        effects
+    }
+
+    fn kill_stalled_launches(&mut self, now: Now) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        for (key, task) in &mut self.tasks {
+            if task.launch_timer.take_expiry(now.monotonic) {
+                effects.push(Effect::Kill { key: key.clone(), grace: task.grace(None) });
             }
         }
         effects
@@ -176,6 +194,12 @@ impl Core {
         now: Now,
     ) -> Vec<Effect> {
         let Some(task) = self.tasks.get_mut(key) else { return vec![] };
+        match &executor_event {
+            ExecutorEvent::Preparing(step) => {
+                task.launch_timer.record_progress(step, now.monotonic)
+            }
+            ExecutorEvent::Running(_) | ExecutorEvent::Ended(_) => task.launch_timer.stop(),
+        }
         let ended = matches!(executor_event, ExecutorEvent::Ended(_));
         let mut effects = Vec::new();
         let statuses = status::apply_event(task, &executor_event, &self.boot_id);

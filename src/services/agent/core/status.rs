@@ -158,7 +158,7 @@ fn final_status(task: &Task, exit: &Exit, boot_id: &str) -> TaskStatus {
     let rebooted = task.launch.boot_id != boot_id;
     let (state, reason) = final_state(exit, task, rebooted);
     let mut status = new_status(task, state);
-    status.message = Some(message(exit, rebooted));
+    status.message = Some(task.launch_timer.failure().unwrap_or_else(|| message(exit, rebooted)));
     status.reason = reason.map(str::to_owned);
     status.healthy = (exit.reason == Some(FailureReason::Unhealthy)).then_some(false);
     if exit.outcome == Outcome::Lost {
@@ -170,6 +170,9 @@ fn final_status(task: &Task, exit: &Exit, boot_id: &str) -> TaskStatus {
 fn final_state(exit: &Exit, task: &Task, rebooted: bool) -> (TaskState, Option<&'static str>) {
     if task.progress.killing {
         return (TaskState::Killed, None);
+    }
+    if task.launch_timer.failure().is_some() {
+        return (TaskState::Failed, Some(reason::CONTAINER_LAUNCH_FAILED));
     }
     match exit.reason {
         // Mesos' executors also report an unhealthy task as killed. The framework replaces it.

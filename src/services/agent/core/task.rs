@@ -1,3 +1,4 @@
+use super::launch_timer::LaunchTimer;
 use super::{Launch, Now, Progress, Running};
 use mesoform_mesos::agent_protocol::{StatusUpdate, TaskReport};
 use mesoform_mesos::{Binary, CommandInfo, ContainerInfo, TaskInfo, capability};
@@ -17,6 +18,7 @@ pub struct Task {
     pub progress: Progress,
     /// Details of the running task.
     pub running: Option<Running>,
+    pub(super) launch_timer: LaunchTimer,
     /// When the oldest unacknowledged update is sent next, on the clock of [`Now::monotonic`].
     due: Duration,
     /// The current backoff between resends.
@@ -30,11 +32,23 @@ impl Task {
 
     pub(super) fn recovered(launch: Launch, progress: Progress) -> Self {
         let (due, resend_delay) = (Duration::ZERO, FIRST_RESEND_DELAY);
-        Self { launch, progress, running: None, due, resend_delay }
+        Self {
+            launch,
+            progress,
+            running: None,
+            launch_timer: LaunchTimer::default(),
+            due,
+            resend_delay,
+        }
     }
 
     pub fn info(&self) -> &TaskInfo {
         &self.launch.task
+    }
+
+    /// Whether the task runs in a container.
+    pub fn has_image(&self) -> bool {
+        self.info().container.as_ref().is_some_and(|container| container.image().is_some())
     }
 
     /// Whether the task has ended.
@@ -85,6 +99,7 @@ impl Task {
             self.progress.kill_grace_ms.map_or(grace_ms, |previous| previous.min(grace_ms));
         self.progress.kill_grace_ms = Some(shortest);
         self.progress.killing = true;
+        self.launch_timer.stop();
         grace
     }
 

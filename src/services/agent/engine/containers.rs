@@ -2,7 +2,7 @@
 
 use super::{
     AGENT_LABEL, CLUSTER_LABEL, Engine, EngineError, REQUEST_TIMEOUT, SLOW_REQUEST_TIMEOUT,
-    TASK_LABEL,
+    TASK_LABEL, lenient,
 };
 use bollard::query_parameters::{ListContainersOptionsBuilder, RemoveContainerOptionsBuilder};
 use std::collections::HashMap;
@@ -43,7 +43,7 @@ pub async fn list(engine: &Engine, labels: &Labels) -> Result<Vec<AgentContainer
     let filters = HashMap::from([("label".to_owned(), label_filters)]);
     let options = ListContainersOptionsBuilder::default().all(true).filters(&filters).build();
     let list = engine.send_request(REQUEST_TIMEOUT, |docker| async move {
-        docker.list_containers(Some(options)).await
+        lenient::list(docker.list_containers(Some(options)).await)
     });
     let found = list.await?.into_iter().filter_map(|container| {
         let task = container.labels?.remove(TASK_LABEL)?;

@@ -1,17 +1,21 @@
-//! Finds the host's container engine, and detects when it appears or disappears.
+//! Finds the host's container engine.
 
-use super::{Engine, EngineError, EngineInfo, REQUEST_TIMEOUT};
+use super::{Engine, EngineError, EngineInfo, REQUEST_TIMEOUT, SocketState};
 use bollard::models::{SystemInfo, SystemVersion};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
-/// Interval between two searches for an engine.
-const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
-/// Number of consecutive failed searches after which the engine counts as gone. After fewer
-/// failures, the engine may just be restarting.
-const MAX_FAILURES: u32 = 3;
+/// The settings of the host's containerd, and its default folder.
+const CONTAINERD_CONFIG: &str = "/etc/containerd/config.toml";
+const CONTAINERD_ROOT: &str = "/var/lib/containerd";
+
+/// The result of [`find`]. The paths are sockets.
+#[derive(Debug)]
+pub enum SearchResult {
+    Found(EngineInfo),
+    NoAnswer(PathBuf),
+    Stopped(PathBuf),
+    NoSocket,
+}
 
 /// The sockets to try, in order. `variable` looks up an environment variable.
 pub fn sockets(
@@ -33,56 +37,24 @@ pub fn sockets(
     sockets
 }
 
-/// The first engine that responds.
-pub async fn find(sockets: &[PathBuf]) -> Option<EngineInfo> {
+/// The first engine that responds. Otherwise, the state of the first socket that exists.
+pub async fn find(sockets: &[PathBuf]) -> SearchResult {
+    let mut first_failure = None;
     for socket in sockets {
-        match query_engine(socket).await {
-            Ok(info) => return Some(info),
-            Err(error) => tracing::debug!(%error, "no container engine at this socket"),
-        }
+        let failure = match SocketState::of(socket) {
+            SocketState::Missing => continue,
+            SocketState::Closed => SearchResult::Stopped(socket.clone()),
+            SocketState::Open => match query_engine(socket).await {
+                Ok(info) => return SearchResult::Found(info),
+                Err(error) => {
+                    tracing::debug!(%error, "no container engine at this socket");
+                    SearchResult::NoAnswer(socket.clone())
+                }
+            },
+        };
+        first_failure.get_or_insert(failure);
     }
-    None
-}
-
-/// Searches for the engine at regular intervals, and updates `state`, until `shutdown`.
-pub async fn search_repeatedly(
-    sockets: Vec<PathBuf>,
-    state: watch::Sender<Option<EngineInfo>>,
-    shutdown: CancellationToken,
-) {
-    let mut failures = 0;
-    loop {
-        tokio::select! {
-            () = tokio::time::sleep(SEARCH_INTERVAL) => {}
-            () = shutdown.cancelled() => return,
-        }
-        let found = find(&sockets).await;
-        failures = if found.is_some() { 0 } else { failures + 1 };
-        state.send_if_modified(|current| update(current, found, failures));
-    }
-}
-
-/// Replaces the `current` engine with the one that was found, unless the engine may only be restarting. `failures`: the
-/// number of consecutive failed searches. Returns whether the engine has changed.
-fn update(current: &mut Option<EngineInfo>, found: Option<EngineInfo>, failures: u32) -> bool {
-    if *current == found || (found.is_none() && failures < MAX_FAILURES) {
-        return false;
-    }
-    match &found {
-        Some(info) => {
-            tracing::info!(
-                engine = %info, socket = %info.socket.display(),
-                "found a container engine"
-            )
-        }
-        None => {
-            tracing::warn!(
-                "the container engine does not respond, so this host runs no tasks with images"
-            )
-        }
-    }
-    *current = found;
-    true
+    first_failure.unwrap_or(SearchResult::NoSocket)
 }
 
 async fn query_engine(socket: &Path) -> Result<EngineInfo, EngineError> {
@@ -104,24 +76,45 @@ pub(super) fn is_podman(version: &SystemVersion) -> bool {
 
 fn describe(socket: &Path, version: SystemVersion, system: SystemInfo) -> EngineInfo {
     let is_podman = is_podman(&version);
+    let read_config = || std::fs::read_to_string(CONTAINERD_CONFIG).unwrap_or_default();
+    let data_dirs = data_dirs(&system, read_config);
     let options = system.security_options.unwrap_or_default();
     EngineInfo {
         socket: socket.to_owned(),
         kind: if is_podman { "podman" } else { "docker" }.to_owned(),
         version: version.version.unwrap_or_default(),
-        data_dir: system.docker_root_dir.filter(|dir| dir.starts_with('/')).map(PathBuf::from),
+        data_dirs,
         selinux: options.iter().any(|option| option.contains("selinux")),
     }
+}
+
+/// See [`EngineInfo::data_dirs`]. With containerd's image store, the default since Docker 29, the
+/// images are in the folder of containerd, which Docker's API does not report.
+fn data_dirs(system: &SystemInfo, containerd_config: impl FnOnce() -> String) -> Vec<PathBuf> {
+    let mut driver_status = system.driver_status.iter().flatten().flatten();
+    let uses_image_store = driver_status.any(|text| text.starts_with("io.containerd.snapshotter"));
+    // A containerd that Docker has started itself keeps its data in Docker's folder.
+    let address = system.containerd.as_ref().and_then(|containerd| containerd.address.as_ref());
+    let is_dockers_own = address.is_some_and(|address| address.contains("/docker/containerd/"));
+    let images =
+        (uses_image_store && !is_dockers_own).then(|| containerd_root(&containerd_config()));
+    let dirs = images.into_iter().chain(system.docker_root_dir.as_ref().map(PathBuf::from));
+    dirs.filter(|dir| dir.is_absolute()).collect()
+}
+
+/// The top-level key `root` of containerd's settings, or its default.
+fn containerd_root(config: &str) -> PathBuf {
+    let mut top_level = config.lines().map(str::trim).take_while(|line| !line.starts_with('['));
+    let root = top_level.find_map(|line| {
+        let (_, value) = line.split_once('=').filter(|(key, _)| key.trim() == "root")?;
+        value.split(['"', '\'']).nth(1)
+    });
+    root.unwrap_or(CONTAINERD_ROOT).into()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn engine(version: &str) -> Option<EngineInfo> {
-        let version = SystemVersion { version: Some(version.into()), ..Default::default() };
-        Some(describe(Path::new("/s"), version, SystemInfo::default()))
-    }
 
     #[test]
     fn settings_override_the_environment() {
@@ -143,13 +136,22 @@ mod tests {
     }
 
     #[test]
-    fn a_restarting_engine_does_not_count_as_missing() {
-        let mut current = None;
-        assert!(update(&mut current, engine("1"), 0));
-        assert!(!update(&mut current, engine("1"), 0));
-        assert!(!update(&mut current, None, 1) && !update(&mut current, None, 2));
-        assert!(update(&mut current, engine("2"), 0));
-        assert!(update(&mut current, None, MAX_FAILURES));
-        assert_eq!(current, None);
+    fn images_of_the_containerd_image_store_are_in_the_folder_of_containerd() {
+        let dirs = |driver_status: [&str; 2], address: &str, config: &str| {
+            let system = serde_json::json!({
+                "DockerRootDir": "/docker",
+                "DriverStatus": [driver_status],
+                "Containerd": { "Address": address },
+            });
+            let dirs = data_dirs(&serde_json::from_value(system).unwrap(), || config.to_owned());
+            dirs.iter().map(|dir| dir.to_str().unwrap()).collect::<Vec<_>>().join(" ")
+        };
+        let store = ["driver-type", "io.containerd.snapshotter.v1"];
+        let address = "/run/containerd/containerd.sock";
+        assert_eq!(dirs(["Backing Filesystem", "extfs"], address, ""), "/docker");
+        let config = "#root = \"/a\"\n[plugins]\nroot = \"/b\"";
+        assert_eq!(dirs(store, address, config), "/var/lib/containerd /docker");
+        assert_eq!(dirs(store, address, "root = '/images' # moved"), "/images /docker");
+        assert_eq!(dirs(store, "/var/run/docker/containerd/containerd.sock", ""), "/docker");
     }
 }

@@ -1,6 +1,6 @@
 //! Removes unused images that mesoform has pulled.
 
-use super::{Engine, EngineError, REQUEST_TIMEOUT, SLOW_REQUEST_TIMEOUT};
+use super::{Engine, EngineError, REQUEST_TIMEOUT, SLOW_REQUEST_TIMEOUT, lenient};
 use crate::disk::{self, DiskError, Stored};
 use bollard::query_parameters::{ListContainersOptionsBuilder, RemoveImageOptions};
 use serde::{Deserialize, Serialize};
@@ -129,12 +129,11 @@ pub async fn clean(
     if !images.images.is_empty() {
         images.mark_used(&images_of_containers(engine).await?, now_ms);
     }
-    if images != before {
-        disk::write(&path, &images)?;
-    }
+    // Continue after an error: the disk may be full, and the removal of images frees space.
+    let stored = if images == before { Ok(()) } else { disk::write(&path, &images) };
     // Remove `pulled.json` even if its image was not added. Otherwise, the next clean-up would add that image if
     // mesoform has pulled another image with the same name by then.
-    for (path, _) in pulled {
+    for (path, _) in pulled.iter().filter(|_| stored.is_ok()) {
         let _ = std::fs::remove_file(path);
     }
     let old = images.unused_for(max_age, now_ms);
@@ -147,7 +146,7 @@ pub async fn clean(
     if !old.is_empty() {
         disk::write(&path, &images)?;
     }
-    Ok(())
+    Ok(stored?)
 }
 
 /// Why the clean-up of images has failed.
@@ -172,7 +171,7 @@ fn read_pulled(tasks: &Path) -> Vec<(PathBuf, PulledImage)> {
 async fn images_of_containers(engine: &Engine) -> Result<BTreeSet<String>, EngineError> {
     let options = ListContainersOptionsBuilder::default().all(true).build();
     let list = engine.send_request(REQUEST_TIMEOUT, |docker| async move {
-        docker.list_containers(Some(options)).await
+        lenient::list(docker.list_containers(Some(options)).await)
     });
     let ids = list.await?.into_iter().filter_map(|container| container.image_id);
     Ok(ids.map(|id| without_algorithm(&id).to_owned()).collect())

@@ -5,15 +5,17 @@ pub mod containers;
 mod error;
 mod find;
 pub mod images;
+mod lenient;
+mod socket;
 
 pub use error::EngineError;
-pub use find::{find, search_repeatedly, sockets};
+pub use find::{SearchResult, find, sockets};
 pub use images::PulledImage;
+pub use socket::SocketState;
 
 use bollard::models::{ContainerInspectResponse, ImageInspect};
 use bollard::query_parameters::InspectContainerOptions;
 use bollard::{API_DEFAULT_VERSION, Docker};
-use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -34,16 +36,22 @@ pub const CLUSTER_LABEL: &str = "mesoform.cluster";
 pub const TASK_LABEL: &str = "mesoform.task";
 
 /// A container engine that responds.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EngineInfo {
     pub socket: PathBuf,
     /// `docker` or `podman`.
     pub kind: String,
     pub version: String,
-    /// The folder with images and containers.
-    pub data_dir: Option<PathBuf>,
+    /// The folders with images and containers. The first one has the images.
+    pub data_dirs: Vec<PathBuf>,
     /// Whether SELinux is active, so that mounted files need a label that containers may read.
     pub selinux: bool,
+}
+
+impl EngineInfo {
+    pub fn is_podman(&self) -> bool {
+        self.kind == "podman"
+    }
 }
 
 /// `docker 20.10.24`.
@@ -102,7 +110,9 @@ impl Engine {
     /// There is no such container, or the engine does not answer.
     pub async fn inspect(&self, container: &str) -> Result<ContainerInspectResponse, EngineError> {
         let inspect = |docker: Docker| async move {
-            docker.inspect_container(container, None::<InspectContainerOptions>).await
+            lenient::container(
+                docker.inspect_container(container, None::<InspectContainerOptions>).await,
+            )
         };
         self.send_request(REQUEST_TIMEOUT, inspect).await
     }

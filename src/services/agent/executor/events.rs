@@ -15,7 +15,8 @@ const MAX_EVENTS: usize = 64;
 /// An event for the main loop.
 #[derive(Debug)]
 pub enum Event {
-    /// A progress message before the task starts, such as `pulling nginx: 12 of 60 MB`.
+    /// A progress message before the task starts, such as `pulling nginx: 12 of 60 MB`. Send it only
+    /// while the work advances, since it restarts the agent's time limit for the launch.
     Progress(String),
     /// The preparation of the task has ended. The error is a message for users.
     Prepared(Result<(), String>),

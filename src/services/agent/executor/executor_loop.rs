@@ -338,13 +338,14 @@ impl ExecutorLoop {
     /// Reaps all children that have ended, including orphaned processes of the task.
     fn reap(&mut self) {
         while let Some((pid, outcome)) = reap_one() {
-            if let Some(outcome) = self.runtime.child_ended(pid, outcome) {
-                let message = match self.task.program {
-                    Program::Shell(_) => outcome.describe_shell(),
-                    Program::Argv { .. } => outcome.describe(),
-                };
-                self.handle(Input::Ended(Ended { outcome, message, reason: None }));
-            }
+            self.runtime.child_ended(pid, outcome);
+        }
+        if let Some(outcome) = self.runtime.take_outcome() {
+            let message = match self.task.program {
+                Program::Shell(_) => outcome.describe_shell(),
+                Program::Argv { .. } => outcome.describe(),
+            };
+            self.handle(Input::Ended(Ended { outcome, message, reason: None }));
         }
     }
 

@@ -11,6 +11,8 @@ use tokio::sync::watch;
 
 /// Interval between two progress messages. Each one becomes a status update.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
+/// Writing this many bytes counts as progress. The executor's own messages are shorter.
+const MIN_WRITTEN_BYTES: u64 = 4096;
 /// Maximum size of the cache for files with `"cache": true`, in bytes.
 const MAX_CACHE_BYTES: u64 = 10_000_000_000;
 /// Memory that the executor itself needs while it unpacks archives, in bytes.
@@ -21,10 +23,10 @@ const NOBODY: (u32, u32) = (65534, 65534);
 
 /// Fetches the files, and reports progress and result.
 pub async fn run(task: Arc<TaskFile>, events: EventSender) {
-    let (sender, mut latest) = watch::channel(String::new());
+    let (sender, mut latest) = watch::channel("fetching files".to_owned());
     let progress = |line| drop(sender.send(line));
     let report = async {
-        while latest.changed().await.is_ok() {
+        while next_progress(&mut latest).await {
             let line = latest.borrow_and_update().clone();
             events.send(Event::Progress(line)).await;
             tokio::time::sleep(PROGRESS_INTERVAL).await;
@@ -35,6 +37,26 @@ pub async fn run(task: Arc<TaskFile>, events: EventSender) {
         () = report => Err("fetching ended early".to_owned()),
     };
     events.send(Event::Prepared(fetched)).await;
+}
+
+/// Waits for a new message, or until files have grown: copying and unpacking send no messages, and
+/// the agent would take a large archive for a stalled launch. False if there will be no more messages.
+async fn next_progress(messages: &mut watch::Receiver<String>) -> bool {
+    let before = written_bytes();
+    loop {
+        match tokio::time::timeout(PROGRESS_INTERVAL, messages.changed()).await {
+            Ok(changed) => return changed.is_ok(),
+            Err(_) if written_bytes().saturating_sub(before) >= MIN_WRITTEN_BYTES => return true,
+            Err(_) => {}
+        }
+    }
+}
+
+/// The number of bytes that this process has written, see proc_pid_io(5).
+fn written_bytes() -> u64 {
+    let counters = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
+    let count = counters.lines().find_map(|line| line.strip_prefix("wchar:")?.trim().parse().ok());
+    count.unwrap_or(0)
 }
 
 async fn fetch(task: &TaskFile, progress: &(dyn Fn(String) + Sync)) -> Result<(), String> {
@@ -76,5 +98,19 @@ fn item(uri: &CommandUri) -> Item {
         extract: uri.extract != Some(false),
         cache: uri.cache == Some(true),
         output_file: uri.output_file.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn writing_files_is_progress() {
+        let (_sender, mut messages) = watch::channel(String::new());
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let write = async { std::fs::write(&file, [0; 8192]).unwrap() };
+        let progress = tokio::time::timeout(10 * PROGRESS_INTERVAL, next_progress(&mut messages));
+        assert_eq!(tokio::join!(progress, write).0, Ok(true));
     }
 }

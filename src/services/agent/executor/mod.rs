@@ -55,8 +55,8 @@ pub fn run(dir: &Path) -> Result<(), ExecutorError> {
         .ok_or_else(|| ExecutorError::NoTask { path: TaskFile::path(dir) })?;
     let _lock = lock(dir)?;
     // If `exit.json` exists, either the agent has given up on starting this executor, or an earlier
-    // executor has already run the task.
-    if disk::read::<Exit>(&Exit::path(dir))?.is_some() {
+    // executor has already run the task. On a full disk, the agent removes the task file instead.
+    if disk::read::<Exit>(&Exit::path(dir))?.is_some() || !TaskFile::path(dir).exists() {
         return Ok(());
     }
     prepare_process()?;

@@ -8,8 +8,27 @@ use std::path::Path;
 /// Kills all descendants of this process, and returns their number.
 /// The caller must be a subreaper, so that orphaned processes become its children.
 pub fn kill_descendants() -> usize {
-    let all = descendants(&parents(), i32::try_from(std::process::id()).unwrap_or(i32::MAX));
-    kill_all(&all)
+    kill_all(&descendants_of(Pid::this().as_raw()))
+}
+
+/// The running descendants of a process: first its children by their pids, then their children.
+pub(crate) fn descendants_of(pid: i32) -> Vec<i32> {
+    descendants(&parents(), pid)
+}
+
+/// Whether the process exists, and is no zombie.
+pub(crate) fn is_alive(pid: i32) -> bool {
+    parent_of(pid).is_some()
+}
+
+/// Whether the process catches or ignores the signal.
+pub(crate) fn handles_signal(pid: i32, signal: Signal) -> bool {
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
+    let masks = status.lines().filter_map(|line| {
+        let mask = line.strip_prefix("SigCgt:").or_else(|| line.strip_prefix("SigIgn:"))?;
+        u64::from_str_radix(mask.trim(), 16).ok()
+    });
+    masks.fold(0, |all, mask| all | mask) & (1 << (signal as i32 - 1)) != 0
 }
 
 /// Kills all processes with `sandbox` in their environment, and returns their number. Such
@@ -28,7 +47,7 @@ fn kill_all(pids: &[i32]) -> usize {
     pids.len()
 }
 
-fn has_in_environment(pid: i32, variable: &str) -> bool {
+pub(crate) fn has_in_environment(pid: i32, variable: &str) -> bool {
     let Ok(environment) = std::fs::read(format!("/proc/{pid}/environ")) else { return false };
     environment.split(|b| *b == 0).any(|entry| entry == variable.as_bytes())
 }

@@ -102,6 +102,8 @@ fn properties(settings: &LaunchSettings) -> Vec<String> {
         // Disable RLIMIT_NPROC: it counts all processes of a user, and most tasks run as the same
         // user.
         "LimitNPROC=infinity".to_owned(),
+        // systemd's soft limit of 1,024 is too low for servers. The hard limit is its default.
+        "LimitNOFILE=65536:524288".to_owned(),
     ];
     if settings.needs_engine {
         // On a shutdown, containers must end before their engine.
@@ -211,6 +213,8 @@ mod tests {
         TasksMax=4096
         -p
         LimitNPROC=infinity
+        -p
+        LimitNOFILE=65536:524288
         -p
         After=docker.service podman.service
         -p

@@ -40,8 +40,8 @@ pub enum ConnectionError {
     RegisterAgain,
     #[error("the master does not accept status reports: {cause}")]
     Report { cause: String },
-    #[error("the container engine of this host has changed")]
-    EngineChanged,
+    #[error("the kinds of tasks that this host can start have changed")]
+    ConditionChanged,
     #[error("the master does not lead any more")]
     Deposed,
     #[error("the agent is stopping")]

@@ -7,7 +7,7 @@ mod session;
 
 pub use error::ConnectionError;
 
-use crate::engine::EngineInfo;
+use crate::condition::HostCondition;
 use crate::event::Event;
 use backoff::{Backoff, random_index};
 use mesoform_errors::cause;
@@ -67,8 +67,8 @@ pub struct MasterConnection {
     events: mpsc::Sender<Event>,
     outgoing: mpsc::Receiver<Outgoing>,
     state: watch::Sender<ConnectionState>,
-    /// The host's container engine. The agent registers again when it appears or disappears.
-    engine: watch::Receiver<Option<EngineInfo>>,
+    /// The agent registers again when the attributes of this condition change.
+    condition: watch::Receiver<HostCondition>,
     /// Attempts to register that failed since the last registration.
     failures: u32,
     /// Number of attempts that have failed with another error since the last
@@ -84,7 +84,7 @@ impl MasterConnection {
         events: mpsc::Sender<Event>,
         outgoing: mpsc::Receiver<Outgoing>,
         state: watch::Sender<ConnectionState>,
-        engine: watch::Receiver<Option<EngineInfo>>,
+        condition: watch::Receiver<HostCondition>,
     ) -> Result<Self, ConnectionError> {
         let url = |master: &String| {
             let url = format!("https://{master}{SUBSCRIBE_PATH}");
@@ -92,7 +92,16 @@ impl MasterConnection {
         };
         let masters = masters.iter().map(url).collect::<Result<_, _>>()?;
         let (failures, attempts_since_fenced) = (0, 0);
-        Ok(Self { masters, tls, events, outgoing, state, engine, failures, attempts_since_fenced })
+        Ok(Self {
+            masters,
+            tls,
+            events,
+            outgoing,
+            state,
+            condition,
+            failures,
+            attempts_since_fenced,
+        })
     }
 
     pub async fn run(mut self, shutdown: CancellationToken) {
@@ -126,16 +135,18 @@ impl MasterConnection {
     async fn run_session(&mut self, master: Url) -> Result<(), ConnectionError> {
         // A new client for each attempt, so that no open connection to a dead master is reused.
         let client = self.client()?;
-        let had_engine = self.engine.borrow().is_some();
-        let subscribe = self.subscribe_request().await?;
+        let mut subscribe = self.subscribe_request().await?;
+        let condition = self.condition.borrow().clone();
+        subscribe.info = condition.add_to(&subscribe.info);
+        let attributes = condition.attributes();
         let (url, response) = subscribe_at(&client, master, &subscribe).await?;
         // Discard messages that were meant for the previous session.
         while self.outgoing.try_recv().is_ok() {}
         let mut session = Session::new(&client, &url, &self.events, &self.state, self.failures);
-        let engine = &mut self.engine;
+        let changed = self.condition.wait_for(|condition| condition.attributes() != attributes);
         let ended = tokio::select! {
             ended = session.run(response, &mut self.outgoing) => ended,
-            Ok(_) = engine.wait_for(|engine| engine.is_some() != had_engine) => ConnectionError::EngineChanged,
+            Ok(_) = changed => ConnectionError::ConditionChanged,
         };
         let registered = session.is_registered();
         let _ = self.events.send(Event::Disconnected).await;
@@ -277,10 +288,10 @@ mod tests {
         let tls = Arc::new(unused_tls());
         let (state, mut seen) = watch::channel(ConnectionState::Searching { last_error: None });
         let (events, outgoing) = (mpsc::channel(1).0, mpsc::channel(1).1);
-        let engine = watch::channel(None).1;
+        let condition = watch::channel(HostCondition::default()).1;
         let masters = ["m1:1", "m2:1"].map(str::to_owned);
         let mut connection =
-            MasterConnection::new(&masters, tls, events, outgoing, state, engine).unwrap();
+            MasterConnection::new(&masters, tls, events, outgoing, state, condition).unwrap();
         let fenced = ConnectionError::Fenced { master: "m1:1".into(), message: "no".into() };
         let unreachable =
             ConnectionError::Unreachable { master: "m2:1".into(), cause: "refused".into() };

@@ -91,7 +91,7 @@ impl ContainerDefaults {
         let mut host_paths = self.host_paths.clone();
         if let (HostPathPolicy::Except(folders), Some(engine)) = (&mut host_paths, engine) {
             folders.push(engine.socket.clone());
-            folders.extend(engine.data_dir.clone());
+            folders.extend(engine.data_dirs.clone());
         }
         host_paths
     }

@@ -128,7 +128,7 @@ fn the_agents_files_are_hidden_from_commands_and_downloads() {
         socket: "/e".into(),
         kind: "docker".into(),
         version: "20.10".into(),
-        data_dir: None,
+        data_dirs: Vec::new(),
         selinux: false,
     };
     let hides_agent_files = |image: Option<&str>, uris: Vec<CommandUri>| {

@@ -29,7 +29,11 @@ use crate::disk::{self, DiskError};
 use crate::paths::AgentPaths;
 use mesoform_mesos::{StoredError, TaskState};
 use std::fs;
+use std::io::Write as _;
 use std::path::PathBuf;
+
+/// The size of the file with which the agent tests its disk: more than the files of a usual task.
+const PROBE_BYTES: usize = 64 * 1024;
 
 /// The agent's files. All methods block for a short time.
 #[derive(Debug, Clone)]
@@ -62,6 +66,15 @@ impl Store {
     pub fn save(&self, state: &AgentState) -> Result<(), DiskError> {
         self.create_folders()?;
         disk::write_durably(&self.paths.agent_state(), state)
+    }
+
+    /// Checks that a file can be written.
+    pub fn probe(&self) -> Result<(), DiskError> {
+        self.create_folders()?;
+        let path = self.paths.work_dir.join("probe");
+        let file = mesoform_files::create_temp_sibling(&path, 0o600);
+        let written = file.and_then(|mut file| file.write_all(&[0; PROBE_BYTES]));
+        written.map_err(DiskError::io("written", &path))
     }
 
     /// Creates the folder of a new task, and its parents if they were deleted.

@@ -92,6 +92,13 @@ impl Harness {
         self
     }
 
+    /// Waits until the agent registers with these containerizers, and checks that its tasks run.
+    async fn expect_registration(&mut self, expected: &str) {
+        let subscribe = self.master.accept_agent().await;
+        assert_eq!(containerizers(&subscribe), expected);
+        assert!(subscribe.tasks.iter().all(|task| task.state == TaskState::Running));
+    }
+
     fn images_file(&self) -> PathBuf {
         self.cluster.dir.path().join("work/images.json")
     }
@@ -280,10 +287,11 @@ async fn an_engine_that_restarts_ends_no_task() {
     {
         harness.engine.stop_listening();
         harness.engine.write_line(line_in_outage);
-        harness.master.expect_no_message(Duration::from_secs(2)).await;
+        harness.expect_registration("mesos").await;
         harness.engine.listen();
         harness.engine.write_line("back");
         expect_output(&sandbox, lines);
+        harness.expect_registration("docker,mesos").await;
     }
     harness.master.expect_no_message(Duration::from_secs(2)).await;
     harness.engine.exit(0);
@@ -472,6 +480,34 @@ async fn the_agent_registers_again_when_an_engine_appears() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_commands_start_while_the_engine_is_stopped() {
+    let mut harness = harness().await;
+    harness.engine.stop_listening();
+    harness.expect_registration("mesos").await;
+    let socket = harness.engine.socket.display();
+    let reason = format!("docker has stopped: no process listens on {socket}");
+    assert_eq!(
+        harness.agent.json("/state").await["mesoform_obstacles"],
+        json!([{"tasks": "containers", "kind": "engine", "reason": reason}])
+    );
+    harness.launch("t1", with_image("app"));
+    let (message, _) = harness.expect_end("t1", TaskState::Failed).await;
+    assert_eq!(message, format!("this host cannot start the task: {reason}"));
+    harness.master.launch("t2", "true");
+    harness.expect_end("t2", TaskState::Finished).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_kill_of_a_container_that_was_never_started_does_not_wait_for_the_engine() {
+    let mut harness = harness().await;
+    harness.launch_with_blocked_creation("t1");
+    harness.master.kill("t1", Duration::ZERO);
+    harness.expect_end("t1", TaskState::Killed).await;
+    harness.engine.block_creation(false);
+    assert!(harness.engine.containers().iter().all(|container| !container.running));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_container_starts_without_an_init_if_the_engine_has_none() {
     let mut harness = harness().await;
     harness.engine.remove_init();
@@ -507,5 +543,5 @@ async fn an_engine_with_malformed_responses_is_not_used() {
     let mut harness = Harness { cluster, master, agent, engine, subscribe };
     harness.launch("t1", with_image("x"));
     let (message, _) = harness.expect_end("t1", TaskState::Failed).await;
-    assert!(message.contains("neither Docker nor Podman"), "{message}");
+    assert!(message.contains("the container engine does not answer at"), "{message}");
 }

@@ -208,6 +208,37 @@ fn a_task_that_ends_at_sigterm_gets_no_sigkill() {
     assert_eq!(task.read("stdout"), "bye\n");
 }
 
+#[test]
+fn each_process_gets_sigterm_and_the_grace_period() {
+    let server = "trap 'sleep 0.3; echo done > done; exit' TERM; echo up > up; \
+                  while :; do sleep 0.01; done";
+    for command in ["sh server; echo next", "setsid sh server & wait", "(sh server &); sleep 1000"]
+    {
+        let task = Task::shell(command);
+        std::fs::write(task.file.sandbox.join("server"), server).unwrap();
+        let task = task.start();
+        task.wait_for_line("up");
+        let mut agent = task.connect();
+        agent.wait_until_running();
+        // The task must end with its last process, long before this time.
+        agent.send_request(ExecutorRequest::Kill { grace_ms: 600_000 });
+        let ExecutorMessage::Exited(exit) = agent.next_message() else { panic!() };
+        assert_eq!(exit.outcome, Outcome::Signal(15), "{command}");
+        assert_eq!(task.read("done"), "done\n", "{command}");
+    }
+}
+
+#[test]
+fn a_process_that_outlives_its_shell_is_killed_after_the_grace_period() {
+    let task = Task::shell(r#"sh -c 'trap "" TERM; echo $$ > child; exec sleep 1000'; :"#).start();
+    let child = task.wait_for_pid("child");
+    let mut agent = task.connect();
+    agent.wait_until_running();
+    agent.send_request(ExecutorRequest::Kill { grace_ms: 200 });
+    assert!(matches!(agent.next_message(), ExecutorMessage::Exited(_)));
+    assert!(!is_alive(child));
+}
+
 /// A task that ignores SIGTERM, with a child that also ignores SIGTERM, and an orphaned grandchild
 /// in its own session.
 const IGNORES_SIGTERM: &str = r#"

@@ -4,14 +4,15 @@
 mod connection;
 mod end;
 
+use crate::condition::HostCondition;
 use crate::container::Container;
 use crate::core::{ExecutorEvent, TaskKey};
 use crate::disk;
-use crate::engine::{Engine, EngineError, EngineInfo, RETRY_PAUSE, containers};
+use crate::engine::{Engine, EngineError, RETRY_PAUSE, containers};
 use crate::event::Event;
 use crate::executor::protocol::ExecutorRequest;
 use crate::executor::{Exit, Outcome, TaskFile, create_container_early};
-use crate::launcher::Launcher;
+use crate::launcher::{LaunchSettings, Launcher};
 use crate::prepare::Prepared;
 use connection::ExecutorConnection;
 use std::path::{Path, PathBuf};
@@ -60,8 +61,7 @@ pub struct WatchContext {
     pub events: mpsc::Sender<Event>,
     /// Limits the number of executors that start concurrently.
     pub starts: Arc<Semaphore>,
-    /// The container engine, while it is available.
-    pub engine: tokio::sync::watch::Receiver<Option<EngineInfo>>,
+    pub condition: tokio::sync::watch::Receiver<HostCondition>,
 }
 
 /// Monitors one executor until its exit is stored.
@@ -74,6 +74,13 @@ pub struct ExecutorWatch {
     requests: mpsc::Receiver<ExecutorRequest>,
     /// Whether the agent creates the task's container, in parallel with the start of the executor.
     creates_container: bool,
+}
+
+/// Why a launch has failed, as the message of the status update.
+enum LaunchFailure {
+    NotPrepared(String),
+    /// The executor may still start.
+    Launcher(String),
 }
 
 /// Why a connection to an executor has ended.
@@ -109,7 +116,12 @@ impl ExecutorWatch {
         let time_limit = match mode {
             ConnectMode::Launch(prepare) => match self.launch(prepare).await {
                 Ok(()) => START_TIMEOUT,
-                Err(message) => {
+                // Without an executor, nothing can start the task, so its exit need not be recorded.
+                Err(LaunchFailure::NotPrepared(message)) => {
+                    let exit = Exit::now(Outcome::NotStarted, None, message);
+                    return self.send(ExecutorEvent::Ended(exit)).await;
+                }
+                Err(LaunchFailure::Launcher(message)) => {
                     assumed = AssumedExit { outcome: Outcome::NotStarted, message };
                     Duration::ZERO
                 }
@@ -122,9 +134,18 @@ impl ExecutorWatch {
         self.monitor(Instant::now() + time_limit, assumed, checked).await;
     }
 
-    /// Starts the executor. The error is the message of the status update.
-    async fn launch(&mut self, prepare: Prepare) -> Result<(), String> {
-        let _permit = self.context.starts.acquire().await.map_err(|e| e.to_string())?;
+    /// Starts the executor.
+    async fn launch(&mut self, prepare: Prepare) -> Result<(), LaunchFailure> {
+        // The semaphore is never closed.
+        let _permit = self.context.starts.clone().acquire_owned().await;
+        let launch = self.prepare(prepare).await.map_err(LaunchFailure::NotPrepared)?;
+        let launched = self.context.launcher.launch(&launch).await;
+        launched
+            .map_err(|e| LaunchFailure::Launcher(format!("the executor cannot be started: {e}")))
+    }
+
+    /// Writes the files for the executor, and starts to create the container.
+    async fn prepare(&mut self, prepare: Prepare) -> Result<LaunchSettings, String> {
         let dir = self.dir.clone();
         let prepared = tokio::task::spawn_blocking(move || {
             let Prepared { file, launch, secrets } = prepare()?;
@@ -141,8 +162,7 @@ impl ExecutorWatch {
             self.creates_container = true;
             tokio::spawn(create_container(container, file.sandbox, self.dir.clone()));
         }
-        let launched = self.context.launcher.launch(&launch).await;
-        launched.map_err(|e| format!("the executor cannot be started: {e}"))
+        Ok(launch)
     }
 
     /// Connects and reconnects to the executor until the exit of its task is known. An executor that is not listening
@@ -241,7 +261,12 @@ impl ExecutorWatch {
     /// run. If the engine does not respond within `REMOVAL_TIMEOUT`, the agent's periodic clean-up
     /// removes the container later.
     async fn remove_container(&self) {
-        let Some(info) = self.context.engine.borrow().clone() else { return };
+        let Some(info) = self.context.condition.borrow().last_engine.clone() else { return };
+        // Do not wait for a stopped engine if the task is known to have no container.
+        let file = disk::read::<TaskFile>(&TaskFile::path(&self.dir));
+        if matches!(file, Ok(Some(TaskFile { container: None, .. }))) {
+            return;
+        }
         let name = containers::container_name(&self.key.short_name());
         let removal = async {
             while let Err(error) = remove(&info.socket, &name).await {

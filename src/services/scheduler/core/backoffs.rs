@@ -1,5 +1,5 @@
 use super::Now;
-use crate::model::{AppDefinition, AppId, Timestamp};
+use crate::model::{AppDefinition, AppId, Instance, Timestamp};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -17,14 +17,21 @@ struct Backoff {
     until: Duration,
     /// When the backoff returns to its initial delay, unless another task fails first.
     reset_at: Duration,
+    /// The number of tasks that failed before they ran, by agent id, since a task last started.
+    failed_launches: BTreeMap<String, u32>,
 }
 
 impl Backoffs {
     /// Delays the next launch, since a task of `app` has failed.
-    pub fn task_failed(&mut self, app: &AppDefinition, now: Now) {
+    pub fn task_failed(&mut self, app: &AppDefinition, instance: &Instance, now: Now) {
         let max_delay = Duration::from_secs(app.max_launch_delay_seconds);
         let is_current = |backoff: &&Backoff| backoff.config_version == app.config_version();
         let previous = self.0.get(&app.id).filter(is_current);
+        let mut failed_launches = previous.map(|b| b.failed_launches.clone()).unwrap_or_default();
+        if instance.started_at.is_none() {
+            let count = failed_launches.entry(instance.agent_id.clone()).or_default();
+            *count = count.saturating_add(1);
+        }
         let delay = match previous.filter(|backoff| now.monotonic <= backoff.reset_at) {
             // Both factor and delay have a maximum, so this cannot overflow.
             Some(backoff) => backoff.delay.mul_f64(app.backoff_factor),
@@ -34,7 +41,8 @@ impl Backoffs {
         let until = now.monotonic.saturating_add(delay);
         let reset_at = until.saturating_add(max_delay);
         let config_version = app.config_version();
-        self.0.insert(app.id.clone(), Backoff { config_version, delay, until, reset_at });
+        let backoff = Backoff { config_version, delay, until, reset_at, failed_launches };
+        self.0.insert(app.id.clone(), backoff);
     }
 
     /// Records that a task of `app` has started. If no task fails during the maximum delay from now
@@ -43,7 +51,15 @@ impl Backoffs {
         if let Some(backoff) = self.0.get_mut(&app.id) {
             let max_delay = Duration::from_secs(app.max_launch_delay_seconds);
             backoff.reset_at = now.monotonic.saturating_add(max_delay);
+            backoff.failed_launches.clear();
         }
+    }
+
+    /// How many launches of `app` have failed on this agent since a task of `app` last started.
+    pub fn failed_launches(&self, app: &AppDefinition, agent_id: &str) -> u32 {
+        let is_current = |backoff: &&Backoff| backoff.config_version == app.config_version();
+        let backoff = self.0.get(&app.id).filter(is_current);
+        backoff.and_then(|backoff| backoff.failed_launches.get(agent_id)).copied().unwrap_or(0)
     }
 
     /// The end of the current delay; `None` if there is none.

@@ -11,6 +11,8 @@ use std::sync::Arc;
 pub enum OfferMismatch {
     UnfulfilledRole,
     UnfulfilledConstraint,
+    /// The agent cannot start this kind of task at the moment. Marathon does not have this reason.
+    AgentObstacle,
     /// The app has an image, and the agent has no container engine. Marathon does not have this
     /// reason.
     NoContainerEngine,
@@ -22,9 +24,10 @@ pub enum OfferMismatch {
 
 impl OfferMismatch {
     /// All reasons, in the order of the checks.
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::UnfulfilledRole,
         Self::UnfulfilledConstraint,
+        Self::AgentObstacle,
         Self::NoContainerEngine,
         Self::InsufficientCpus,
         Self::InsufficientMemory,
@@ -37,6 +40,7 @@ impl OfferMismatch {
         match self {
             Self::UnfulfilledRole => "UnfulfilledRole",
             Self::UnfulfilledConstraint => "UnfulfilledConstraint",
+            Self::AgentObstacle => "AgentObstacle",
             Self::NoContainerEngine => "NoContainerEngine",
             Self::InsufficientCpus => "InsufficientCpus",
             Self::InsufficientMemory => "InsufficientMemory",
@@ -70,6 +74,7 @@ impl OfferPlan {
         let has_ports = self.free_ports() >= host_ports(app)
             && fixed_ports(app).iter().all(|port| self.has_port(*port));
         let checks = [
+            (offer.obstacle(app).is_none(), OfferMismatch::AgentObstacle),
             (!app.needs_image() || offer.runs_images(), OfferMismatch::NoContainerEngine),
             (offer.cpus >= milli(app.cpus), OfferMismatch::InsufficientCpus),
             (offer.mem >= milli(app.mem), OfferMismatch::InsufficientMemory),
@@ -91,6 +96,7 @@ impl OfferPlan {
                 format!("needs an agent with the attribute role:{roles}")
             }
             OfferMismatch::UnfulfilledConstraint => "does not fulfil the constraints".to_owned(),
+            OfferMismatch::AgentObstacle => offer.obstacle(app).unwrap_or_default().to_owned(),
             OfferMismatch::NoContainerEngine => {
                 "needs a container image, and the agent has no Docker or Podman".to_owned()
             }

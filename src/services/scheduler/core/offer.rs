@@ -1,3 +1,5 @@
+use crate::model::AppDefinition;
+use mesoform_mesos::obstacle;
 use std::collections::BTreeMap;
 
 /// The free resources of an agent, without those that are reserved for a role in the master.
@@ -35,6 +37,12 @@ impl Offer {
     /// reservations.
     pub fn has_role(&self, role: &str) -> bool {
         role == "*" || self.attributes.get("role").is_some_and(|agent_role| agent_role == role)
+    }
+
+    /// Why the agent cannot start tasks of `app` at the moment, such as a full disk.
+    pub fn obstacle(&self, app: &AppDefinition) -> Option<&str> {
+        let for_containers = || self.field(obstacle::CONTAINERS).filter(|_| app.needs_image());
+        self.field(obstacle::ALL_TASKS).or_else(for_containers)
     }
 
     /// Whether the agent runs container images: its attribute `containerizers` lists `docker`.

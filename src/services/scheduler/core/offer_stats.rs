@@ -54,8 +54,8 @@ impl OfferStats {
             self.agents.insert(agent.clone(), mismatch);
         }
         if self.offers.len() >= MAX_OFFERS && !self.offers.contains_key(&agent) {
-            let worst = self.offers.iter().min_by_key(|(_, unused)| unused.mismatch);
-            let worst = worst.filter(|(_, unused)| unused.mismatch < mismatch);
+            let worst = self.offers.iter().min_by_key(|(_, unused)| rank(unused.mismatch));
+            let worst = worst.filter(|(_, unused)| rank(unused.mismatch) < rank(mismatch));
             let Some((other, _)) = worst else { return };
             let other = other.clone();
             self.offers.remove(&other);
@@ -67,7 +67,7 @@ impl OfferStats {
     /// Explains why no offer fits `app`.
     pub fn explain(&self, app: &AppDefinition) -> String {
         let count = self.agents.len();
-        let Some(closest) = self.offers.values().max_by_key(|unused| unused.mismatch) else {
+        let Some(closest) = self.offers.values().max_by_key(|unused| rank(unused.mismatch)) else {
             return "no agent has made an offer yet".to_owned();
         };
         // Check all agents: the closest match may lack a container engine while other agents have
@@ -84,4 +84,10 @@ impl OfferStats {
             _ => format!("none of {count} agents fits ({host}: {cause})"),
         }
     }
+}
+
+/// How well a mismatch explains why an app waits. Later checks came closer to a match, but an
+/// obstacle ranks highest, since an operator has to remove it.
+fn rank(mismatch: OfferMismatch) -> (bool, OfferMismatch) {
+    (mismatch == OfferMismatch::AgentObstacle, mismatch)
 }

@@ -1,5 +1,6 @@
 //! Launches instances on offers.
 
+use super::backoffs::Backoffs;
 use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, max_task_size};
 use super::{Core, Effect, Launch, Now, Offer, Output};
@@ -74,7 +75,8 @@ impl Core {
             offer_plans.iter().map(|offer_plan| offer_plan.launches.len()).collect();
         let task_size = LazyCell::new(|| max_task_size(&app));
         while pending.missing > 0 {
-            let Some(offer_plan) = best_offer(offer_plans, &app, &rules, &placed) else { break };
+            let best = best_offer(offer_plans, &app, &rules, &placed, &self.backoffs);
+            let Some(offer_plan) = best else { break };
             let Some(launch) = self.launch_on(offer_plan, &app, now, output) else { break };
             placed.push(launch.instance.clone());
             offer_plan.add(launch, *task_size);
@@ -127,13 +129,14 @@ impl Core {
     }
 }
 
-/// The best offer for the next instance: the host with the fewest instances of the app, then the
-/// one with the most free resources.
+/// The best offer for the next instance: the host with the fewest failed launches of the app, then
+/// the one with the fewest instances of the app, then the one with the most free resources.
 fn best_offer<'a>(
     offer_plans: &'a mut [OfferPlan],
     app: &AppDefinition,
     rules: &PlacementRules<'_>,
     placed: &[Arc<Instance>],
+    backoffs: &Backoffs,
 ) -> Option<&'a mut OfferPlan> {
     let mut per_host: BTreeMap<&str, usize> = BTreeMap::new();
     for instance in placed {
@@ -150,6 +153,7 @@ fn best_offer<'a>(
         })
         .min_by_key(|offer_plan| {
             let on_host = per_host.get(offer_plan.offer.host.as_str()).copied().unwrap_or(0);
-            (on_host, Reverse(offer_plan.offer.cpus), Reverse(offer_plan.offer.mem))
+            let failed = backoffs.failed_launches(app, &offer_plan.offer.agent_id);
+            (failed, on_host, Reverse(offer_plan.offer.cpus), Reverse(offer_plan.offer.mem))
         })
 }

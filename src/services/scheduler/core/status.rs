@@ -118,7 +118,7 @@ impl Core {
             && delays_next_launch(update.state)
             && update.reason.as_deref() != Some(reason::INVALID_OFFERS)
         {
-            self.backoffs.task_failed(&app, now);
+            self.backoffs.task_failed(&app, instance, now);
         }
         self.expunge(&instance.app, &instance.id, output);
     }

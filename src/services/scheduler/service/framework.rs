@@ -38,6 +38,7 @@ pub fn description(settings: &SchedulerSettings, own_candidate: &Candidate) -> D
     };
     let base = base
         .with_capability(capability::PARTITION_AWARE)
+        .with_capability(capability::OBSTACLE_AWARE)
         .with_capability(capability::TASK_KILLING_STATE);
     Box::new(move |id: Option<FrameworkId>| FrameworkInfo { id, ..base.clone() })
 }

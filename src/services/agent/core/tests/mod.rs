@@ -2,6 +2,7 @@ mod ending;
 mod launching;
 mod masters;
 mod recovering;
+mod stalling;
 mod updates;
 
 use super::*;

@@ -51,10 +51,11 @@ fn updates_are_resent_with_growing_delays() {
 fn updates_wait_for_the_next_master() {
     let mut agent = Agent::registered();
     agent.launch();
+    agent.executor_event(running(7));
     agent.core.handle(Input::Disconnected, agent.now);
     assert_eq!(agent.core.wake_at(), None);
     assert_eq!(agent.advance(600 * SECOND), []);
-    assert_eq!(agent.core.task_reports()[0].pending.len(), 1);
+    assert_eq!(agent.core.task_reports()[0].pending.len(), 2);
     assert_eq!(states(&agent.register()), [TaskState::Starting]);
 }
 

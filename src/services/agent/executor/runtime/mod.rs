@@ -45,8 +45,11 @@ pub trait Runtime {
         true
     }
 
-    /// A child of the executor has ended. Returns its outcome if it was the task's main process.
-    fn child_ended(&mut self, _pid: Pid, _outcome: Outcome) -> Option<Outcome> {
+    /// A child of the executor has ended.
+    fn child_ended(&mut self, _pid: Pid, _outcome: Outcome) {}
+
+    /// Returns the outcome of the main process once, if that was a child and the task has ended.
+    fn take_outcome(&mut self) -> Option<Outcome> {
         None
     }
 

@@ -7,10 +7,12 @@ use crate::executor::background::Background;
 use crate::executor::events::{Execute, Started};
 use crate::executor::output::Output;
 use crate::executor::{Outcome, Program, TaskFile, reap_one, tree};
+use nix::errno::Errno;
 use nix::fcntl::OFlag;
-use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signal, killpg};
+use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signal, kill, killpg};
 use nix::sys::stat::Mode;
-use nix::unistd::Pid;
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use nix::unistd::{Pid, getpgid};
 use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -27,14 +29,26 @@ const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Runs a task as a child of the executor.
 pub struct Process {
     task: Arc<TaskFile>,
+    /// The main process, while it runs.
     pid: Option<Pid>,
+    /// How the main process has ended.
+    outcome: Option<Outcome>,
+    /// Between SIGTERM and SIGKILL, the task ends with its last process and not with its main
+    /// process, which may be a shell that does not wait for its children.
+    is_in_grace_period: bool,
     /// Additional commands, such as health checks, and the reply channels for their exit codes.
     commands: BTreeMap<Pid, oneshot::Sender<Result<i32, String>>>,
 }
 
 impl Process {
     pub fn new(task: Arc<TaskFile>) -> Self {
-        Self { task, pid: None, commands: BTreeMap::new() }
+        Self {
+            task,
+            pid: None,
+            outcome: None,
+            is_in_grace_period: false,
+            commands: BTreeMap::new(),
+        }
     }
 }
 
@@ -48,12 +62,22 @@ impl Runtime for Process {
 
     /// Also sends SIGCONT, since a stopped process does not handle SIGTERM until it continues.
     fn terminate(&mut self) {
-        let Some(pid) = self.pid else { return };
-        let _ = killpg(pid, Signal::SIGTERM);
-        let _ = killpg(pid, Signal::SIGCONT);
+        let Some(main) = self.pid else { return };
+        self.is_in_grace_period = true;
+        // A signal to the group also reaches processes that are just being forked. No process may
+        // get the signal twice: some programs then skip their clean-up.
+        let descendants = tree::descendants_of(Pid::this().as_raw()).into_iter().map(Pid::from_raw);
+        let others: Vec<Pid> = descendants.filter(|pid| getpgid(Some(*pid)) != Ok(main)).collect();
+        for signal in [Signal::SIGTERM, Signal::SIGCONT] {
+            let _ = killpg(main, signal);
+            for pid in &others {
+                let _ = kill(*pid, signal);
+            }
+        }
     }
 
     fn kill(&mut self) {
+        self.is_in_grace_period = false;
         tree::kill_descendants();
     }
 
@@ -67,17 +91,20 @@ impl Runtime for Process {
         self.commands.clear();
     }
 
-    fn child_ended(&mut self, pid: Pid, outcome: Outcome) -> Option<Outcome> {
+    fn child_ended(&mut self, pid: Pid, outcome: Outcome) {
         if let Some(reply) = self.commands.remove(&pid) {
             let _ = reply.send(match outcome {
                 Outcome::Code(code) => Ok(code),
                 other => Err(other.describe()),
             });
         }
-        (self.pid == Some(pid)).then(|| {
-            self.pid = None;
-            outcome
-        })
+        if self.pid == Some(pid) {
+            (self.pid, self.outcome) = (None, Some(outcome));
+        }
+    }
+
+    fn take_outcome(&mut self) -> Option<Outcome> {
+        self.outcome.take_if(|_| !self.is_in_grace_period || !has_children())
     }
 
     fn execute(&mut self, execute: Execute) {
@@ -96,6 +123,12 @@ impl Runtime for Process {
             !has_timed_out
         });
     }
+}
+
+/// Whether any process of the task is left. The executor is the parent of orphaned ones.
+fn has_children() -> bool {
+    let flags = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    waitid(Id::All, flags) != Err(Errno::ECHILD)
 }
 
 /// Starts the task's main process.

@@ -1,6 +1,7 @@
 use crate::support::TEST_TIMEOUT;
 use crate::support::cluster::Cluster;
 use mesoform_mesos::TaskState;
+use serde_json::json;
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
@@ -23,7 +24,7 @@ async fn tasks_are_killed_and_reported_while_the_agent_cannot_store_its_state() 
     let notify = UnixDatagram::bind(&path).unwrap();
     notify.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let settings = cluster.settings(&[&master]);
-    let _agent = cluster.agent_with(&settings, |command| {
+    let agent = cluster.agent_with(&settings, |command| {
         command.env("NOTIFY_SOCKET", &path);
     });
     master.accept_agent().await;
@@ -33,12 +34,20 @@ async fn tasks_are_killed_and_reported_while_the_agent_cannot_store_its_state() 
     std::fs::rename(&tasks, settings.work_dir.join("moved")).unwrap();
     std::fs::write(&tasks, "").unwrap();
     master.kill("t1", Duration::from_millis(50));
+    let subscribe = master.accept_agent().await;
+    assert!(!subscribe.info.starts_tasks(), "{:?}", subscribe.info);
     master.expect("t1", TaskState::Killed).await;
     wait_for_status(&notify, "cannot store the state");
+    let obstacle = agent.json("/state").await["mesoform_obstacles"][0].take();
+    assert_eq!((&obstacle["tasks"], &obstacle["kind"]), (&json!("all"), &json!("disk")));
     master.launch("t2", "exec sleep 1000");
-    master.expect("t2", TaskState::Starting).await;
+    let message = master.expect("t2", TaskState::Failed).await.message.unwrap();
+    assert!(message.starts_with("this host cannot start the task: cannot store"), "{message}");
 
     std::fs::remove_file(&tasks).unwrap();
-    master.expect("t2", TaskState::Running).await;
+    assert!(master.accept_agent().await.info.starts_tasks());
     wait_for_status(&notify, "registered with");
+    assert_eq!(agent.json("/state").await["mesoform_obstacles"], json!([]));
+    master.launch("t3", "exec sleep 1000");
+    master.expect("t3", TaskState::Running).await;
 }

@@ -11,6 +11,7 @@ use super::{Core, Timer};
 use mesoform_mesos::scheduler::{Event, Offers};
 use mesoform_mesos::{
     Address, AgentId, AllocationInfo, Extra, FrameworkId, Offer, OfferId, Resources, Url,
+    capability,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -80,7 +81,8 @@ impl Core {
         agents.map(|(id, agent)| (id.clone(), agent.free())).collect()
     }
 
-    /// The first framework in the queue that does not refuse the offer.
+    /// The first framework in the queue that does not refuse the offer. An agent that cannot start
+    /// tasks is only offered to frameworks that know this, and tell their users the reason.
     fn next_in_queue(
         &self,
         queue: &Queue,
@@ -88,8 +90,12 @@ impl Core {
         free: &Resources,
     ) -> Option<(u64, FrameworkId)> {
         let now = self.now.since_start;
+        let starts_tasks = self.agents.get(agent)?.info.starts_tasks();
         let accepts = |id: &FrameworkId| {
-            self.frameworks.get(id).is_some_and(|f| !f.refuses(agent, free, now))
+            self.frameworks.get(id).is_some_and(|f| {
+                (starts_tasks || f.info.has_capability(capability::OBSTACLE_AWARE))
+                    && !f.refuses(agent, free, now)
+            })
         };
         queue.iter().find(|(_, id)| accepts(id)).cloned()
     }

@@ -1,6 +1,8 @@
 use super::{Simulation, cpus};
 use mesoform_mesos::scheduler::{CallBody, Decline, Event, Revive, Suppress};
-use mesoform_mesos::{Filters, Resources};
+use mesoform_mesos::{
+    AgentInfo, Attribute, Filters, FrameworkInfo, Resources, capability, obstacle,
+};
 use std::time::Duration;
 
 #[test]
@@ -154,4 +156,26 @@ fn very_small_resources_are_not_offered() {
     simulation.subscribe_agent(None, "h1", cpus(0.001), Vec::new()).unwrap();
     simulation.await_offers();
     assert!(simulation.take_offers(web).is_empty());
+}
+
+#[test]
+fn an_agent_that_cannot_start_tasks_is_offered_only_to_frameworks_that_know_this() {
+    let mut simulation = Simulation::new();
+    let (_, agent) = simulation.add_agent("h1", 4.0);
+    let register = |simulation: &mut Simulation, attributes| {
+        let (hostname, resources) = ("h1".into(), cpus(4.0));
+        let info = AgentInfo { hostname, resources, attributes, ..AgentInfo::default() };
+        simulation.subscribe_agent_with(Some(&agent), info, Vec::new()).unwrap();
+        simulation.await_offers();
+    };
+    register(&mut simulation, vec![Attribute::text(obstacle::ALL_TASKS, "the disk is full")]);
+    let (other, _) = simulation.add_framework("other");
+    let aware = FrameworkInfo::new("aware", "root").with_capability(capability::OBSTACLE_AWARE);
+    let aware = simulation.subscribe_framework(aware);
+    simulation.await_offers();
+    assert_eq!((simulation.take_offers(other).len(), simulation.take_offers(aware).len()), (0, 1));
+    simulation.close_stream(aware);
+    register(&mut simulation, Vec::new());
+    assert_eq!(simulation.take_offers(other).len(), 1);
+    simulation.check_invariants();
 }

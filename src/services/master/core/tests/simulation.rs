@@ -162,8 +162,17 @@ impl Simulation {
         resources: Vec<Resource>,
         tasks: Vec<TaskReport>,
     ) -> Result<StreamId, Refusal> {
-        let stream_id = self.new_stream_id();
         let info = AgentInfo { hostname: host.into(), resources, ..AgentInfo::default() };
+        self.subscribe_agent_with(id, info, tasks)
+    }
+
+    pub fn subscribe_agent_with(
+        &mut self,
+        id: Option<&AgentId>,
+        info: AgentInfo,
+        tasks: Vec<TaskReport>,
+    ) -> Result<StreamId, Refusal> {
+        let (stream_id, host) = (self.new_stream_id(), info.hostname.clone());
         let (agent_id, accepted) = (id.cloned(), self.accepted_fence);
         let subscribe = Subscribe {
             protocol: PROTOCOL,
@@ -178,7 +187,7 @@ impl Simulation {
         let messages = self.messages.get(&stream_id).into_iter().flatten();
         for message in messages {
             if let MasterMessageKind::Registered { agent_id } = message {
-                self.agents.insert(stream_id, (host.into(), agent_id.clone()));
+                self.agents.insert(stream_id, (host.clone(), agent_id.clone()));
             }
         }
         Ok(stream_id)

@@ -6,6 +6,7 @@ mod failing;
 mod groups;
 mod health_effects;
 mod launching;
+mod obstacles;
 mod placing;
 mod random_faults;
 mod release;

@@ -3,6 +3,7 @@
 
 use super::checked_mounts::CheckedMounts;
 use super::image::Image;
+use super::open_files;
 use crate::container::{Container, Mount, Port, SANDBOX, Source, create_folder_in};
 use crate::engine::{Engine, EngineError, REQUEST_TIMEOUT};
 use bollard::models::{
@@ -39,6 +40,7 @@ pub fn of(
         request.exposed_ports.get_or_insert_default().extend(bindings.keys().cloned());
         host.port_bindings = Some(bindings);
     }
+    open_files::add_default(&mut host);
     if host.init.is_none() {
         host.init = Some(!starts_init(&request, &image.config));
     }

@@ -246,6 +246,27 @@ mod tests {
         waiting.abort();
     }
 
+    /// Podman 5.5 has this health after a container has ended during the image's `HEALTHCHECK`.
+    #[tokio::test]
+    async fn the_end_is_noticed_if_podman_reports_values_that_docker_does_not_have() {
+        let version = json!({ "Components": [{ "Name": "Podman Engine", "Version": "5.5.0" }] });
+        let state = json!({
+            "Status": "exited", "Running": false, "ExitCode": 3, "OOMKilled": false,
+            "Health": { "Status": "stopped", "FailingStreak": 0 },
+        });
+        let router = Router::new()
+            .route("/version", get(Json(version)))
+            .route("/containers/c/json", get(Json(json!({ "State": state }))))
+            .route("/containers/c/wait", post(Json(json!({ "StatusCode": 3 }))));
+        let dir = tempfile::tempdir().unwrap();
+        let engine = serve(dir.path(), router).await;
+        let exit = wait_for_exit(&engine, "c", tokio::spawn(async { sinks() }));
+        assert_eq!(
+            tokio::time::timeout(Duration::from_secs(30), exit).await.unwrap(),
+            ContainerExit::Exited { code: 3, out_of_memory: false, during_outage: false }
+        );
+    }
+
     #[tokio::test]
     async fn output_is_resumed_if_the_engine_closes_its_connection_late() {
         let (sender, mut requests) = mpsc::unbounded_channel();

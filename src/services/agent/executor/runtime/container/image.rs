@@ -13,9 +13,10 @@ use futures::StreamExt as _;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::{Instant, MissedTickBehavior};
 
-/// Time limit for an engine that reports no progress during a pull.
+/// Time limit for an engine that reports no progress while it unpacks layers. The agent ends other
+/// stalled pulls earlier.
 const PROGRESS_TIMEOUT: Duration = Duration::from_secs(600);
 /// Interval between two progress reports.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
@@ -98,31 +99,41 @@ async fn download(
         CreateImageOptionsBuilder::default().from_image(&name.base()).tag(name.version()).build();
     let mut stream = engine.docker().create_image(Some(options), None, credentials);
     let mut progress = Progress::default();
-    let mut next_report = Instant::now();
+    let mut reports = tokio::time::interval(REPORT_INTERVAL);
+    reports.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut last_advance, mut is_reported) = (Instant::now(), false);
     // Whether the last step has failed. After a failure, Podman may try another registry.
     let mut failed = false;
     loop {
-        if Instant::now() >= next_report {
-            events.send(Event::Progress(progress.text(name))).await;
-            next_report = Instant::now() + REPORT_INTERVAL;
+        if last_advance.elapsed() >= PROGRESS_TIMEOUT {
+            return Err(format!(
+                "the container engine reported no progress for {PROGRESS_TIMEOUT:?}"
+            ));
         }
-        match tokio::time::timeout(PROGRESS_TIMEOUT, stream.next()).await {
-            Err(_) => {
-                return Err(format!(
-                    "the container engine reported no progress for {PROGRESS_TIMEOUT:?}"
-                ));
+        let step = tokio::select! {
+            biased;
+            _ = reports.tick() => {
+                if !std::mem::replace(&mut is_reported, true) || progress.is_unpacking() {
+                    events.send(Event::Progress(progress.text(name))).await;
+                }
+                continue;
             }
-            Ok(None) if failed => {
+            step = stream.next() => step,
+        };
+        match step {
+            None if failed => {
                 return Err(format!(
                     "this version of Podman does not say why; `podman pull {name}` does"
                 ));
             }
-            Ok(None) => return Ok(()),
-            Ok(Some(Ok(step))) => {
+            None => return Ok(()),
+            Some(Ok(step)) => {
                 failed = has_failed(&step);
-                progress.add(&step);
+                if progress.add(&step) {
+                    (last_advance, is_reported) = (Instant::now(), false);
+                }
             }
-            Ok(Some(Err(error))) => return Err(explain(&engine.error(&error), anonymous)),
+            Some(Err(error)) => return Err(explain(&engine.error(&error), anonymous)),
         }
     }
 }
@@ -138,11 +149,14 @@ fn has_failed(step: &CreateImageInfo) -> bool {
 struct Progress {
     /// Received and total bytes by layer.
     layers: BTreeMap<String, (i64, i64)>,
+    /// The last status and byte count by layer.
+    last_steps: BTreeMap<String, (String, Option<i64>)>,
 }
 
 impl Progress {
-    fn add(&mut self, step: &CreateImageInfo) {
-        let (Some(id), Some(status)) = (&step.id, &step.status) else { return };
+    /// Returns whether the pull has advanced. Engines also repeat the last step of a stalled layer.
+    fn add(&mut self, step: &CreateImageInfo) -> bool {
+        let (Some(id), Some(status)) = (&step.id, &step.status) else { return false };
         let detail = step.progress_detail.as_ref();
         let bytes = detail.and_then(|detail| Some((detail.current?, detail.total?)));
         match (status.as_str(), bytes) {
@@ -156,6 +170,17 @@ impl Progress {
             }
             _ => {}
         }
+        let step = (status.clone(), detail.and_then(|detail| detail.current));
+        self.last_steps.insert(id.clone(), step.clone()) != Some(step)
+    }
+
+    /// Whether all layers are downloaded. Podman reports nothing while it unpacks them.
+    fn is_unpacking(&self) -> bool {
+        let any_is = |statuses: &[&str]| {
+            self.last_steps.values().any(|(status, _)| statuses.contains(&status.as_str()))
+        };
+        any_is(&["Download complete", "Extracting"])
+            && !any_is(&["Pulling fs layer", "Waiting", "Downloading"])
     }
 
     fn text(&self, name: &ImageName) -> String {
@@ -245,6 +270,21 @@ mod tests {
         ] {
             assert_eq!(has_failed(&serde_json::from_str(step).unwrap()), failed, "{step}");
         }
+    }
+
+    #[test]
+    fn a_repeated_step_is_no_progress() {
+        let mut progress = Progress::default();
+        let mut add = |id: &str, status: &str, current: i64| {
+            let detail = serde_json::json!({ "current": current, "total": 9 });
+            let step = serde_json::json!({ "id": id, "status": status, "progressDetail": detail });
+            (progress.add(&serde_json::from_value(step).unwrap()), progress.is_unpacking())
+        };
+        assert_eq!(add("a", "Downloading", 1), (true, false));
+        assert_eq!(add("b", "Download complete", 9), (true, false));
+        assert_eq!(add("a", "Downloading", 1), (false, false));
+        assert_eq!(add("a", "Downloading", 2), (true, false));
+        assert_eq!(add("a", "Download complete", 9), (true, true));
     }
 
     #[test]

@@ -2,11 +2,13 @@
 
 use super::error::StartError;
 use super::exit::{ContainerExit, wait_for_exit, watch_memory};
+use super::shell::CommandShell;
 use super::streams::{OutputStream, Sinks, attach};
-use super::{DesiredState, body, checked_mounts, create, exec, image, owner};
+use super::{DesiredState, body, checked_mounts, create, exec, image, open_files, owner};
 use crate::container::Container;
 use crate::engine::{
-    Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, containers,
+    Engine, EngineError, REQUEST_TIMEOUT, RETRY_PAUSE, SLOW_REQUEST_TIMEOUT, SocketState,
+    containers,
 };
 use crate::executor::events::{Ended, Event, EventSender, Execute, Started};
 use crate::executor::oom::out_of_memory_message;
@@ -25,6 +27,9 @@ use tokio::time::Instant;
 
 /// How long the start of a container waits for an engine, which may be restarting.
 const ENGINE_RESTART_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long a killed task waits for the creation of its container, so that the executor can remove
+/// it. The agent's clean-up removes a container that is created later.
+const CREATION_GRACE: Duration = Duration::from_secs(5);
 
 /// Runs one container.
 pub struct Job {
@@ -39,6 +44,8 @@ pub struct Job {
     pub commands: mpsc::Receiver<Execute>,
     /// Whether the container was removed.
     pub is_clean: Arc<AtomicBool>,
+    /// Whether the engine was asked to start the container.
+    pub may_be_running: bool,
 }
 
 /// A running container.
@@ -48,6 +55,7 @@ struct Running {
     output: tokio::task::JoinHandle<Sinks>,
     /// The signal that asks the container to end, such as `SIGTERM`.
     stop_signal: String,
+    shell: Option<CommandShell>,
 }
 
 impl Job {
@@ -78,9 +86,11 @@ impl Job {
         match self.launch(&engine, request, &image, sinks).await {
             Ok(running) => Ok(running),
             Err(failure) => {
-                // The container may be running, since the error may only mean that the engine's
-                // response was lost.
-                self.remove().await;
+                // The error may only mean that the engine's response was lost. The end of a
+                // container that was never started is reported even if the engine hangs.
+                if self.may_be_running {
+                    self.remove().await;
+                }
                 Err(failure)
             }
         }
@@ -98,13 +108,16 @@ impl Job {
         }
     }
 
-    /// Connects to the engine, which may be restarting.
+    /// Connects to the engine, which may be restarting. systemd keeps its socket open meanwhile.
     async fn connect(&self) -> Result<Engine, StartError> {
         let deadline = Instant::now() + ENGINE_RESTART_TIMEOUT;
+        let has_stopped = || SocketState::of(&self.container.engine) != SocketState::Open;
         loop {
             match Engine::connect(&self.container.engine).await {
                 Ok(engine) => return Ok(engine),
-                Err(error) if Instant::now() >= deadline => return Err(error.into()),
+                Err(error) if Instant::now() >= deadline || has_stopped() => {
+                    return Err(error.into());
+                }
                 Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
             }
         }
@@ -131,16 +144,18 @@ impl Job {
     /// Creates the container and starts it. If the engine or the image does not support an optional setting, tries
     /// again without this setting.
     async fn launch(
-        &self,
+        &mut self,
         engine: &Engine,
         mut request: ContainerCreateBody,
         image: &image::Image,
         sinks: Sinks,
     ) -> Result<Running, StartError> {
-        let fallback_user = self.container.fallback_user.as_deref();
+        let container = self.container.clone();
+        let fallback_user = container.fallback_user.as_deref();
         let mut started = self.try_start(engine, &request, image).await;
         while let Err(error) = &started
             && let Some(dropped) = body::drop_unsupported(error, &mut request, fallback_user)
+                .or_else(|| open_files::drop_default(error, &mut request, &container.body))
         {
             tracing::warn!(%error, "the container starts without {dropped}");
             self.remove().await;
@@ -150,29 +165,43 @@ impl Job {
         let output_stream = started.ok_or_else(killed_before_start)?;
         let output = tokio::spawn(sinks.forward(output_stream));
         let details = engine.inspect(&self.container.name).await.unwrap_or_default();
-        self.events.send(Event::Started(describe_start(&details))).await;
+        let started = describe_start(&details);
+        let shell = CommandShell::of(&container.name, &request, started.pid);
+        self.events.send(Event::Started(started)).await;
         let stop_signal = details.config.and_then(|config| config.stop_signal);
         let stop_signal = stop_signal.filter(|signal| !signal.is_empty());
         let stop_signal = stop_signal.unwrap_or_else(|| "SIGTERM".into());
-        Ok(Running { engine: engine.clone(), output, stop_signal })
+        Ok(Running { engine: engine.clone(), output, stop_signal, shell })
     }
 
     /// Creates the container and starts it. `None`: the container was not started, since the task
     /// was killed in the meantime.
     async fn try_start(
-        &self,
+        &mut self,
         engine: &Engine,
         request: &ContainerCreateBody,
         image: &image::Image,
     ) -> Result<Option<OutputStream>, EngineError> {
         let name = self.container.name.as_str();
-        create::take_or_create(engine, name, request).await?;
-        owner::change_owner(engine, name, request, image, &self.dir).await;
-        // Attach before the start, so that no output is lost.
-        let output = attach(engine, name).await?;
+        let create = async {
+            create::take_or_create(engine, name, request).await?;
+            owner::change_owner(engine, name, request, image, &self.dir).await;
+            // Attach before the start, so that no output is lost.
+            attach(engine, name).await
+        };
+        let mut desired = self.desired.clone();
+        let abandoned = async {
+            let _ = desired.wait_for(|desired| *desired >= DesiredState::Stop).await;
+            tokio::time::sleep(CREATION_GRACE).await;
+        };
+        let output = tokio::select! {
+            output = create => output?,
+            () = abandoned => return Ok(None),
+        };
         if *self.desired.borrow() >= DesiredState::Stop {
             return Ok(None);
         }
+        self.may_be_running = true;
         let start = |docker: Docker| async move {
             docker.start_container(name, None::<StartContainerOptions>).await
         };
@@ -181,7 +210,7 @@ impl Job {
 
     /// Waits for the end of the container. Meanwhile, sends signals to it, and runs commands in it.
     async fn supervise(&mut self, running: Running) -> Ended {
-        let Running { engine, output, stop_signal } = running;
+        let Running { engine, output, stop_signal, shell } = running;
         let name = self.container.name.clone();
         let mut work = JoinSet::new();
         let limit = self.container.memory_limit();
@@ -194,12 +223,12 @@ impl Job {
                 let desired = *self.desired.borrow_and_update();
                 if desired > signalled {
                     signalled = desired;
-                    let signal = if desired == DesiredState::Stop {
-                        stop_signal.as_str()
+                    let (engine, name) = (engine.clone(), name.clone());
+                    if desired == DesiredState::Stop {
+                        work.spawn(stop(engine, name, stop_signal.clone(), shell.clone()));
                     } else {
-                        "SIGKILL"
-                    };
-                    work.spawn(send_signal(engine.clone(), name.clone(), signal.to_owned()));
+                        work.spawn(send_signal(engine, name, "SIGKILL".into()));
+                    }
                 }
                 tokio::select! {
                     end = &mut end => break end,
@@ -255,6 +284,15 @@ fn killed_before_start() -> StartError {
 async fn remove(container: &Container) -> Result<(), EngineError> {
     let engine = Engine::connect(&container.engine).await?;
     containers::remove(&engine, &container.name).await
+}
+
+/// Sends the stop signal: first to the processes of the `shell`, and then to the container.
+async fn stop(engine: Engine, name: String, signal: String, shell: Option<CommandShell>) {
+    let _paused_shell = match shell {
+        Some(shell) => shell.stop_other_processes(&signal).await,
+        None => None,
+    };
+    send_signal(engine, name, signal).await;
 }
 
 /// Sends a signal, and retries until the engine has responded.
@@ -364,12 +402,13 @@ mod tests {
             desired: desired.subscribe(),
             commands: mpsc::channel(1).1,
             is_clean: Arc::default(),
+            may_be_running: false,
         };
         let [(_stdout, to_stdout), (_stderr, to_stderr)] = [(); 2].map(|()| pipe().unwrap());
         let Err(error) = job.start(to_stdout, to_stderr).await else {
             panic!("the container has started")
         };
         assert_eq!(error.message, "killed before its container was started");
-        assert_eq!(*steps.lock().unwrap(), ["create", "remove"]);
+        assert_eq!(*steps.lock().unwrap(), ["create"], "the end does not wait for the removal");
     }
 }

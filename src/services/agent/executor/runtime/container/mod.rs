@@ -17,7 +17,9 @@ mod exec;
 mod exit;
 mod image;
 mod job;
+mod open_files;
 mod owner;
+mod shell;
 mod streams;
 mod unread_log;
 
@@ -88,6 +90,7 @@ impl Runtime for EngineRuntime {
             desired: self.desired.subscribe(),
             commands: receiver,
             is_clean: self.is_clean.clone(),
+            may_be_running: false,
         };
         self.is_clean.store(false, Ordering::Release);
         let spawned = background.spawn(job.run(to_stdout, to_stderr));

@@ -17,9 +17,9 @@ use std::time::Duration;
 pub struct Agent {
     pub host: String,
     /// Thousandths of a core.
-    cpus: i64,
+    pub cpus: i64,
     ports: (u16, u16),
-    attributes: BTreeMap<String, String>,
+    pub attributes: BTreeMap<String, String>,
     pub reachable: bool,
 }
 

@@ -1,0 +1,49 @@
+//! Agents that cannot start tasks.
+
+use super::simulation::Simulation;
+use mesoform_mesos::{TaskState, obstacle};
+use serde_json::json;
+
+fn set_attribute(simulation: &mut Simulation, agent: usize, name: &str, text: &str) {
+    simulation.agents[agent].attributes.insert(name.to_owned(), text.to_owned());
+}
+
+fn reason(simulation: &Simulation) -> String {
+    let now = simulation.now();
+    simulation.core.view(now).waiting(now.wall).next().unwrap().reason
+}
+
+#[test]
+fn an_agent_with_an_obstacle_gets_no_tasks_until_it_is_gone() {
+    let mut simulation = Simulation::with_agents(2);
+    set_attribute(&mut simulation, 0, obstacle::ALL_TASKS, "the disk is full");
+    simulation.create_app("/web", 2).send_offers().run_all_tasks();
+    assert_eq!(simulation.hosts("/web"), ["h2", "h2"]);
+    simulation.agents[1].cpus = 2000;
+    simulation.scale("/web", 3).send_offers();
+    assert_eq!(reason(&simulation), "none of 2 agents fits (h1: the disk is full)");
+    simulation.agents[0].attributes.remove(obstacle::ALL_TASKS);
+    simulation.send_offers().run_all_tasks().expect_running("/web", 3);
+}
+
+#[test]
+fn an_obstacle_for_containers_does_not_affect_commands() {
+    let mut simulation = Simulation::with_agents(1);
+    set_attribute(&mut simulation, 0, obstacle::CONTAINERS, "docker has stopped");
+    simulation.create(json!({ "id": "/image", "container": { "docker": { "image": "nginx" } } }));
+    simulation.create_app("/web", 1).send_offers().run_all_tasks().expect_running("/web", 1);
+    assert_eq!(reason(&simulation), "the only agent does not fit (h1: docker has stopped)");
+}
+
+#[test]
+fn a_failed_launch_is_repeated_on_each_other_agent_first() {
+    let mut simulation = Simulation::with_agents(3);
+    simulation.create_app("/web", 1);
+    let mut hosts = Vec::new();
+    for _ in 0..4 {
+        hosts.extend(simulation.wait(10.0).send_offers().hosts("/web"));
+        let task = simulation.tasks_where(|_| true).remove(0);
+        simulation.set_task_state(&task, TaskState::Failed);
+    }
+    assert_eq!(hosts, ["h1", "h2", "h3", "h1"]);
+}
