@@ -49,6 +49,34 @@ fn common_errors_have_a_tip() {
 }
 
 #[test]
+fn destructive_commands_are_suggested_only_for_typos() {
+    let error = |line: &str| {
+        let args: Vec<&str> = ["mesoform"].into_iter().chain(line.split(' ')).collect();
+        parse_args(&args).unwrap_err().to_string()
+    };
+    for (line, destructive, tip) in [
+        ("vagrant restart", "destroy", "`mesoform restart SERVICE`"),
+        ("vagrant restart quorum", "destroy", "`mesoform restart SERVICE`"),
+        ("vagrant stop", "destroy", "`mesoform vagrant halt`"),
+        ("vagrant deploy", "destroy", "'deploy'"),
+        ("hosts restart", "reinstall", "`mesoform hosts power`"),
+        ("hosts install", "reinstall", "`mesoform up`"),
+        ("hosts select", "delete", "'select'"),
+        ("stop", "'down'", "`mesoform down --keep-data`"),
+        ("download", "'down'", "'download'"),
+        ("restat", "restore", "'restart'"),
+    ] {
+        let error = error(line);
+        assert!(!error.contains(destructive) && error.contains(tip), "{line}: {error}");
+    }
+    for (line, meant) in
+        [("vagrant destory", "'destroy'"), ("restor", "'restore'"), ("dwon", "'down'")]
+    {
+        assert!(error(line).contains(meant), "{line}: {}", error(line));
+    }
+}
+
+#[test]
 fn output_option_is_found_in_invalid_command_lines() {
     for (line, expected) in [
         ("up --output json --chekc", true),

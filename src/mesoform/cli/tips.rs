@@ -7,9 +7,41 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 /// Names of commands in other tools, and the command of mesoform that does the same.
 const COMMAND_SYNONYMS: [(&[&str], &str); 4] = [
     (&["start", "install", "deploy", "create", "init", "upgrade"], "up"),
-    (&["stop", "destroy", "delete", "remove", "uninstall", "reset"], "down"),
+    (&["destroy", "delete", "remove", "uninstall", "reset"], "down"),
     (&["ps", "list", "show", "health", "info"], "status"),
     (&["release", "build", "package"], "bundle"),
+];
+
+/// Commands that delete or replace data.
+const DESTRUCTIVE_COMMANDS: [&str; 6] =
+    ["down", "restore", "destroy", "delete", "reinstall", "remove"];
+
+/// The parent command (empty for none), words that are not subcommands of it, and what to run instead.
+const SUBCOMMAND_TIPS: [(&str, &[&str], &str); 6] = [
+    (
+        "",
+        &["stop", "halt", "shutdown"],
+        "`mesoform down --keep-data` stops a cluster and keeps its data",
+    ),
+    (
+        "vagrant",
+        &["restart", "reload", "reboot"],
+        "`mesoform restart SERVICE` restarts a service; `mesoform vagrant halt` and then `mesoform vagrant up` \
+         restart the machines",
+    ),
+    ("vagrant", &["start", "resume", "provision"], "`mesoform vagrant up` starts the machines"),
+    (
+        "vagrant",
+        &["stop", "down", "suspend", "shutdown"],
+        "`mesoform vagrant halt` shuts the machines down and keeps their data",
+    ),
+    (
+        "hosts",
+        &["restart", "reboot", "reset", "start", "stop"],
+        "`mesoform hosts power` switches machines on or off, or restarts them; `mesoform restart SERVICE` restarts a \
+         service",
+    ),
+    ("hosts", &["create", "install"], "`mesoform up` creates the machines that are missing"),
 ];
 
 /// Options of Ansible that mesoform does not need, and the reasons.
@@ -21,10 +53,10 @@ const UNNEEDED_OPTIONS: [(&[&str], &str); 2] = [
 /// Adds a hint to `error`. `command` is the first argument.
 pub fn add(mut error: clap::Error, command: Option<&str>) -> clap::Error {
     match error.kind() {
-        // After a command such as `hosts`, the unknown word is meant as a subcommand of that
-        // command, and clap's own suggestion is correct.
-        ErrorKind::InvalidSubcommand if !command.is_some_and(is_command) => {
-            suggest_command(&mut error);
+        ErrorKind::InvalidSubcommand => {
+            // After a command such as `hosts`, the unknown word is meant as a subcommand of that command.
+            let parent = command.filter(|word| is_command(word)).unwrap_or_default();
+            suggest_command(&mut error, parent);
         }
         ErrorKind::UnknownArgument => {
             let word = text(&error, ContextKind::InvalidArg).unwrap_or_default();
@@ -47,18 +79,21 @@ fn is_command(word: &str) -> bool {
     Cli::command().find_subcommand(word).is_some()
 }
 
-fn suggest_command(error: &mut clap::Error) {
+fn suggest_command(error: &mut clap::Error, parent: &str) {
     let word = text(error, ContextKind::InvalidSubcommand).unwrap_or_default();
-    let entry = COMMAND_SYNONYMS.iter().find(|(words, _)| words.contains(&word.as_str()));
+    let word = word.as_str();
+    let tip = SUBCOMMAND_TIPS.iter().find(|(of, words, _)| *of == parent && words.contains(&word));
+    if let Some((_, _, tip)) = tip {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![(*tip).into()]));
+        return;
+    }
+    let entry =
+        COMMAND_SYNONYMS.iter().find(|(words, _)| parent.is_empty() && words.contains(&word));
     let names = match (entry, error.get(ContextKind::SuggestedSubcommand)) {
         (Some((_, name)), _) => vec![(*name).to_owned()],
         (None, Some(ContextValue::Strings(names))) => {
-            // Do not suggest internal commands.
-            let cli = Cli::command();
-            let is_shown = |name: &&String| {
-                cli.find_subcommand(name).is_some_and(|command| !command.is_hide_set())
-            };
-            names.iter().filter(is_shown).cloned().collect()
+            names.iter().filter(|name| may_suggest(parent, name, word)).cloned().collect()
         }
         (None, _) => return,
     };
@@ -67,6 +102,15 @@ fn suggest_command(error: &mut clap::Error) {
     } else {
         error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(names));
     }
+}
+
+/// Internal commands are never suggested. A destructive command is suggested only if `word` differs
+/// from it by one letter: clap also finds `restart` similar to `destroy`.
+fn may_suggest(parent: &str, name: &str, word: &str) -> bool {
+    let cli = Cli::command();
+    let command = cli.find_subcommand(parent).unwrap_or(&cli).find_subcommand(name);
+    let is_safe = !DESTRUCTIVE_COMMANDS.contains(&name) || strsim::osa_distance(name, word) <= 1;
+    is_safe && command.is_some_and(|command| !command.is_hide_set())
 }
 
 fn tip(word: &str, command: &str) -> Option<String> {
