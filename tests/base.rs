@@ -39,6 +39,11 @@ pub(crate) fn podman_image() -> PathBuf {
     output_path("tests/rig/podman", &[])
 }
 
+/// One folder with the base image and Docker.
+pub(crate) fn machine_image() -> PathBuf {
+    output_path("tests/rig/machine-image", &[])
+}
+
 /// Files from `tests/rig/containers`, for hosts that run containers.
 pub(crate) struct Containers {
     folder: PathBuf,

@@ -92,9 +92,9 @@ impl Rig {
         OPERATOR
     }
 
-    /// The root file system that the hosts start from.
-    pub fn base_image(&self) -> &Path {
-        &self.base
+    /// A root file system with Docker, for `mesoform vagrant --backend nspawn --image`.
+    pub fn machine_image(&self) -> PathBuf {
+        base::machine_image()
     }
 
     /// Limits the sending rate of the operator's machine, for example to `20mbit`.

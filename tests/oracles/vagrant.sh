@@ -1,5 +1,6 @@
 #!/bin/sh
-# Installs Debian's Vagrant with its libvirt provider, if they are missing, for the test that validates the Vagrantfile.
+# Installs Debian's Vagrant with its libvirt provider and qemu-img, if they are missing, for the tests that validate the
+# Vagrantfile and make boxes.
 # No virtual machines are started, so no hypervisor is needed.
 set -eu
 
@@ -10,11 +11,12 @@ exec 9>"$here/target/oracles/vagrant.lock"
 flock 9
 
 is_installed() {
-    command -v vagrant >/dev/null && [ -n "$(find /usr/share/rubygems-integration -maxdepth 3 -name 'vagrant-libvirt-*')" ]
+    command -v vagrant >/dev/null && command -v qemu-img >/dev/null &&
+        [ -n "$(find /usr/share/rubygems-integration -maxdepth 3 -name 'vagrant-libvirt-*')" ]
 }
 
 is_installed && exit 0
-install="apt-get install -qq -y --no-install-recommends vagrant vagrant-libvirt"
+install="apt-get install -qq -y --no-install-recommends vagrant vagrant-libvirt qemu-utils"
 DEBIAN_FRONTEND=noninteractive
 export DEBIAN_FRONTEND
 $install >&2 || { apt-get update -qq >&2 && $install >&2; }

@@ -1,10 +1,11 @@
-//! A cluster on this machine without a hypervisor: `mesoform vagrant --backend nspawn`.
+//! A cluster on local machines: `mesoform vagrant`, with `--backend nspawn` and with libvirt.
 
 use std::env::var;
 use std::net::Ipv4Addr;
+use std::process::Command;
 use std::time::Duration;
 
-use mesoform_tests::{MachineLoad, Request, Rig, Run, eventually};
+use mesoform_tests::{App, MachineLoad, Request, Rig, Run, eventually};
 use serde_json::{Value, json};
 
 const TIMEOUT: Duration = Duration::from_secs(240);
@@ -13,14 +14,13 @@ const MAX_START: Duration = Duration::from_secs(15);
 /// Extra time for a busy test machine. It is multiplied by the fraction of time in which processes
 /// wait for a CPU or a disk, and added to `MAX_START`.
 const MAX_LOAD_DELAY: Duration = Duration::from_secs(45);
-const WEB: &str = "mkdir -p www && echo $MESOS_TASK_ID >www/index.html && \
-                   exec busybox httpd -f -p $PORT0 -h www";
+const CURL_CANNOT_CONNECT: i32 = 7;
 
 #[test]
 fn local_machines() {
     let Some(rig) = Rig::new("local_machines") else { return };
     let vagrant = |words: &[&str]| rig.mesoform(&[&["vagrant"][..], words].concat());
-    let (image, binary) = (rig.base_image().display().to_string(), var("MESOFORM_BIN").unwrap());
+    let (image, binary) = (rig.machine_image().display().to_string(), var("MESOFORM_BIN").unwrap());
     let log = "MESOFORM_LOG=mesoform_machines=debug";
     let words = [log, &binary, "vagrant", "--backend", "nspawn", "--image", &image];
     let (network, load) = (host_network(&rig), MachineLoad::measure());
@@ -29,23 +29,40 @@ fn local_machines() {
     // The output has the time of each step.
     println!("{}three machines with their cluster: {:.1?}", up.stderr, up.took);
     assert!(up.took < limit, "{:?}, not {limit:?}", up.took);
-    up.expect_output("the cluster \"vagrant\" is running");
+    up.expect_output("the cluster \"vagrant\" is running").expect_output("vagrant --internet");
+
+    // The registry is outside of the machines' network.
+    let registry = rig.start_registry();
+    let url = format!("http://{}/v2/", registry.address());
+    let ask_registry = || vagrant(&["ssh", "node1", "curl", "-sS", "--max-time", "20", &url]);
+    ask_registry().expect_code(CURL_CANNOT_CONNECT);
+    let variables = rig.dir().join("vagrant/group_vars");
+    std::fs::create_dir(&variables).unwrap();
+    let registries = format!("mesoform_docker_registries: {}\n", registry.address());
+    std::fs::write(variables.join("all.yml"), registries).unwrap();
+    vagrant(&["--internet"]).expect_success();
     assert_eq!(host_network(&rig), network);
 
     let machines = addresses(&rig);
     assert_eq!(machines.len(), 3, "{machines:?}");
-    let app = json!({ "id": "/web", "instances": 3, "cpus": 0.1, "mem": 32, "cmd": WEB });
+    let mut app = App::web_in_container("/web", 3);
+    app["container"]["docker"]["image"] =
+        json!(format!("{}/example/webapp:v1", registry.address()));
     let apps = format!("https://{}:8080/v2/apps", machines[0].1);
     rig.http(&authenticated_request(&rig, "POST", &apps).body(&app.to_string())).expect_status(201);
     let answers = || count_answering(&rig, &apps, &machines) == 3;
     eventually("three instances answer", TIMEOUT, answers);
-    rig.log("an app answers");
+    rig.log("an app in containers answers");
 
     vagrant(&["up"]).expect_success().expect_output("0 changes on 3 hosts");
-    // Other commands find the machines through the generated inventory.
-    eventually("the cluster is healthy", TIMEOUT, || {
-        rig.mesoform(&["status", "-i", "vagrant/hosts.ini"]).success()
-    });
+    // Other commands find the generated inventory without `-i`.
+    let is_well = || rig.mesoform(&["status"]).has_output("all is well");
+    eventually("the cluster is healthy", TIMEOUT, is_well);
+    let restart = rig.mesoform(&["restart", "zookeeper-equivalent"]).expect_success();
+    restart.expect_output("using vagrant/hosts.ini");
+    eventually("the cluster is healthy after the restart", TIMEOUT, is_well);
+    eventually("three instances answer after the restart", TIMEOUT, answers);
+    rig.log("the quorum was restarted");
 
     // Simulates a power cut. The result is ignored, since the SSH connection breaks.
     vagrant(&["ssh", "node3", "poweroff", "-ff"]);
@@ -65,6 +82,13 @@ fn local_machines() {
     eventually("three instances respond after all machines were restarted", TIMEOUT, answers);
     rig.log("all machines were off, one lost its disk, and the cluster is back");
 
+    ask_registry().expect_success();
+    vagrant(&["--internet=false"]).expect_success();
+    ask_registry().expect_code(CURL_CANNOT_CONNECT);
+    // `destroy` must also end the gateway.
+    vagrant(&["--internet"]).expect_success();
+    std::fs::remove_dir_all(variables).unwrap();
+
     vagrant(&["up", "--count", "2"]).expect_refused().expect_output("--count");
     let id = site_id(&rig);
     vagrant(&["destroy", "--yes"]).expect_success();
@@ -78,6 +102,15 @@ fn local_machines() {
     let left = left.text().lines().filter(|line| !line.contains("ls /run/netns"));
     assert_eq!(left.collect::<Vec<_>>(), Vec::<&str>::new());
     rig.log("nothing is left");
+}
+
+/// The script has the steps, since it shares the setup of libvirt with `tests/run --vagrant`.
+#[test]
+fn virtual_machine_from_a_cloud_image_long() {
+    let Some(_rig) = Rig::new("virtual_machine_from_a_cloud_image_long") else { return };
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/rig/vagrant");
+    let status = Command::new(script).arg("cloud-image").status().unwrap();
+    assert!(status.success(), "{script}: {status}");
 }
 
 /// Routes, firewall and name resolution of the operator's machine, without its interface to the local machines.

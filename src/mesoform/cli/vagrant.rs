@@ -1,6 +1,6 @@
 use super::{BinaryOptions, OutputOptions};
 use clap::{Args, Subcommand, ValueEnum};
-use mesoform_machines::{BackendKind, SavedOptions};
+use mesoform_machines::{BackendKind, SavedOptions, check_box_url};
 use std::path::PathBuf;
 
 #[derive(Debug, Args)]
@@ -51,9 +51,12 @@ pub struct VagrantUpArgs {
     /// Processors of each machine [default: 2]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     pub cpus: Option<u16>,
-    /// Vagrant box [default: Debian 12]
+    /// Vagrant box [default: one made from the cloud image of Debian 12]
     #[arg(long = "box", value_name = "BOX")]
     pub image_box: Option<String>,
+    /// URL of a Vagrant box, or of a cloud image (.qcow2, .img) from which to make one
+    #[arg(long, value_name = "URL", value_parser = check_box_url)]
+    pub box_url: Option<String>,
     /// Vagrant provider [default: the one that Vagrant finds]
     #[arg(long, value_enum)]
     pub provider: Option<Provider>,
@@ -66,6 +69,10 @@ pub struct VagrantUpArgs {
     /// With --backend nspawn: root file system of the machines, a folder or a tarball [default: Debian 12]
     #[arg(long, value_name = "PATH")]
     pub image: Option<PathBuf>,
+    /// With --backend nspawn: let the machines reach all that this computer reaches, such as
+    /// registries; --internet=false ends this
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true", hide_possible_values = true)]
+    pub internet: Option<bool>,
     /// Seconds to wait until the cluster is ready [default: 120; with --emulate 1200]
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=86_400))]
     pub timeout: Option<u64>,
@@ -117,6 +124,8 @@ impl VagrantUpArgs {
             memory: self.memory,
             cpus: self.cpus,
             image_box: self.image_box.clone(),
+            box_url: self.box_url.clone(),
+            internet: self.internet,
             provider: self.provider.map(|provider| provider.name().to_owned()),
             emulate: self.emulate.then_some(true),
             image: self.image.as_ref().map(std::path::absolute).transpose()?,

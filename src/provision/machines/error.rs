@@ -17,6 +17,8 @@ pub enum MachineError {
         "{option} is not possible while machines exist (present value: {present}); `mesoform vagrant destroy` removes them"
     )]
     FixedOption { option: &'static str, present: String },
+    #[error("{option} has no effect with --backend {backend}: {reason}")]
+    WrongBackend { option: &'static str, backend: &'static str, reason: &'static str },
     #[error("another `mesoform vagrant` is running in {}; wait until it has finished", .0.display())]
     Busy(PathBuf),
     #[error(
@@ -30,6 +32,11 @@ pub enum MachineError {
     Command { command: String, cause: String },
     #[error("`{command}` printed nothing for {} s and was stopped", limit.as_secs())]
     OutputTimeout { command: String, limit: Duration },
+    #[error(
+        "cannot make a box from {url}: {cause}; run the command again, or choose another image with --box-url, or a \
+         box with --box"
+    )]
+    CloudImage { url: String, cause: String },
     #[error("vagrant: {0}")]
     Vagrant(String),
     #[error(

@@ -135,7 +135,14 @@ impl Folder {
     /// The file cannot be written.
     pub fn write_inventory(&self, machines: &[Machine]) -> Result<(), MachineError> {
         let options = self.options()?;
-        self.write("hosts.ini", &inventory::text(machines, &self.ssh_config(), &options))
+        let is_possible = match options.backend() {
+            BackendKind::Vagrant => true,
+            // Containers may have no route to a package archive, so their image must contain the engine.
+            BackendKind::Nspawn => Nspawn::new(&self.path, options.clone()).has_engine(),
+        };
+        let has_engine = is_possible && options.engine == Some(true);
+        let text = inventory::text(machines, &self.ssh_config(), &options, has_engine);
+        self.write("hosts.ini", &text)
     }
 
     /// # Errors

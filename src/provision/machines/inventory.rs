@@ -12,7 +12,12 @@ const EMULATION_SETTINGS: &str = "mesoform_heartbeat_ms=1000\nmesoform_election_
                         mesoform_leadership_ttl_ms=60000\nansible_timeout=120\n";
 
 /// Returns an inventory with the machines, which uses `ssh_config` for connections.
-pub(crate) fn text(machines: &[Machine], ssh_config: &Path, options: &SavedOptions) -> String {
+pub(crate) fn text(
+    machines: &[Machine],
+    ssh_config: &Path,
+    options: &SavedOptions,
+    has_engine: bool,
+) -> String {
     let mut text = String::from(
         "# Written by `mesoform vagrant up`. Put your own variables into group_vars/all.yml beside this file.\n\
          [masters]\n",
@@ -35,6 +40,9 @@ pub(crate) fn text(machines: &[Machine], ssh_config: &Path, options: &SavedOptio
         "\n[all:vars]\nmesoform_cluster_name={CLUSTER}\nansible_ssh_common_args='-F \"{}\"'\n",
         ssh_config.display()
     );
+    if has_engine {
+        text.push_str("mesoform_docker=yes\n");
+    }
     if !options.backend().has_host_keys() {
         text.push_str("ansible_host_key_checking=no\n");
     }
@@ -62,7 +70,7 @@ mod tests {
     #[test]
     fn at_most_three_machines_are_masters() {
         let options = SavedOptions { emulate: Some(true), ..SavedOptions::default() };
-        insta::assert_snapshot!(text(&machines(4), Path::new("/a b/ssh_config"), &options), @r#"
+        insta::assert_snapshot!(text(&machines(4), Path::new("/a b/ssh_config"), &options, true), @r#"
         # Written by `mesoform vagrant up`. Put your own variables into group_vars/all.yml beside this file.
         [masters]
         node1
@@ -78,6 +86,7 @@ mod tests {
         [all:vars]
         mesoform_cluster_name=vagrant
         ansible_ssh_common_args='-F "/a b/ssh_config"'
+        mesoform_docker=yes
         ansible_host_key_checking=no
         mesoform_heartbeat_ms=1000
         mesoform_election_timeout_ms=10000
@@ -86,7 +95,7 @@ mod tests {
         "#);
         let options =
             SavedOptions { backend: Some(BackendKind::Nspawn), ..SavedOptions::default() };
-        let text = text(&machines(2), Path::new("/c"), &options);
+        let text = text(&machines(2), Path::new("/c"), &options, false);
         assert!(text.contains("[masters]\nnode1\n\n"), "{text}");
         assert!(text.ends_with("ssh_common_args='-F \"/c\"'\n"), "{text}");
     }

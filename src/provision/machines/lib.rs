@@ -21,3 +21,4 @@ pub use error::MachineError;
 pub use folder::{Folder, FolderLock};
 pub use network::Network;
 pub use options::{BackendKind, SavedOptions};
+pub use vagrant::check_box_url;

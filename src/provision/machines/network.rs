@@ -12,6 +12,8 @@ pub(crate) const IP: Program = Program { name: "ip", package: "iproute2" };
 const BRIDGE: &str = "br0";
 /// The bridge's interface to the host.
 const UPLINK: &str = "uplink";
+/// The bridge's interface to the gateway.
+pub(crate) const GATEWAY_INTERFACE: &str = "gateway";
 
 /// ARP settings of the host's interface to the machines. With the defaults, the kernel takes up to
 /// a second to notice that a machine has booted, and up to a minute to notice that it is off.
@@ -48,6 +50,28 @@ impl Network {
         [10, 213, self.network, last].into()
     }
 
+    pub(crate) fn cidr(&self) -> String {
+        format!("10.213.{}.0/24", self.network)
+    }
+
+    /// slirp4netns uses the second address of its network for the gateway.
+    pub(crate) fn gateway(&self) -> Ipv4Addr {
+        [10, 213, self.network, 2].into()
+    }
+
+    /// slirp4netns forwards DNS queries for the third address to the host's name server.
+    pub(crate) fn name_server(&self) -> Ipv4Addr {
+        [10, 213, self.network, 3].into()
+    }
+
+    /// Connects the gateway's interface to the bridge. Fails if no gateway runs.
+    pub(crate) async fn attach_gateway(&self) -> Result<(), MachineError> {
+        let namespace = self.namespace_name();
+        ip(&format!("-n {namespace} link set {GATEWAY_INTERFACE} master {BRIDGE} up"))
+            .await
+            .map(drop)
+    }
+
     /// The name of a machine for systemd-nspawn: unique on this host, and short enough for an interface.
     pub fn machine_name(&self, number: u8) -> String {
         format!("m{number}-{}", self.id)
@@ -64,7 +88,7 @@ impl Network {
         PathBuf::from("/run/netns").join(self.namespace_name())
     }
 
-    fn namespace_name(&self) -> String {
+    pub(crate) fn namespace_name(&self) -> String {
         format!("mesoform-{}", self.id)
     }
 

@@ -27,6 +27,9 @@ pub struct SavedOptions {
     pub cpus: Option<u16>,
     #[serde(rename = "box", skip_serializing_if = "Option::is_none")]
     pub image_box: Option<String>,
+    /// Vagrant: the URL of a box, or of a cloud image from which a box is made
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub box_url: Option<String>,
     /// Vagrant's name of the provider
     #[serde(skip_serializing_if = "Option::is_none")]
     pub provider: Option<String>,
@@ -36,6 +39,13 @@ pub struct SavedOptions {
     /// Vagrant: let QEMU emulate the processors
     #[serde(skip_serializing_if = "Option::is_none")]
     pub emulate: Option<bool>,
+    /// nspawn: give the machines a route out of their network
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub internet: Option<bool>,
+    /// Whether the machines get a container engine. Machines of older versions have no value, and
+    /// stay without one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub engine: Option<bool>,
     /// nspawn: the network, which is chosen when the machines are created. Its stored name is
     /// `site`.
     #[serde(rename = "site", skip_serializing_if = "Option::is_none")]
@@ -91,15 +101,26 @@ impl SavedOptions {
         if has_machines {
             self.check_fixed(&new)?;
         }
+        check_backend(&new, new.backend.unwrap_or(self.backend()))?;
+        // A name and a URL belong together, so a new box replaces both.
+        let (image_box, box_url) = match (new.image_box, new.box_url) {
+            (name, url) if has_machines || (name.is_none() && url.is_none()) => {
+                (self.image_box, self.box_url)
+            }
+            new => new,
+        };
         Ok(Self {
             backend: new.backend.or(self.backend),
             count: new.count.or(self.count),
             memory: new.memory.or(self.memory),
             cpus: new.cpus.or(self.cpus),
-            image_box: new.image_box.or(self.image_box),
+            image_box,
+            box_url,
             provider: new.provider.or(self.provider),
             image: new.image.or(self.image),
             emulate: new.emulate.or(self.emulate),
+            internet: new.internet.or(self.internet),
+            engine: self.engine.or((!has_machines).then_some(true)),
             network: self.network,
         })
     }
@@ -124,6 +145,9 @@ impl SavedOptions {
         if is_changed(&new.image_box, &self.image_box) {
             return refuse("another --box", or_default(self.image_box.clone()));
         }
+        if is_changed(&new.box_url, &self.box_url) {
+            return refuse("another --box-url", or_default(self.box_url.clone()));
+        }
         if is_changed(&new.provider, &self.provider) {
             return refuse("another --provider", or_default(self.provider.clone()));
         }
@@ -141,6 +165,24 @@ impl SavedOptions {
     pub fn is_emulated(&self) -> bool {
         self.emulate.unwrap_or_default()
     }
+
+    pub(crate) fn has_internet(&self) -> bool {
+        self.internet.unwrap_or_default()
+    }
+}
+
+/// Refuses options that would have no effect with `backend`.
+fn check_backend(new: &SavedOptions, backend: BackendKind) -> Result<(), MachineError> {
+    let (option, reason) = match backend {
+        BackendKind::Vagrant if new.internet.is_some() => {
+            ("--internet", "virtual machines always have a route out")
+        }
+        BackendKind::Nspawn if new.box_url.is_some() => {
+            ("--box-url", "--image sets the root file system of containers")
+        }
+        _ => return Ok(()),
+    };
+    Err(MachineError::WrongBackend { option, backend: backend.name(), reason })
 }
 
 fn is_changed<T: PartialEq>(new: &Option<T>, present: &Option<T>) -> bool {
@@ -163,6 +205,37 @@ mod tests {
     }
 
     #[test]
+    fn only_new_machines_get_an_engine() {
+        let none = SavedOptions::default;
+        let created = none().updated(none(), !MACHINES_EXIST).unwrap();
+        assert_eq!(created.updated(none(), MACHINES_EXIST).unwrap().engine, Some(true));
+        assert_eq!(none().updated(none(), MACHINES_EXIST).unwrap().engine, None);
+    }
+
+    #[test]
+    fn new_box_replaces_both_name_and_url() {
+        let none = SavedOptions::default;
+        let name = SavedOptions { image_box: Some("my/box".to_owned()), ..none() };
+        let url = SavedOptions { box_url: Some("http://a/b.qcow2".to_owned()), ..none() };
+        assert_eq!(name.clone().updated(url.clone(), !MACHINES_EXIST).unwrap().image_box, None);
+        assert_eq!(url.clone().updated(name, !MACHINES_EXIST).unwrap().box_url, None);
+        assert_eq!(url.clone().updated(none(), !MACHINES_EXIST).unwrap().box_url, url.box_url);
+    }
+
+    #[test]
+    fn options_of_the_other_backend_are_refused() {
+        let none = SavedOptions::default;
+        let nspawn = SavedOptions { backend: Some(BackendKind::Nspawn), ..none() };
+        let internet = SavedOptions { internet: Some(true), ..none() };
+        let url = SavedOptions { box_url: Some("http://a/b.box".to_owned()), ..none() };
+        let error = none().updated(internet.clone(), !MACHINES_EXIST).unwrap_err().to_string();
+        assert!(error.starts_with("--internet has no effect with --backend vagrant"), "{error}");
+        let error = nspawn.clone().updated(url, !MACHINES_EXIST).unwrap_err().to_string();
+        assert!(error.starts_with("--box-url has no effect with --backend nspawn"), "{error}");
+        assert!(nspawn.updated(internet, MACHINES_EXIST).unwrap().has_internet());
+    }
+
+    #[test]
     fn options_without_effect_on_existing_machines_are_refused() {
         let present = SavedOptions {
             count: Some(5),
@@ -175,6 +248,7 @@ mod tests {
             (SavedOptions { count: Some(3), ..none() }, "--count"),
             (SavedOptions { image: Some("/srv/debian".into()), ..none() }, "--image"),
             (SavedOptions { image_box: Some("my/box".to_owned()), ..none() }, "--box"),
+            (SavedOptions { box_url: Some("http://a/b.box".to_owned()), ..none() }, "--box-url"),
             (SavedOptions { provider: Some("virtualbox".to_owned()), ..none() }, "--provider"),
             (SavedOptions { emulate: Some(true), ..none() }, "--emulate"),
         ] {

@@ -15,6 +15,8 @@ pub struct Program {
     pub package: &'static str,
 }
 
+pub(crate) const TAR: Program = Program { name: "tar", package: "tar" };
+
 /// Number of output lines to keep for an error message.
 const LAST_LINES: usize = 12;
 /// Maximum length of an output line, in bytes. Longer lines are truncated.
@@ -28,13 +30,31 @@ impl Program {
         folders.map(|folder| folder.join(self.name)).find(|file| is_executable(file))
     }
 
+    /// Same as [`Self::find`], but only the name if the program is missing.
+    pub(crate) fn path(self) -> PathBuf {
+        self.find().unwrap_or_else(|| self.name.into())
+    }
+
     /// A command that runs the program without a terminal.
     pub fn command(self) -> Command {
-        let mut command = Command::new(self.find().unwrap_or_else(|| self.name.into()));
+        let mut command = Command::new(self.path());
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
         command.kill_on_drop(true);
         command
     }
+}
+
+/// Fails if one of `programs` is missing. The error names their packages, followed by `alternatives`.
+pub(crate) fn require(mut programs: Vec<Program>, alternatives: &str) -> Result<(), MachineError> {
+    programs.retain(|program| program.find().is_none());
+    if programs.is_empty() {
+        return Ok(());
+    }
+    let mut packages: Vec<&str> = programs.iter().map(|program| program.package).collect();
+    packages.dedup();
+    let remedy =
+        format!("on Debian and Ubuntu: apt-get install {}. {alternatives}", packages.join(" "));
+    Err(MachineError::MissingPrograms { programs, remedy })
 }
 
 fn is_executable(file: &Path) -> bool {
@@ -65,6 +85,17 @@ pub(crate) struct CommandResult {
     pub success: bool,
     /// The last lines of standard output and standard error.
     pub last_lines: Vec<String>,
+}
+
+impl CommandResult {
+    /// Fails with the last lines of the output, unless the command has succeeded.
+    pub fn check(self) -> Result<(), MachineError> {
+        let Self { command, success, last_lines } = self;
+        match success {
+            true => Ok(()),
+            false => Err(MachineError::Command { command, cause: last_lines.join("\n") }),
+        }
+    }
 }
 
 /// Runs a command, and calls `on_line` for each line of standard output and standard error. Stops the command if it

@@ -86,6 +86,8 @@ async fn start(
     });
     let report = |event| report_event(observer, event);
     backend.start(&machines, binary.as_ref(), &report).await?;
+    // The inventory depends on the content of the base image, which `start` may have created.
+    folder.write_inventory(&machines)?;
     folder.write_ssh_config(&backend.ssh_config().await?)?;
     Ok(match artifact {
         Some(artifact) => named_binaries.with_installed(artifact),

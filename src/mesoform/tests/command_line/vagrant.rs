@@ -1,5 +1,7 @@
 //! `mesoform vagrant` with a fake `vagrant` that replays the output of Vagrant 2.3.4 with libvirt.
 
+mod cloud_box;
+
 use crate::kit::{CommandOutput, Folder, REFUSED, UNREACHABLE};
 use crate::port::Port;
 use mesoform_artifact::VERSION_MARKER;
@@ -75,6 +77,7 @@ fn machines_are_written_to_an_inventory() {
     );
     let inventory = folder.read("vagrant/hosts.ini");
     assert!(inventory.contains("\nnode3 mesoform_address=192.168.61.13\n"), "{inventory}");
+    assert!(inventory.contains("\nmesoform_docker=yes\n"), "{inventory}");
     let ssh = folder.read("vagrant/ssh_config");
     assert_eq!(ssh.matches("User vagrant").count(), 3, "{ssh}");
 
@@ -136,6 +139,18 @@ fn stopped_and_missing_machines_are_started() {
     assert_eq!([folder.read("vagrant/hosts.ini"), folder.read("vagrant/ssh_config")], files);
 }
 
+#[test]
+fn machines_of_an_older_version_get_no_engine() {
+    let folder = VagrantFolder::new();
+    let record = folder.project().join("vagrant/.vagrant/machines/node1/libvirt");
+    std::fs::create_dir_all(&record).unwrap();
+    std::fs::write(record.join("id"), "5324e460").unwrap();
+    std::fs::write(folder.project().join("vagrant/machines.json"), r#"{"count": 3}"#).unwrap();
+    folder.call("vagrant").expect_code(UNREACHABLE);
+    let inventory = folder.read("vagrant/hosts.ini");
+    assert!(inventory.contains("node1") && !inventory.contains("docker"), "{inventory}");
+}
+
 /// The Vagrantfile reads the saved options.
 #[test]
 fn options_are_saved_for_the_vagrantfile() {
@@ -145,7 +160,7 @@ fn options_are_saved_for_the_vagrantfile() {
     let saved: Value = serde_json::from_str(&folder.read("vagrant/machines.json")).unwrap();
     let expected = json!({
         "count": 3, "memory": 512, "cpus": 1,
-        "box": "my/box", "provider": "libvirt", "emulate": true,
+        "box": "my/box", "provider": "libvirt", "emulate": true, "engine": true,
     });
     assert_eq!(saved, expected);
     let calls = folder.read("calls");

@@ -10,7 +10,14 @@ for_each_machine() {
 }
 # The Vagrantfile writes the addresses whenever Vagrant reads it.
 printf '{"node1":"192.168.61.11","node2":"192.168.61.12","node3":"192.168.61.13"}' >"$MESOFORM_ADDRESSES"
+# Only the tests that serve a cloud image create ../box.json, so the others download nothing.
+[ ! -e ../box.json ] || cp ../box.json "$MESOFORM_BOX"
 case $1 in
+box)
+    # `box add --force --name NAME FILE` keeps the box as ../added.box.
+    [ "$2" != add ] || { cp "$6" ../added.box && printf '1797738983,,box-name,%s\n' "$5" >>../boxes; }
+    [ "$2" != list ] || [ ! -e ../boxes ] || cat ../boxes
+    ;;
 validate)
     if [ -e ../invalid ]; then
         printf '%s\n' '1797738983,,error-exit,Vagrant::Errors::ConfigInvalid,There are errors in the configuration of '\
@@ -19,6 +26,7 @@ validate)
     fi
     ;;
 status)
+    for_each_machine "NODE,provider-name,$(cat ../provider 2>/dev/null || echo libvirt)"
     for node in node1 node2 node3; do
         printf '1797738983,%s,state,%s\n' "$node" "$(cat ".state-$node" 2>/dev/null || echo not_created)"
     done

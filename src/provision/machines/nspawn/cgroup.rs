@@ -45,11 +45,12 @@ impl ControlGroups {
 
     /// Sends SIGTERM to systemd-nspawn, which then shuts the container down.
     pub fn shut_down(&self) {
-        let is_nspawn = |pid: &i32| {
-            fs::read_to_string(format!("/proc/{pid}/comm"))
-                .is_ok_and(|name| name.trim() == "systemd-nspawn")
-        };
-        self.signal(self.processes().into_iter().filter(is_nspawn), Signal::SIGTERM);
+        self.signal(self.processes().into_iter().filter(|pid| is_nspawn(*pid)), Signal::SIGTERM);
+    }
+
+    /// The first process of the container, which is the child of systemd-nspawn.
+    pub fn init_process(&self) -> Option<i32> {
+        self.processes().into_iter().find(|pid| parent(*pid).is_some_and(is_nspawn))
     }
 
     /// Sends SIGKILL to all processes in the groups. Call this until no process is left, since
@@ -72,6 +73,16 @@ impl ControlGroups {
             let _ = kill(Pid::from_raw(pid), signal);
         }
     }
+}
+
+fn is_nspawn(pid: i32) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/comm"))
+        .is_ok_and(|name| name.trim() == "systemd-nspawn")
+}
+
+fn parent(pid: i32) -> Option<i32> {
+    let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
+    status.lines().find_map(|line| line.strip_prefix("PPid:"))?.trim().parse().ok()
 }
 
 fn hierarchies() -> Vec<PathBuf> {

@@ -1,12 +1,11 @@
 use super::cgroup::ControlGroups;
 use super::disk::DiskContent;
-use super::{NSENTER, NSPAWN, SETSID, disk, keys};
+use super::{NSENTER, NSPAWN, detached, disk, keys};
 use crate::MachineError;
-use crate::network::Network;
-use std::fs::File;
+use crate::network::{IP, Network};
+use crate::program::run;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
@@ -16,6 +15,18 @@ use tokio::time::{sleep, timeout};
 const BOOT_TIMEOUT: Duration = Duration::from_secs(180);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+/// Runs as process 1 before systemd, since systemd-nspawn mounts the controllers of cgroup v1
+/// read-only. Container engines and the limits of tasks must write to them.
+const INIT_SCRIPT: &str = r#"
+while read -r _ mount_point kind _; do
+    [ "$kind" != cgroup ] || mount -o remount,rw,bind "$mount_point"
+done </proc/self/mounts
+for init in /usr/lib/systemd/systemd /lib/systemd/systemd; do
+    [ ! -x $init ] || exec $init
+done
+exec /sbin/init
+"#;
 
 /// A machine that runs in systemd-nspawn.
 pub(super) struct Container {
@@ -60,6 +71,7 @@ impl Container {
         if !self.host_key_file().exists() {
             let root = self.dir.join("root");
             disk::write_settings(&root, &self.name, self.address, &content.keys.public)?;
+            disk::create_storage(&self.dir)?;
             if let Some(binary) = content.binary {
                 disk::install_binary(&root, binary).await?;
             }
@@ -68,24 +80,31 @@ impl Container {
         Ok(())
     }
 
+    /// Adds the default route and the name server of the network's gateway, or removes them. The
+    /// change applies at once, and after a reboot. The container must have booted.
+    pub async fn use_gateway(&self, network: &Network, is_used: bool) -> Result<(), MachineError> {
+        let root = self.dir.join("root");
+        if disk::has_gateway(&root) == is_used {
+            return Ok(());
+        }
+        let stopped = || self.boot_error("it stopped after the boot".to_owned());
+        let init = self.group.init_process().ok_or_else(stopped)?;
+        let mut route = NSENTER.command();
+        route.arg(format!("--net=/proc/{init}/ns/net")).arg("--").arg(IP.path()).arg("route");
+        route.arg(if is_used { "replace" } else { "flush" });
+        run(route.args(["default", "via", &network.gateway().to_string()])).await?;
+        match is_used {
+            true => disk::add_gateway(&root, network),
+            false => disk::remove_gateway(&root),
+        }
+    }
+
     /// Starts the container, and does not wait until it has booted.
     pub fn boot(&self, network: &Network) -> Result<(), MachineError> {
-        let groups = self.group.create().map_err(|error| MachineError::File {
-            path: "/sys/fs/cgroup".into(),
-            cause: format!("cannot create a control group for systemd in the container: {error}"),
-        })?;
-        let join_groups = groups.iter().map(|file| format!("echo $$ >{}\n", file.display()));
-        let script = join_groups.collect::<String>() + "exec \"$@\"";
-        let path = self.dir.join("console");
-        let console = File::create(&path).map_err(MachineError::file(&path))?;
-        let stderr = console.try_clone().map_err(MachineError::file(&path))?;
-        // Start a new session, so that the container keeps running after the terminal is closed.
-        let mut command = Command::new(SETSID.find().unwrap_or_else(|| SETSID.name.into()));
-        command.arg(NSENTER.find().unwrap_or_else(|| NSENTER.name.into()));
-        command.arg(format!("--net={}", network.namespace().display()));
-        command.args(["--", "sh", "-c", &script, "sh"]);
-        command.arg(NSPAWN.find().unwrap_or_else(|| NSPAWN.name.into()));
-        command.args(["--quiet", "--boot", "--register=no", "--keep-unit", "--console=pipe"]);
+        let mut command = detached::command(&self.group, &self.dir.join("console"))?;
+        command.arg(NSENTER.path()).arg(format!("--net={}", network.namespace().display()));
+        command.arg("--").arg(NSPAWN.path());
+        command.args(["--quiet", "--register=no", "--keep-unit", "--console=pipe"]);
         command.args(["--resolv-conf=off", "--timezone=off", "--link-journal=no"]);
         command.args([
             "--network-bridge=br0",
@@ -95,7 +114,11 @@ impl Container {
             &self.name,
         ]);
         command.arg("--directory").arg(self.dir.join("root"));
-        command.stdin(Stdio::null()).stdout(console).stderr(stderr);
+        command.args(disk::storage_mounts(&self.dir));
+        // runc needs keyrings, and with cgroup v2 also BPF, to restrict the devices of a container.
+        command.arg("--system-call-filter=@keyring bpf");
+        // This signal shuts systemd down. It is the default only with `--boot`.
+        command.args(["--kill-signal=SIGRTMIN+3", "--", "/bin/sh", "-c", INIT_SCRIPT]);
         // Disable the locking of systemd-nspawn, which leaves its lock files in /run if it is
         // killed. The lock on the machines' folder already prevents a second start.
         command.env("SYSTEMD_NSPAWN_LOCK", "0");

@@ -2,6 +2,7 @@
 
 use super::image::unit;
 use super::keys::Keys;
+use crate::network::Network;
 use crate::{Binary, MachineError};
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, umount2};
@@ -18,6 +19,13 @@ const MASKED_UNITS: [&str; 5] = [
     "e2scrub_reap.service",
     "systemd-firstboot.service",
 ];
+
+/// The folders in `/var/lib` in which container engines store images. They cannot be part of the
+/// machine's overlay, since the engines create overlays in them.
+const STORAGE_FOLDERS: [&str; 3] = ["docker", "containerd", "containers"];
+
+const GATEWAY_SETTINGS: &str = "etc/systemd/network/10-host0.network.d/gateway.conf";
+const RESOLV_CONF: &str = "etc/resolv.conf";
 
 /// The parts that all new disks have in common.
 pub(super) struct DiskContent<'a> {
@@ -52,7 +60,7 @@ pub(super) fn mount(dir: &Path, base: &Path) -> Result<(), MachineError> {
     })
 }
 
-/// Escapes the characters that separate options and folders in the options of overlayfs.
+/// Escapes the characters that separate options and folders in the options of overlayfs and of `--bind`.
 fn escaped(path: &Path) -> String {
     let path = path.display().to_string();
     path.replace('\\', "\\\\").replace(',', "\\,").replace(':', "\\:")
@@ -65,6 +73,45 @@ pub(super) fn unmount(dir: &Path) -> Result<(), Errno> {
         Ok(()) | Err(Errno::EINVAL | Errno::ENOENT) => Ok(()),
         Err(errno) => Err(errno),
     }
+}
+
+/// Creates the folders for container engines in `dir/storage`, except those for which the base
+/// image has content: a mount would hide it.
+pub(super) fn create_storage(dir: &Path) -> Result<(), MachineError> {
+    for name in STORAGE_FOLDERS {
+        let in_image = fs::read_dir(dir.join("root/var/lib").join(name));
+        if !in_image.is_ok_and(|mut entries| entries.next().is_some()) {
+            let folder = dir.join("storage").join(name);
+            fs::create_dir_all(&folder).map_err(MachineError::file(folder))?;
+        }
+    }
+    Ok(())
+}
+
+/// The arguments of systemd-nspawn that mount the folders of [`create_storage`]. Disks of older
+/// versions have none.
+pub(super) fn storage_mounts(dir: &Path) -> Vec<String> {
+    let mount = |name: &str| {
+        let folder = dir.join("storage").join(name);
+        folder.is_dir().then(|| format!("--bind={}:/var/lib/{name}", escaped(&folder)))
+    };
+    STORAGE_FOLDERS.into_iter().filter_map(mount).collect()
+}
+
+pub(super) fn has_gateway(root: &Path) -> bool {
+    root.join(GATEWAY_SETTINGS).exists()
+}
+
+pub(super) fn add_gateway(root: &Path, network: &Network) -> Result<(), MachineError> {
+    write(&root.join(RESOLV_CONF), &format!("nameserver {}\n", network.name_server()), 0o644)?;
+    let settings = format!("[Network]\nGateway={}\n", network.gateway());
+    write(&root.join(GATEWAY_SETTINGS), &settings, 0o644)
+}
+
+pub(super) fn remove_gateway(root: &Path) -> Result<(), MachineError> {
+    write(&root.join(RESOLV_CONF), "", 0o644)?;
+    let settings = root.join(GATEWAY_SETTINGS);
+    fs::remove_file(&settings).map_err(MachineError::file(settings))
 }
 
 /// Copies the binary, with the mode that `mesoform up` expects.
@@ -95,7 +142,7 @@ pub(super) fn write_settings(
         ("etc/hosts", hosts, 0o644),
         ("etc/systemd/network/10-host0.network", network, 0o644),
         ("etc/machine-id", format!("{:032x}\n", rand::random::<u128>()), 0o444),
-        ("etc/resolv.conf", String::new(), 0o644),
+        (RESOLV_CONF, String::new(), 0o644),
         ("root/.ssh/authorized_keys", public_key.to_owned(), 0o600),
     ] {
         write(&root.join(path), &text, mode)?;

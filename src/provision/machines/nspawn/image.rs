@@ -1,8 +1,9 @@
 //! The base image: a folder or tarball of the user, or a Debian system that debootstrap creates once.
 
-use super::{DEBOOTSTRAP, TAR};
-use crate::program::{CommandResult, run_with_progress};
+use super::DEBOOTSTRAP;
+use crate::program::{TAR, run_with_progress};
 use crate::{Event, MachineError, Report};
+use mesoform_plan::ContainerEngine;
 use nix::fcntl::{Flock, FlockArg};
 use nix::mount::{MntFlags, umount2};
 use sha2::{Digest, Sha256};
@@ -14,8 +15,10 @@ use tokio::process::Command;
 
 const CACHE: &str = "/var/cache/mesoform/images";
 const RELEASE: &str = "bookworm";
-const PACKAGES: &str =
-    "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,procps,curl,ca-certificates,busybox";
+const PACKAGES: &str = "systemd,systemd-sysv,dbus,openssh-server,sudo,iproute2,procps,curl,\
+                        ca-certificates,busybox,docker.io,iptables";
+/// The symlink in the machines' folder that points to their base image.
+const LINK: &str = "base";
 /// Maximum time without output. debootstrap and tar print nothing while they unpack a large file.
 const SILENCE_LIMIT: Duration = Duration::from_secs(600);
 /// The name of the image in progress messages.
@@ -28,7 +31,7 @@ pub(super) async fn base_image(
     image: Option<&Path>,
     report: Report<'_>,
 ) -> Result<PathBuf, MachineError> {
-    let link = dir.join("base");
+    let link = dir.join(LINK);
     if let Ok(base) = fs::read_link(&link) {
         check(&base)?;
         return Ok(base);
@@ -41,6 +44,17 @@ pub(super) async fn base_image(
     check(&base)?;
     symlink(&base, &link).map_err(MachineError::file(link))?;
     Ok(base)
+}
+
+/// Whether the machines in `dir` already have their base image.
+pub(super) fn is_chosen(dir: &Path) -> bool {
+    dir.join(LINK).is_symlink()
+}
+
+/// Whether the base image of the machines in `dir` contains a container engine.
+pub(super) fn has_engine(dir: &Path) -> bool {
+    let mut programs = ContainerEngine::programs().filter_map(|path| path.strip_prefix("/").ok());
+    programs.any(|program| dir.join(LINK).join(program).symlink_metadata().is_ok())
 }
 
 /// Whether the default image exists.
@@ -110,11 +124,7 @@ async fn create(
     report(Event::Notice(message));
     let mut command = command(&new);
     let progress = |line: &str| report(Event::progress(IMAGE, line.trim_start_matches("I: ")));
-    let CommandResult { command, success, last_lines } =
-        run_with_progress(&mut command, SILENCE_LIMIT, progress).await?;
-    if !success {
-        return Err(MachineError::Command { command, cause: last_lines.join("\n") });
-    }
+    run_with_progress(&mut command, SILENCE_LIMIT, progress).await?.check()?;
     for unneeded in ["var/cache/apt/archives", "var/lib/apt/lists"] {
         let _ = fs::remove_dir_all(new.join(unneeded));
     }

@@ -1,19 +1,21 @@
 //! Containers of systemd-nspawn. They need Linux and root.
 //!
 //! Each machine boots systemd from an overlay over a common base image. All machines use a bridge in a separate network
-//! namespace, which a veth pair connects to the host. The machines have no internet access, since the routing and the
-//! firewall of the host do not change.
+//! namespace, which a veth pair connects to the host. The routing and the firewall of the host do not change, so the
+//! machines reach other networks only through the optional [`gateway`].
 
 mod cgroup;
 mod container;
+mod detached;
 mod disk;
+mod gateway;
 mod image;
 mod keys;
 mod ssh_config;
 
 use crate::network::{IP, Network};
 use crate::options::{DEFAULT_COUNT, MAX_COUNT};
-use crate::program::Program;
+use crate::program::{self, Program, TAR};
 use crate::{
     Backend, BackendFuture, Binary, Event, Machine, MachineError, Report, Resources, SavedOptions,
     State,
@@ -21,6 +23,7 @@ use crate::{
 use container::Container;
 use disk::DiskContent;
 use futures::future::{join_all, try_join_all};
+use gateway::Gateway;
 use keys::Keys;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -35,7 +38,10 @@ const SSH_KEYGEN: Program = Program { name: "ssh-keygen", package: "openssh-clie
 const NSENTER: Program = Program { name: "nsenter", package: "util-linux" };
 const SETSID: Program = Program { name: "setsid", package: "util-linux" };
 const DEBOOTSTRAP: Program = Program { name: "debootstrap", package: "debootstrap" };
-const TAR: Program = Program { name: "tar", package: "tar" };
+const SLIRP: Program = Program { name: "slirp4netns", package: "slirp4netns" };
+
+const ALTERNATIVES: &str = "Alternatives: `mesoform vagrant --backend vagrant` starts virtual machines, and \
+                            `mesoform up` starts a cluster on this machine alone";
 
 pub(crate) struct Nspawn {
     dir: PathBuf,
@@ -70,21 +76,13 @@ impl Nspawn {
     fn check(&self) -> Result<(), MachineError> {
         let mut needed = vec![NSPAWN, IP, SSH_KEYGEN, NSENTER, SETSID];
         match &self.options.image {
+            _ if image::is_chosen(&self.dir) => {}
             None if !image::has_default() => needed.push(DEBOOTSTRAP),
             Some(image) if !image.is_dir() => needed.push(TAR),
             _ => {}
         }
-        needed.retain(|program| program.find().is_none());
-        if !needed.is_empty() {
-            let mut packages: Vec<&str> = needed.iter().map(|program| program.package).collect();
-            packages.dedup();
-            let remedy = format!(
-                "on Debian and Ubuntu: apt-get install {}. Alternatives: `mesoform vagrant --backend vagrant` starts \
-                 virtual machines, and `mesoform up` starts a cluster on this machine alone",
-                packages.join(" ")
-            );
-            return Err(MachineError::MissingPrograms { programs: needed, remedy });
-        }
+        needed.extend(self.options.has_internet().then_some(SLIRP));
+        program::require(needed, ALTERNATIVES)?;
         require_root()?;
         // OpenSSH separates the names of known_hosts files with spaces.
         if self.dir.to_string_lossy().contains(char::is_whitespace) {
@@ -106,6 +104,15 @@ impl Nspawn {
         let base = timed("", "base image", image).await?;
         let keys = timed("", "operator's key", Keys::load_or_generate(&self.dir)).await?;
         timed("", "network", network.connect()).await?;
+        let (gateway, has_internet) =
+            (Gateway::new(&self.dir, &network), self.options.has_internet());
+        match has_internet {
+            true => timed("", "gateway", gateway.start()).await?,
+            false => gateway.stop().await?,
+        }
+        if !self.containers().iter().any(Container::exists) {
+            self.report_limitations(report);
+        }
         let content = DiskContent { base: &base, keys: &keys, binary };
         let start = |container: Container| {
             let (content, network) = (&content, &network);
@@ -120,11 +127,31 @@ impl Nspawn {
                     },
                     false => boot(&container, content, network, report).await?,
                 }
+                container.use_gateway(network, has_internet).await?;
                 report(Event::progress(&container.name, "sshd answers"));
                 Ok::<(), MachineError>(())
             }
         };
         try_join_all(self.containers().into_iter().map(start)).await.map(drop)
+    }
+
+    /// Says what new machines still need to run images of a public registry.
+    fn report_limitations(&self, report: Report<'_>) {
+        let notice = if !self.has_engine() {
+            "the image has no container engine; to install one, write `mesoform_docker: yes` to \
+             vagrant/group_vars/all.yml, and run `mesoform vagrant --internet`"
+        } else if self.options.internet.is_none() {
+            "the machines reach only this computer; to pull images from other registries, run \
+             `mesoform vagrant --internet`"
+        } else {
+            return;
+        };
+        report(Event::Notice(notice.to_owned()));
+    }
+
+    /// Whether the base image contains a container engine. False before the first start.
+    pub fn has_engine(&self) -> bool {
+        image::has_engine(&self.dir)
     }
 
     async fn shut_down(&self, report: Report<'_>) -> Result<(), MachineError> {
@@ -135,7 +162,9 @@ impl Nspawn {
             report(Event::progress(&container.name, "stopped"));
             Ok(())
         };
-        join_all(self.all_containers().into_iter().map(halt)).await.into_iter().collect()
+        let halted = join_all(self.all_containers().into_iter().map(halt)).await;
+        halted.into_iter().collect::<Result<(), MachineError>>()?;
+        Gateway::new(&self.dir, &self.network()).stop().await
     }
 
     async fn remove(&self, report: Report<'_>) -> Result<(), MachineError> {
@@ -146,6 +175,7 @@ impl Nspawn {
         };
         let removed = join_all(self.all_containers().into_iter().map(remove)).await;
         removed.into_iter().collect::<Result<(), _>>()?;
+        Gateway::new(&self.dir, &self.network()).stop().await?;
         self.network().disconnect().await?;
         match std::fs::remove_dir_all(&self.dir) {
             Err(error) if self.dir.exists() => Err(MachineError::file(&self.dir)(error)),

@@ -84,6 +84,12 @@ fn settings_match_the_snapshot() {
         ("libvirt", "aarch64", "linux-gnu", r#"{"count": 1}"#),
         ("qemu", "arm64", "darwin23", r#"{"count": 1}"#),
         (
+            "virtualbox",
+            "arm64",
+            "darwin23",
+            r#"{"count": 1, "box_url": "https://example.org/a.box"}"#,
+        ),
+        (
             "qemu",
             "x86_64",
             "linux-gnu",
