@@ -44,6 +44,11 @@ pub fn released_binary(commit: &str) -> String {
     output_path("tests/oracles/release.sh", &[commit]).display().to_string()
 }
 
+/// One folder with the base image and Docker.
+pub(crate) fn machine_image() -> PathBuf {
+    output_path("tests/rig/machine-image", &[])
+}
+
 /// Files from `tests/rig/containers`, for hosts that run containers.
 pub(crate) struct Containers {
     folder: PathBuf,
