@@ -105,9 +105,7 @@ fn error_for_missing_binary_says_how_to_get_one() {
     command.current_dir(folder.path()).env_remove("MESOFORM_DIST");
     let message = CommandOutput::of(&mut command).expect_code(REFUSED).stderr;
     assert_eq!(message.lines().count(), 1, "{message}");
-    for solution in
-        ["--binary FILE", "mesoform_artifact_url=https://", "cargo run -- bundle"]
-    {
+    for solution in ["--binary FILE", "mesoform_artifact_url=https://", "cargo run -- bundle"] {
         assert!(message.contains(solution), "{solution}: {message}");
     }
 }

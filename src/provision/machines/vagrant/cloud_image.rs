@@ -1,6 +1,7 @@
 //! Downloads the cloud image of a distribution, and verifies it with the checksums that are published beside it.
 
 use crate::{Event, MachineError, Report};
+use mesoform_download::{ClientSettings, Proxies};
 use reqwest::{Client, Response, StatusCode, Url};
 use ring::digest::{Algorithm, Context, SHA256, SHA512};
 use std::fmt;
@@ -84,11 +85,10 @@ impl CloudImage {
     }
 
     fn client(&self) -> Result<Client, String> {
-        // reqwest needs a TLS provider. This has no effect if the process has already installed one.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        let settings = ClientSettings::new(Proxies::of_this_process(), IDLE_TIMEOUT);
         // A redirect must not lead from https to http.
-        let client = Client::builder().https_only(self.url.scheme() == "https");
-        client.connect_timeout(IDLE_TIMEOUT).read_timeout(IDLE_TIMEOUT).build().map_err(cause_of)
+        let client = settings.build(|client| client.https_only(self.url.scheme() == "https"));
+        client.map_err(|error| error.to_string())
     }
 
     async fn checksum(&self, client: &Client) -> Result<Checksum, String> {
@@ -179,7 +179,7 @@ fn find_checksum<'a>(text: &'a str, name: &str) -> Option<&'a str> {
 }
 
 fn cause_of(error: reqwest::Error) -> String {
-    mesoform_errors::cause(&error.without_url())
+    mesoform_download::cause(&error.without_url())
 }
 
 #[cfg(test)]

@@ -82,7 +82,10 @@ impl Client {
         let mut value =
             value.map_err(|_| "the token contains characters that are not allowed".to_owned())?;
         value.set_sensitive(true);
-        let headers = HeaderMap::from_iter([(HeaderName::from_static(name), value), (ACCEPT, HeaderValue::from_static("application/json"))]);
+        let headers = HeaderMap::from_iter([
+            (HeaderName::from_static(name), value),
+            (ACCEPT, HeaderValue::from_static("application/json")),
+        ]);
         let settings = ClientSettings {
             connect_timeout: CONNECT_TIMEOUT,
             // Following a redirect could send the token to another server.
