@@ -48,9 +48,8 @@ fn has_qemu_img() -> bool {
     let succeeds = |command: &mut Command| command.output().is_ok_and(|it| it.status.success());
     let found =
         succeeds(Command::new("qemu-img").arg("--version")) || succeeds(&mut Command::new(script));
-    assert!(found || std::env::var("CI").as_deref() != Ok("true"), "{script} failed");
     if !found {
-        eprintln!("NOT RUN: qemu-img cannot be installed here");
+        mesoform_skip::skip_outside_ci("qemu-img cannot be installed");
     }
     found
 }
