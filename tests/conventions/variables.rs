@@ -4,11 +4,13 @@ use super::markdown::{Document, code};
 use super::repository;
 use std::collections::BTreeSet;
 
-/// Words that only look like variables: the bare prefix, quorum metrics, log targets and an `ansible.cfg` setting.
-const EXCEPTIONS: [&str; 5] = [
+/// Words that only look like variables: the bare prefix, quorum metrics, log targets, names in an agent's state,
+/// and an `ansible.cfg` setting.
+const EXCEPTIONS: [&str; 6] = [
     "mesoform_",
     "mesoform_dialect",
     "mesoform_master",
+    "mesoform_obstacles",
     "mesoform_quorum_level",
     "mesoform_quorum_newest_level",
 ];
