@@ -31,7 +31,9 @@ fn status_names_faults() {
 
     scheduler_crashes(cluster, h2);
     cluster.up().expect_success();
-    cluster.status().expect_no_output("crashes in a loop");
+    // If systemd has started the repaired service itself, the loop ends only after a time without crashes.
+    let has_ended = || !cluster.status().stdout.contains("crashes in a loop");
+    eventually("the end of the crash loop", TIMEOUT, has_ended);
     cluster.restart("agent").expect_success();
     cluster.call_api("DELETE", "/v2/apps/sick?force=true", None).expect_status(200);
     cluster.expect_healthy();
