@@ -133,7 +133,12 @@ fn upgrade(
 
     let prober = web.probe(&tasks);
     cluster.up().expect_success().expect_output("restart unit mesoform-agent.service");
-    cluster.expect_healthy();
+    eventually("`status` has no problem but the app that fits nowhere", TIMEOUT, || {
+        let status = cluster.status();
+        let mut problems = status.stdout.lines().filter(|line| line.starts_with("wrong:"));
+        let is_expected = |problem: &str| problem.contains("/waiting");
+        status.success() || (problems.next().is_some_and(is_expected) && problems.all(is_expected))
+    });
     assert_eq!(web.expect_responding(3), tasks);
     prober.expect_all_answered();
     assert_eq!(cluster.credentials(), credentials);
@@ -222,14 +227,16 @@ fn json_fields(cluster: &Cluster<'_>, hosts: &[Host], mesoform: Mesoform<'_>) ->
     for (command, event) in [("status", "status"), ("up", "summary")] {
         eventually(&format!("`{command}` succeeds"), TIMEOUT, || {
             let run = mesoform(&[command, "--output", "json"]);
-            if run.success() {
+            // `status` reports the app that fits nowhere.
+            let is_answered = run.success() || (command == "status" && run.code == 2);
+            if is_answered {
                 let mut result = run.event(event);
                 if let Some(by_name) = result["hosts"].as_object().cloned() {
                     result["hosts"] = Value::Array(by_name.values().cloned().collect());
                 }
                 add_fields(&result, &format!("{command} "), &mut fields);
             }
-            run.success()
+            is_answered
         });
     }
     fields

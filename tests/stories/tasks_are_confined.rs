@@ -162,6 +162,7 @@ fn an_unknown_user_is_reported(cluster: &Cluster<'_>) {
     });
     assert_eq!(failure["state"], "TASK_FAILED");
     assert_eq!(failure["message"], "there is no user 'stranger' on this host");
+    app.remove();
 }
 
 fn output_is_bounded(cluster: &Cluster<'_>, host: &Host) {
