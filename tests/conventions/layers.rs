@@ -25,6 +25,9 @@ const PROVISION: &[&str] = &[
 ];
 /// The order within `src/base`.
 const BASE: &[&str] = &[
+    "gateway",
+    "ui",
+    "endpoints",
     "coordination",
     "http",
     "identity",

@@ -1,0 +1,1 @@
+//! The table of endpoints, and the feed that brings it to each host.

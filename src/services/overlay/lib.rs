@@ -1,0 +1,1 @@
+//! The overlay network between the containers of all hosts.
