@@ -1,3 +1,4 @@
+use crate::TokenHolder;
 use mesoform_identity::Peer;
 use std::fmt;
 use std::sync::Arc;
@@ -11,6 +12,8 @@ pub enum Caller {
     Peer(Peer),
     /// The client knows the password of this user.
     User(String),
+    /// The client has a named token. Only servers [with tokens](crate::HttpServer::with_tokens) accept it.
+    Token(TokenHolder),
     /// The client is not authenticated: the API has no credentials file, or the path is public, such
     /// as `/ping`.
     Anonymous,
@@ -32,6 +35,7 @@ impl fmt::Display for Caller {
         match self {
             Self::Peer(peer) => write!(f, "{}@{}", peer.role, peer.host),
             Self::User(user) => f.write_str(user),
+            Self::Token(holder) => write!(f, "token:{}", holder.name),
             Self::Anonymous => f.write_str("anonymous"),
         }
     }

@@ -69,7 +69,7 @@ fn digest(salt: &[u8], password: &[u8]) -> [u8; 32] {
 }
 
 /// User and password of `Basic <base64(user:password)>`.
-fn parse_basic(header: &HeaderValue) -> Option<(Vec<u8>, Vec<u8>)> {
+pub(crate) fn parse_basic(header: &HeaderValue) -> Option<(Vec<u8>, Vec<u8>)> {
     let (scheme, encoded) = header.to_str().ok()?.split_once(' ')?;
     if !scheme.eq_ignore_ascii_case("basic") {
         return None;

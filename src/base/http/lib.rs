@@ -32,6 +32,7 @@ mod server;
 mod shared_responses;
 mod slots;
 mod threads;
+mod tokens;
 mod tracked;
 mod wire_protocol;
 
@@ -48,4 +49,5 @@ pub use roles::require_roles;
 pub use server::HttpServer;
 pub use shared_responses::SharedResponses;
 pub use slots::{HandshakeSlot, HandshakeSlots};
+pub use tokens::{Access, Purpose, TOKEN_PREFIX, TokenDigest, TokenHolder, TokenVerifier};
 pub use tracked::Tracked;

@@ -7,11 +7,8 @@ pub fn error_response(status: StatusCode, message: impl AsRef<str>) -> Response 
 }
 
 /// A response with status 401 that asks for Basic credentials.
-pub(crate) fn unauthorized() -> Response {
-    let mut reply = error_response(
-        StatusCode::UNAUTHORIZED,
-        "this API requires Basic credentials or a certificate of this cluster",
-    );
+pub(crate) fn unauthorized(message: &str) -> Response {
+    let mut reply = error_response(StatusCode::UNAUTHORIZED, message);
     let challenge = HeaderValue::from_static("Basic realm=\"mesoform\"");
     reply.headers_mut().insert(header::WWW_AUTHENTICATE, challenge);
     reply

@@ -20,8 +20,8 @@ pub fn require_roles(roles: &'static [Role], router: Router) -> Router {
 }
 
 impl Caller {
-    /// Rejects certificates of other roles than `roles`. Callers with a password and anonymous
-    /// callers pass. This protects the APIs for users if the key of a service is stolen: an
+    /// Rejects certificates of other roles than `roles`. Callers without a certificate
+    /// pass. This protects the APIs for users if the key of a service is stolen: an
     /// attacker with an agent's key must not be able to start tasks on other hosts.
     /// # Errors
     /// The certificate has another role.
@@ -30,7 +30,7 @@ impl Caller {
             Self::Peer(peer) if !roles.contains(&peer.role) => {
                 Err(format!("the role {} may not call this API", peer.role))
             }
-            Self::Peer(_) | Self::User(_) | Self::Anonymous => Ok(()),
+            Self::Peer(_) | Self::User(_) | Self::Token(_) | Self::Anonymous => Ok(()),
         }
     }
 }

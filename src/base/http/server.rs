@@ -2,12 +2,13 @@ use crate::connection::ServerContext;
 use crate::guard::AccessPolicy;
 use crate::threads::ApiThreads;
 use crate::wire_protocol::{Tls, WireProtocol};
-use crate::{ConnectionBudget, Credentials, HttpError, Limits, accept_loop};
+use crate::{ConnectionBudget, Credentials, HttpError, Limits, TokenVerifier, accept_loop};
 use axum::Router;
 use futures::future::BoxFuture;
 use mesoform_identity::{ClientCertificates, Identity, Role};
 use mesoform_settings::{HttpSettings, Scheme};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
@@ -52,7 +53,7 @@ impl HttpServer {
         // Over HTTPS, DNS rebinding fails: the certificate is not valid for the web page's host name.
         let loopback_only = http.scheme == Scheme::Http && http.listen.ip().is_loopback();
         let host = identity.map(|identity| identity.host().to_owned());
-        let policy = AccessPolicy::Api { credentials, loopback_only, host };
+        let policy = AccessPolicy::Api { credentials, tokens: None, loopback_only, host };
         let server = Self::listen(http.listen, protocol, policy).await?;
         let fail = |source| HttpError::Threads { addr: http.listen, source };
         Ok(Self { threads: Some(ApiThreads::start().map_err(fail)?), ..server })
@@ -103,6 +104,15 @@ impl HttpServer {
     /// Replaces the default limits.
     pub fn with_limits(self, limits: Limits) -> Self {
         Self { limits, ..self }
+    }
+
+    /// Also accepts the tokens that `verifier` knows, unless this port requires certificates. The
+    /// routes must enforce the limits of read-only tokens.
+    pub fn with_tokens(mut self, verifier: Arc<dyn TokenVerifier>) -> Self {
+        if let AccessPolicy::Api { tokens, .. } = &mut self.policy {
+            *tokens = Some(verifier);
+        }
+        self
     }
 
     /// The address with the actual port, also if the settings name port 0.

@@ -6,6 +6,7 @@ use crate::master_connection::{ConnectionState, MasterConnection};
 use crate::prepare::TaskDefaults;
 use crate::store::{AgentState, Store};
 use crate::{AgentError, DiskError, api, engine, host};
+use mesoform_access::{RemoteVerifier, protect};
 use mesoform_http::{HttpServer, SharedResponses, Tracked};
 use mesoform_identity::{Identity, Role};
 use mesoform_mesos::Binary;
@@ -69,6 +70,8 @@ pub async fn run_with(
     let (connection_sender, connection_state) =
         watch::channel(ConnectionState::Searching { last_error: None });
     let tls = identity.client_config_to(&[Role::Master], &[b"h2", b"http/1.1"])?;
+    let tokens = RemoteVerifier::new(&settings.masters, &tls)
+        .map_err(|e| AgentError::Host { what: "a client for the masters", cause: e.to_string() })?;
     let monitor = monitor(&settings, &store).await;
     let condition = monitor.condition.subscribe();
     let master_connection = MasterConnection::new(
@@ -106,6 +109,7 @@ pub async fn run_with(
     let mut agent_loop = AgentLoop::new(parts);
     let checks = agent_loop.recover().await?;
     let agent_loop = tokio::spawn(agent_loop.run(incoming));
+    let (server, router) = protect(server, router, tokens);
     let api = tokio::spawn(server.serve(router, shutdown.clone()));
     let notifier = Notifier::default();
     // Wait for the executors before the agent registers, so that the registration contains the

@@ -136,7 +136,7 @@ fn check_subscription(
 fn certificate_host(caller: &Caller) -> String {
     match caller {
         Caller::Peer(peer) => peer.host.clone(),
-        Caller::User(_) | Caller::Anonymous => String::new(),
+        Caller::User(_) | Caller::Token(_) | Caller::Anonymous => String::new(),
     }
 }
 

@@ -4,8 +4,9 @@ use crate::enrolment::{self, EnrolmentServer, JoinFiles, QuorumTokenStore};
 use crate::leader_lookup::LeaderLookup;
 use crate::leader_loop::LeaderLoop;
 use crate::{MasterError, api, internal_api, notify};
+use mesoform_access::{TokenStore, protect, token_routes, verification_route};
 use mesoform_coordination::Coordination;
-use mesoform_http::{ConnectionBudget, HttpServer, Limits as HttpLimits};
+use mesoform_http::{ConnectionBudget, HttpServer, Limits as HttpLimits, require_roles};
 use mesoform_identity::{Identity, Role};
 use mesoform_settings::MasterSettings;
 use std::time::Duration;
@@ -27,8 +28,7 @@ pub async fn run(settings: MasterSettings, shutdown: CancellationToken) -> Resul
     let http_servers = bind_http_servers(&settings, &identity).await?;
     let coordination = Coordination::connect(&settings.quorum, &identity)?;
     let consensus = Quorum::new(coordination.clone());
-    let tokens = QuorumTokenStore(coordination.clone());
-    let served = serve(&settings, consensus, tokens, http_servers, shutdown).await;
+    let served = serve(&settings, consensus, &coordination, http_servers, shutdown).await;
     // Wait until this process has left the election. Otherwise its candidacy could still win, and
     // no master would lead until its lease ends.
     coordination.wait_until_withdrawn().await;
@@ -76,7 +76,7 @@ async fn bind_http_servers(
 async fn serve<C: Consensus>(
     settings: &MasterSettings,
     consensus: C,
-    tokens: QuorumTokenStore,
+    coordination: &Coordination,
     http_servers: HttpServers,
     shutdown: CancellationToken,
 ) -> Result<(), MasterError> {
@@ -87,11 +87,17 @@ async fn serve<C: Consensus>(
     let service = shutdown.child_token();
     let _guard = service.clone().drop_guard();
     let leader_loop = tokio::spawn(parts.leader_loop.run(service.clone()));
+    let tokens = TokenStore::new(coordination.clone());
+    let public_routes = api::router(lookup.clone()).merge(token_routes(tokens.clone()));
+    let (public, public_routes) = protect(http_servers.public, public_routes, tokens.clone());
+    let verification = require_roles(&[Role::Agent], verification_route(tokens));
+    let internal_routes = internal_api::router(lookup).merge(verification);
     tokio::join!(
-        http_servers.public.serve(api::router(lookup.clone()), service.clone()),
-        http_servers.internal.serve(internal_api::router(lookup), service.clone()),
+        public.serve(public_routes, service.clone()),
+        http_servers.internal.serve(internal_routes, service.clone()),
         async {
             if let Some(enrolment) = http_servers.enrolment {
+                let tokens = QuorumTokenStore(coordination.clone());
                 enrolment.serve(tokens, JoinFiles::from_settings(settings), service.clone()).await;
             }
         },

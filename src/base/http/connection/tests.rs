@@ -34,7 +34,8 @@ struct TestConnection {
 
 impl TestConnection {
     async fn new(credentials: Option<Credentials>, client_kind: ClientKind) -> Self {
-        let policy = AccessPolicy::Api { credentials, loopback_only: false, host: None };
+        let policy =
+            AccessPolicy::Api { credentials, tokens: None, loopback_only: false, host: None };
         let (client, server_end) = duplex(PIPE_CAPACITY);
         let stop = CancellationToken::new();
         let limits = Limits { max_body_bytes: 10_000, ..Limits::default() };

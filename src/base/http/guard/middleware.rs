@@ -29,7 +29,7 @@ pub(crate) async fn access_middleware(
 ) -> Response {
     let (mut parts, body) = request.into_parts();
     let (version, must_close) = (parts.version, must_close(&parts));
-    let mut response = match state.check(&mut parts) {
+    let mut response = match state.check(&mut parts).await {
         Ok(()) => state.forward(parts, body, next).await,
         Err(reply) => {
             discard_body(&parts, body).await;
@@ -44,15 +44,15 @@ pub(crate) async fn access_middleware(
 
 impl MiddlewareState {
     /// Adds the [`Caller`] to the request, or returns the response that rejects it.
-    fn check(&self, parts: &mut Parts) -> Result<(), Box<Response>> {
+    async fn check(&self, parts: &mut Parts) -> Result<(), Box<Response>> {
         if let Some(reply) = reject_malformed(parts) {
             return Err(reply.into());
         }
         let connection = parts.extensions.remove::<ConnectionInfo>();
         let (peer, monitor) =
             connection.map_or((None, None), |info| (info.peer, Some(info.monitor)));
-        let caller = self.policy.authorize(peer, parts)?;
-        if let (Caller::User(_), Some(monitor)) = (&caller, monitor) {
+        let caller = self.policy.authorize(peer, parts).await?;
+        if let (Caller::User(_) | Caller::Token(_), Some(monitor)) = (&caller, monitor) {
             monitor.set_authenticated();
         }
         if content_length(parts).is_some_and(|bytes| bytes > self.limits.max_body_bytes as u64) {

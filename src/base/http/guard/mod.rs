@@ -9,7 +9,9 @@ pub(crate) use middleware::{MiddlewareState, access_middleware};
 use crate::monitor::ConnectionMonitor;
 use crate::response::{error_response, unauthorized};
 use crate::slots::ClientKind;
-use crate::{Caller, Credentials, dns_rebinding, refuse_cross_origin};
+use crate::{
+    Caller, Credentials, Purpose, TokenDigest, TokenVerifier, dns_rebinding, refuse_cross_origin,
+};
 use axum::response::Response;
 use http::request::Parts;
 use http::{StatusCode, header};
@@ -22,10 +24,15 @@ const PUBLIC_PATHS: [&str; 2] = ["/ping", "/health"];
 /// The rules for access to a server.
 #[derive(Debug)]
 pub(crate) enum AccessPolicy {
-    /// Accepts cluster certificates and Basic credentials. Without a credentials file, it also
+    /// Accepts cluster certificates, Basic credentials and tokens. Without a credentials file, it also
     /// accepts anonymous clients. `host` is the host in the server's own certificate. With
     /// `loopback_only`, requests must name this machine in `Host`, to prevent DNS rebinding.
-    Api { credentials: Option<Credentials>, loopback_only: bool, host: Option<String> },
+    Api {
+        credentials: Option<Credentials>,
+        tokens: Option<Arc<dyn TokenVerifier>>,
+        loopback_only: bool,
+        host: Option<String>,
+    },
     /// Requires a client certificate with one of these roles, except for `public_paths`.
     MutualTls { roles: Vec<Role>, public_paths: Vec<&'static str> },
 }
@@ -51,7 +58,7 @@ impl AccessPolicy {
     }
 
     /// Returns the sender of a request, or the response that rejects it.
-    fn authorize(&self, peer: Option<Peer>, parts: &Parts) -> Result<Caller, Box<Response>> {
+    async fn authorize(&self, peer: Option<Peer>, parts: &Parts) -> Result<Caller, Box<Response>> {
         // Browsers never have the key of a service, but an operator's certificate may be installed in
         // a browser.
         let is_service = peer.as_ref().is_some_and(|peer| peer.role != Role::Operator);
@@ -72,7 +79,13 @@ impl AccessPolicy {
             (Some(peer), Self::Api { .. }) if peer.role != Role::Quorum => {
                 self.authorize_peer(peer)
             }
-            (_, Self::Api { credentials, .. }) => authenticate_user(credentials.as_ref(), parts),
+            (_, Self::Api { credentials, tokens, .. }) => {
+                let is_public = PUBLIC_PATHS.contains(&parts.uri.path());
+                match tokens.as_deref().zip(TokenDigest::in_headers(&parts.headers)) {
+                    Some((verifier, token)) if !is_public => verify(verifier, token, parts).await,
+                    _ => authenticate_user(credentials.as_ref(), parts),
+                }
+            }
             (None, Self::MutualTls { public_paths, .. })
                 if public_paths.contains(&parts.uri.path()) =>
             {
@@ -117,7 +130,27 @@ fn authenticate_user(
     match header.and_then(|header| credentials.authenticate(header)) {
         Some(user) => Ok(Caller::User(user)),
         None if PUBLIC_PATHS.contains(&parts.uri.path()) => Ok(Caller::Anonymous),
-        None => Err(Box::new(unauthorized())),
+        None => Err(Box::new(unauthorized(
+            "this API requires Basic credentials, a token or a certificate of this cluster",
+        ))),
+    }
+}
+
+async fn verify(
+    verifier: &dyn TokenVerifier,
+    token: TokenDigest,
+    parts: &Parts,
+) -> Result<Caller, Box<Response>> {
+    let purpose = if parts.method.is_safe() { Purpose::Read } else { Purpose::Change };
+    match verifier.verify(token, purpose).await {
+        Ok(Some(holder)) => Ok(Caller::Token(holder)),
+        Ok(None) => Err(Box::new(unauthorized(
+            "the token is unknown, revoked or expired; ask the cluster's operator for a new one",
+        ))),
+        Err(cause) => {
+            let message = format!("the token cannot be verified, so nothing was changed: {cause}");
+            Err(Box::new(error_response(StatusCode::SERVICE_UNAVAILABLE, message)))
+        }
     }
 }
 
@@ -135,16 +168,18 @@ pub(crate) fn forbidden(message: &str) -> Box<Response> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures::FutureExt;
     use http::Request;
 
     /// Browsers send no `Sec-Fetch-Site` over plain HTTP to other hosts than loopback.
     #[test]
     fn the_origin_header_is_checked_on_non_loopback_addresses() {
-        let policy = AccessPolicy::Api { credentials: None, loopback_only: false, host: None };
+        let policy =
+            AccessPolicy::Api { credentials: None, tokens: None, loopback_only: false, host: None };
         let status = |origin: &str| {
             let request = Request::post("/v2/apps").header("host", "10.0.0.1:8080");
             let (parts, ()) = request.header("origin", origin).body(()).unwrap().into_parts();
-            policy.authorize(None, &parts).map_err(|reply| reply.status())
+            policy.authorize(None, &parts).now_or_never().unwrap().map_err(|reply| reply.status())
         };
         assert_eq!(status("http://10.0.0.1:8080"), Ok(Caller::Anonymous));
         for origin in ["http://10.0.0.1:31000", "http://evil.example", "null"] {

@@ -8,6 +8,7 @@ mod status_notifier;
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby};
 use leader_loop::LeaderLoop;
+use mesoform_access::{TokenStore, protect, token_routes};
 use mesoform_coordination::Coordination;
 use mesoform_http::HttpServer;
 use mesoform_identity::{Identity, Role as CertRole};
@@ -46,7 +47,10 @@ pub async fn run(
     let stop = shutdown.child_token();
     let records = api_server.standby.records.clone();
     tokio::spawn(watch_leader(&api_server, stop.clone()));
-    let serving = tokio::spawn(server.serve(api_server.router(), stop.clone()));
+    let tokens = TokenStore::new(coordination.clone());
+    let routes = api_server.router().merge(token_routes(tokens.clone()));
+    let (server, routes) = protect(server, routes, tokens);
+    let serving = tokio::spawn(server.serve(routes, stop.clone()));
     let notifier = StatusNotifier::new(roles);
     let notifying = tokio::spawn(notifier.clone().follow(stop.clone()));
     let leader_loop = LeaderLoop {

@@ -1,0 +1,92 @@
+//! One line in the service's log for each request of a user that can change something.
+
+use axum::extract::{ConnectInfo, Request};
+use axum::response::Response;
+use http::header::LOCATION;
+use mesoform_http::Caller;
+use mesoform_identity::Role;
+use std::net::{IpAddr, SocketAddr};
+
+/// Frameworks send this header with each call after `SUBSCRIBE`, up to thousands a second.
+const STREAM_ID: &str = "mesos-stream-id";
+const FRAMEWORK_PATHS: [&str; 2] = ["/api/v1/scheduler", "/master/api/v1/scheduler"];
+/// A POST resumes the stream of logs, since its positions are too long for a query.
+const LOGS_PATH: &str = "/mesoform/logs";
+const DEPLOYMENT_ID: &str = "marathon-deployment-id";
+
+/// Is logged when it is dropped: a change may also take effect if its client does not wait for the
+/// response. The body is never logged, since it may contain secrets.
+#[derive(Debug)]
+pub(crate) struct AuditEntry {
+    user: String,
+    client: Option<IpAddr>,
+    request: String,
+    status: Option<u16>,
+    created: Option<String>,
+    deployment: Option<String>,
+}
+
+impl AuditEntry {
+    /// `None` for reads, and for requests that another service has already logged and relays.
+    pub fn of(request: &Request) -> Option<Self> {
+        let caller = request.extensions().get::<Caller>()?;
+        let is_relayed = matches!(caller, Caller::Peer(peer) if peer.role != Role::Operator);
+        let is_framework_call = request.headers().contains_key(STREAM_ID)
+            && FRAMEWORK_PATHS.contains(&request.uri().path());
+        let is_read = request.method().is_safe() || request.uri().path() == LOGS_PATH;
+        if is_read || is_relayed || is_framework_call {
+            return None;
+        }
+        let address = request.extensions().get::<ConnectInfo<SocketAddr>>();
+        let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
+        Some(Self {
+            user: caller.to_string(),
+            client: address.map(|address| address.ip()),
+            request: format!("{} {target}", request.method()),
+            status: None,
+            created: None,
+            deployment: None,
+        })
+    }
+
+    pub fn finish(mut self, response: &Response) {
+        let header = |name: &str| Some(response.headers().get(name)?.to_str().ok()?.to_owned());
+        self.status = Some(response.status().as_u16());
+        self.created = header(LOCATION.as_str()).filter(|_| response.status().is_success());
+        self.deployment = header(DEPLOYMENT_ID);
+    }
+}
+
+impl Drop for AuditEntry {
+    fn drop(&mut self) {
+        tracing::info!(
+            user = self.user,
+            client = self.client.map(tracing::field::display),
+            request = self.request,
+            status = self.status,
+            created = self.created,
+            deployment = self.deployment,
+            "audit"
+        );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::body::Body;
+
+    fn is_logged(request: http::request::Builder) -> bool {
+        let request = request.extension(Caller::User("admin".into())).body(Body::empty());
+        AuditEntry::of(&request.unwrap()).is_some()
+    }
+
+    #[test]
+    fn changes_are_logged_except_the_calls_of_a_subscribed_framework() {
+        assert!(!is_logged(Request::get("/v2/apps")));
+        assert!(is_logged(Request::delete("/v2/apps/web")));
+        assert!(is_logged(Request::delete("/v2/apps/web").header(STREAM_ID, "1")));
+        assert!(is_logged(Request::post("/api/v1/scheduler")));
+        assert!(!is_logged(Request::post("/api/v1/scheduler").header(STREAM_ID, "1")));
+    }
+}

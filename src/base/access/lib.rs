@@ -1,0 +1,21 @@
+//! Named tokens for the HTTP APIs, the limits of read-only tokens, and the audit log.
+//!
+//! The quorum (the key-value store) has the digests of the tokens. Masters and schedulers read them
+//! with a [`TokenStore`]; agents ask a master with a [`RemoteVerifier`]. Each service passes its
+//! public server and routes through [`protect`]. So the service that a client reaches checks the
+//! request, and may then relay it with its own certificate.
+
+mod audit;
+mod list;
+mod protect;
+mod read_only;
+mod remote;
+mod routes;
+mod store;
+
+pub use list::{CreatedToken, NewToken, TokenInfo};
+pub use mesoform_http::Access;
+pub use protect::protect;
+pub use remote::{RemoteVerifier, verification_route};
+pub use routes::{SESSION_PATH, Session, TOKENS_PATH, TokensResponse, token_routes};
+pub use store::TokenStore;

@@ -1,0 +1,107 @@
+//! Hides the values that may be secrets in a JSON document. The structure stays, so that clients
+//! can still parse the document.
+
+use serde_json::{Map, Value};
+
+const HIDDEN: &str = "(hidden)";
+
+/// The fields of an app whose texts are shown. All others are hidden, among them `env`, `secrets`,
+/// `cmd`, `args` and `fetch`.
+const APP_FIELDS: &[&str] = &[
+    "acceptedResourceRoles",
+    "constraints",
+    "container",
+    "dependencies",
+    "deployments",
+    "executor",
+    "healthChecks",
+    "id",
+    "killSelection",
+    "labels",
+    "lastTaskFailure",
+    "networks",
+    "portDefinitions",
+    "resourceLimits",
+    "role",
+    "taskStats",
+    "tasks",
+    "unreachableStrategy",
+    "user",
+    "version",
+    "versionInfo",
+];
+
+/// Fields that are hidden wherever they appear: in health checks, containers and Mesos' tasks.
+const SECRET_FIELDS: &[&str] =
+    &["args", "cmd", "command", "credential", "env", "environment", "fetch", "uris"];
+
+/// The filtered document. `None` if `json` is invalid.
+pub(super) fn filter(json: &[u8]) -> Option<Vec<u8>> {
+    let mut document = serde_json::from_slice(json).ok()?;
+    filter_value(&mut document);
+    serde_json::to_vec(&document).ok()
+}
+
+fn filter_value(value: &mut Value) {
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(filter_value),
+        Value::Object(object) => filter_object(object),
+        _ => {}
+    }
+}
+
+fn filter_object(object: &mut Map<String, Value>) {
+    let has = |name: &str| object.contains_key(name);
+    let is_app = has("id") && has("instances") && has("backoffFactor");
+    for (name, value) in object {
+        match name.as_str() {
+            // Users choose the keys of these, so the keys are no fields.
+            "labels" | "attributes" => {}
+            // The options of `docker run`, such as `env`.
+            "parameters" => {
+                let parameters = value.as_array_mut().into_iter().flatten();
+                parameters.filter_map(|parameter| parameter.get_mut("value")).for_each(hide);
+            }
+            name if SECRET_FIELDS.contains(&name) => hide(value),
+            name if is_app && !APP_FIELDS.contains(&name) => hide(value),
+            _ => filter_value(value),
+        }
+    }
+}
+
+/// Replaces each text. Keys, numbers and booleans stay.
+fn hide(value: &mut Value) {
+    match value {
+        Value::String(text) => HIDDEN.clone_into(text),
+        Value::Array(items) => items.iter_mut().for_each(hide),
+        Value::Object(object) => object.values_mut().for_each(hide),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn app(secret: &str) -> Value {
+        json!({
+            "id": "/db", "instances": 2, "backoffFactor": 1.15,
+            "cmd": secret, "args": [secret], "laterField": { "a": [secret] },
+            "env": { "KEY": secret, "labels": secret, "REF": { "secret": secret } },
+            "fetch": [{ "uri": secret, "extract": true }],
+            "labels": { "env": "production" },
+            "healthChecks": [{ "protocol": "COMMAND", "command": { "value": secret } }],
+            "container": { "docker": { "image": "db:1", "parameters": [{ "key": "env", "value": secret }] } },
+        })
+    }
+
+    #[test]
+    fn secrets_are_hidden_at_any_depth_and_all_else_stays() {
+        let task =
+            |secret| json!({ "id": "t", "health_check": { "command": { "value": secret } } });
+        let document = |secret| json!({ "plan": { "target": { "groups": [{ "apps": [app(secret)] }] } }, "tasks": [task(secret)] });
+        let filtered = filter(document("hunter2").to_string().as_bytes()).unwrap();
+        assert_eq!(serde_json::from_slice::<Value>(&filtered).unwrap(), document(HIDDEN));
+    }
+}

@@ -1,0 +1,63 @@
+//! What a read-only token sees: the routes in `routes`, and of their responses the fields in
+//! `fields`. A new route or a new field of apps stays hidden until it is added there.
+
+mod events;
+mod fields;
+mod routes;
+
+use axum::body::{Body, to_bytes};
+use axum::extract::Request;
+use axum::middleware::Next;
+use axum::response::Response;
+use http::{StatusCode, header};
+use mesoform_http::error_response;
+use routes::Visibility;
+
+/// Maximum size of a response or an event that is filtered, in bytes.
+const MAX_BYTES: usize = 256 << 20;
+
+pub(crate) async fn serve(token: &str, mut request: Request, next: Next) -> Response {
+    let refuse = |what: &str| {
+        let message = format!("the token `{token}` is read-only and may not {what}");
+        error_response(StatusCode::FORBIDDEN, message + "; use a token with full access")
+    };
+    if !request.method().is_safe() {
+        return refuse("change anything or run commands");
+    }
+    match routes::visibility(request.uri().path()) {
+        None => refuse("read this path"),
+        Some(Visibility::Whole) => next.run(request).await,
+        Some(Visibility::Filtered) => {
+            request.headers_mut().remove(header::ACCEPT_ENCODING);
+            let response = next.run(request).await;
+            filter(response).await.unwrap_or_else(|| refuse("read this response"))
+        }
+    }
+}
+
+/// `None` if the format of the body is unknown.
+async fn filter(response: Response) -> Option<Response> {
+    let (mut parts, body) = response.into_parts();
+    let content_type = parts.headers.get(header::CONTENT_TYPE).map(|value| value.as_bytes());
+    let has_type = |name: &str| content_type.is_some_and(|t| t.starts_with(name.as_bytes()));
+    let body = if has_type("text/event-stream") {
+        events::filter(body)
+    } else if has_type("text/plain") {
+        // Messages of masters, and the addresses of tasks.
+        body
+    } else {
+        let bytes = match to_bytes(body, MAX_BYTES).await {
+            Ok(bytes) if bytes.is_empty() => {
+                return Some(Response::from_parts(parts, Body::empty()));
+            }
+            Ok(bytes) => bytes,
+            Err(error) => {
+                let message = format!("the response is incomplete ({error}); try again");
+                return Some(error_response(StatusCode::BAD_GATEWAY, message));
+            }
+        };
+        tokio::task::spawn_blocking(move || fields::filter(&bytes)).await.ok()??.into()
+    };
+    parts.headers.remove(header::CONTENT_LENGTH);
+    Some(Response::from_parts(parts, body))
+}

@@ -1,0 +1,78 @@
+use percent_encoding::percent_decode_str;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Visibility {
+    /// The responses contain no definitions of apps or tasks.
+    Whole,
+    Filtered,
+}
+
+/// How a read-only token sees a path of a master, scheduler or agent. `None`: not at all.
+pub(super) fn visibility(path: &str) -> Option<Visibility> {
+    let path = percent_decode_str(path).decode_utf8().ok()?;
+    // The scheduler decodes a path first, and ignores empty segments.
+    let mut segments: Vec<&str> = path.split('/').filter(|segment| !segment.is_empty()).collect();
+    // The client of a relay would resolve these, and request another path.
+    if path.contains(['\\', '%', '?', '#']) || segments.iter().any(|s| matches!(*s, "." | "..")) {
+        return None;
+    }
+    if let ["master" | "slave(1)", _, ..] = segments[..] {
+        segments.remove(0);
+    }
+    if let Some(last) = segments.last_mut() {
+        *last = last.strip_suffix(".json").unwrap_or(last);
+    }
+    Some(match segments[..] {
+        []
+        | ["ui", ..]
+        | ["favicon.ico" | "ping" | "health" | "version" | "redirect" | "stats" | "flags"]
+        | ["metrics"]
+        | ["metrics", "snapshot" | "prometheus"]
+        | ["monitor", "statistics"]
+        | ["v2", "info" | "leader" | "plugins"]
+        | ["mesoform", "session" | "health" | "changes" | "usage"]
+        | ["mesoform", "addresses", ..]
+        | ["mesoform", "agents", _, "monitor", "statistics"] => Visibility::Whole,
+        ["state" | "state-summary" | "slaves" | "frameworks" | "tasks" | "roles"]
+        | ["v2", "apps" | "groups" | "tasks" | "deployments" | "queue" | "events", ..]
+        | ["mesoform", "status" | "drained" | "overview" | "instances"]
+        | ["mesoform", "agents" | "tasks" | "frameworks"]
+        | ["mesoform", "agents" | "tasks" | "frameworks", _] => Visibility::Filtered,
+        _ => return None,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dashboards_and_monitoring_can_read() {
+        for path in ["/", "/ui/main.js", "/metrics/snapshot", "/slave(1)/monitor/statistics.json"] {
+            assert_eq!(visibility(path), Some(Visibility::Whole), "{path}");
+        }
+        for path in ["/v2/apps//a%2Fb/versions/", "/master/state.json", "/mesoform/agents/S1"] {
+            assert_eq!(visibility(path), Some(Visibility::Filtered), "{path}");
+        }
+    }
+
+    #[test]
+    fn no_spelling_of_a_path_leads_to_sandboxes_or_logs() {
+        for path in [
+            "/files/read",
+            "/files/download.json",
+            "/mesoform/logs",
+            "/mesoform/tokens",
+            "/mesoform/agents/S1/files/browse",
+            "/mesoform/agents/S1%2Ffiles%2Fbrowse",
+            "/v2/apps/../../mesoform/logs",
+            "/v2/apps/%2e%2E/%2e./mesoform/logs",
+            "/v2/apps/%252e%252e/%252e%252e/mesoform/logs",
+            "/v2/apps/..\\..\\mesoform\\logs",
+            "/ui/../v2/apps",
+            "/v2/unknown",
+        ] {
+            assert_eq!(visibility(path), None, "{path}");
+        }
+    }
+}

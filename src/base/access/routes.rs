@@ -1,0 +1,98 @@
+//! The routes that manage tokens, and the one that tells a client what it may do.
+
+use crate::list::{NewToken, TokenError, TokenInfo};
+use crate::store::TokenStore;
+use axum::extract::{Path, Request, State};
+use axum::middleware::{Next, from_fn};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{delete, get};
+use axum::{Extension, Json, Router};
+use bytes::Bytes;
+use http::{StatusCode, header};
+use mesoform_http::{Access, Caller, error_response};
+use mesoform_identity::Role;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+pub const TOKENS_PATH: &str = "/mesoform/tokens";
+pub const SESSION_PATH: &str = "/mesoform/session";
+
+/// The response at [`SESSION_PATH`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Session {
+    pub name: String,
+    pub access: Access,
+}
+
+/// The response at [`TOKENS_PATH`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TokensResponse {
+    pub tokens: Vec<TokenInfo>,
+}
+
+/// Each master and scheduler answers these routes itself, since they need no leader.
+pub fn token_routes(store: Arc<TokenStore>) -> Router {
+    Router::new()
+        .route(TOKENS_PATH, get(list).post(create))
+        .route(&format!("{TOKENS_PATH}/{{name}}"), delete(revoke))
+        .route_layer(from_fn(require_operator))
+        .route(SESSION_PATH, get(session))
+        .with_state(store)
+}
+
+/// Tokens cannot manage tokens: the owner of a leaked one could otherwise outlast its revocation.
+async fn require_operator(caller: Extension<Caller>, request: Request, next: Next) -> Response {
+    if matches!(*caller, Caller::Token(_)) || caller.require_role_in(&[Role::Operator]).is_err() {
+        let message = "managing tokens requires the admin password or the operator's certificate";
+        return error_response(StatusCode::FORBIDDEN, message);
+    }
+    next.run(request).await
+}
+
+async fn session(Extension(caller): Extension<Caller>) -> Json<Session> {
+    Json(match caller {
+        Caller::Token(holder) => Session { name: holder.name, access: holder.access },
+        other => Session { name: other.to_string(), access: Access::Full },
+    })
+}
+
+async fn list(State(store): State<Arc<TokenStore>>) -> Result<Json<TokensResponse>, TokenError> {
+    Ok(Json(TokensResponse { tokens: store.list().await? }))
+}
+
+async fn create(State(store): State<Arc<TokenStore>>, body: Bytes) -> Result<Response, TokenError> {
+    let new: NewToken = match serde_json::from_slice(&body) {
+        Ok(new) => new,
+        Err(error) => {
+            let message = format!(r#"{error}; send {{"name": "…", "access": "read" or "full"}}"#);
+            return Ok(error_response(StatusCode::BAD_REQUEST, message));
+        }
+    };
+    let created = store.create(new).await?;
+    let headers = [
+        (header::LOCATION, format!("{TOKENS_PATH}/{}", created.info.name)),
+        (header::CACHE_CONTROL, "no-store".to_owned()),
+    ];
+    Ok((StatusCode::CREATED, headers, Json(created)).into_response())
+}
+
+async fn revoke(
+    State(store): State<Arc<TokenStore>>,
+    Path(name): Path<String>,
+) -> Result<Json<TokenInfo>, TokenError> {
+    store.revoke(&name).await.map(Json)
+}
+
+impl IntoResponse for TokenError {
+    fn into_response(self) -> Response {
+        let status = match self {
+            Self::InvalidName(_) | Self::ReservedName(_) | Self::AlreadyExpired(_) => {
+                StatusCode::UNPROCESSABLE_ENTITY
+            }
+            Self::Exists(_) | Self::TooMany => StatusCode::CONFLICT,
+            Self::Unknown(_) => StatusCode::NOT_FOUND,
+            Self::Unreadable(_) | Self::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
+        };
+        error_response(status, self.to_string())
+    }
+}
