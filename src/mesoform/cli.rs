@@ -154,6 +154,15 @@ pub enum Command {
     /// Run an agent in the foreground (used by its unit)
     #[command(hide = true)]
     Agent(ServiceArgs),
+    /// Run the overlay network of a host in the foreground (used by its unit)
+    #[command(hide = true)]
+    Overlay(ServiceArgs),
+    /// Run the DNS service of a host in the foreground (used by its unit)
+    #[command(hide = true)]
+    Dns(ServiceArgs),
+    /// Run a load balancer in the foreground (used by its unit)
+    #[command(hide = true)]
+    Balancer(ServiceArgs),
     /// Run one task (used by the agent)
     #[command(hide = true)]
     Executor {
@@ -281,7 +290,7 @@ pub struct StatusArgs {
 #[derive(Debug, Args)]
 pub struct RestartArgs {
     /// quorum (zookeeper, zookeeper-equivalent), master (mesos-master), scheduler (marathon) or
-    /// agent (mesos-agent, mesos-slave)
+    /// agent (mesos-agent, mesos-slave), overlay, dns (mesos-dns), balancer (marathon-lb)
     #[arg(value_parser = |name: &str| name.parse::<mesoform_cluster::Service>())]
     pub service: mesoform_cluster::Service,
     #[command(flatten)]
@@ -419,7 +428,7 @@ pub fn parse(args: impl Iterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let service = args
         .first()
         .and_then(|arg0| Path::new(arg0).file_name()?.to_str()?.strip_prefix("mesoform-"))
-        .filter(|name| ["quorum", "master", "scheduler", "agent"].contains(name))
+        .filter(|name| mesoform_cluster::Service::ALL.iter().any(|service| service.name() == *name))
         .map(OsString::from);
     if let Some(service) = service {
         args.insert(1, service);

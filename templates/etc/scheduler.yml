@@ -36,3 +36,4 @@ leadership_ttl_ms: {{ settings.leadership_ttl_ms }}
 # Files with the values of apps' secrets.
 secrets: {{ settings.secrets | tojson }}
 {% endif %}
+discovery: {{ settings.discovery | tojson }}

@@ -1,1 +1,30 @@
-//! The table of endpoints, and the feed that brings it to each host.
+//! The table of endpoints: the apps of a cluster, and where their instances run.
+//!
+//! The leading scheduler keeps the [`Table`] in a [`History`], and sends it as a snapshot and
+//! numbered changes (`protocol`). DNS and balancer follow it with a [`Feed`], which also keeps a
+//! copy on disk. [`names`] and [`routes`] are the rules that give an app its DNS names and URLs.
+//! `docs/design/endpoints.md` has the reasons.
+
+mod app;
+mod changes;
+mod client;
+mod copy;
+mod feed;
+mod history;
+pub mod names;
+mod protocol;
+mod replica;
+pub mod routes;
+mod status;
+mod table;
+
+pub use app::{App, Port, Protocol};
+pub use feed::{Feed, FeedError};
+pub use history::History;
+pub use mesoform_identity::Role;
+pub use protocol::{Acknowledgement, NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report};
+pub use status::FeedStatus;
+pub use table::{AppEntry, Health, Host, Instance, InstancePort, Leader, Leaders, Position, Table};
+
+#[cfg(test)]
+mod tests;

@@ -18,10 +18,13 @@ pub enum Role {
     Issuer,
     /// The join server `mesoform serve`. Its certificate is valid only for server authentication.
     Enroller,
+    Dns,
+    Balancer,
+    Overlay,
 }
 
 impl Role {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 10] = [
         Self::Quorum,
         Self::Master,
         Self::Scheduler,
@@ -29,10 +32,21 @@ impl Role {
         Self::Operator,
         Self::Issuer,
         Self::Enroller,
+        Self::Dns,
+        Self::Balancer,
+        Self::Overlay,
     ];
 
     /// The roles whose certificates a master renews.
-    pub const RENEWABLE: [Self; 4] = [Self::Quorum, Self::Master, Self::Scheduler, Self::Agent];
+    pub const RENEWABLE: [Self; 7] = [
+        Self::Quorum,
+        Self::Master,
+        Self::Scheduler,
+        Self::Agent,
+        Self::Dns,
+        Self::Balancer,
+        Self::Overlay,
+    ];
 
     /// The role's name in certificates and file names.
     pub fn as_str(self) -> &'static str {
@@ -44,6 +58,9 @@ impl Role {
             Self::Operator => "operator",
             Self::Issuer => "issuer",
             Self::Enroller => "enroller",
+            Self::Dns => "dns",
+            Self::Balancer => "balancer",
+            Self::Overlay => "overlay",
         }
     }
 }

@@ -1,4 +1,4 @@
-use crate::{HttpSettings, PkiPaths, Settings};
+use crate::{ContainerDns, HttpSettings, PkiPaths, Settings};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -54,6 +54,12 @@ pub struct ContainerSettings {
     /// Docker's `config.json` with the credentials for registries.
     pub registry_config: Option<PathBuf>,
     pub allow: Vec<ContainerPermission>,
+    /// `None`: containers use the resolvers that their engine chooses.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub dns: Option<ContainerDns>,
+    /// The `network_file` of the overlay service, if the cluster has an overlay network.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub overlay: Option<PathBuf>,
 }
 
 /// `agent.yml`.

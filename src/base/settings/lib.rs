@@ -5,10 +5,14 @@
 
 mod accepted_quorum;
 mod agent;
+mod balancer;
 mod certificates;
 mod common;
+mod discovery;
+mod dns;
 mod error;
 mod master;
+mod overlay;
 mod quorum;
 mod scheduler;
 
@@ -16,12 +20,16 @@ pub use accepted_quorum::AcceptedQuorum;
 pub use agent::{
     AgentSettings, Attribute, ContainerPermission, ContainerSettings, Launcher, ResourceSettings,
 };
+pub use balancer::{BalancerSettings, RouteSettings};
 pub use certificates::{CertificatesSettings, RenewalSettings};
 pub use common::{
     EtcdClient, EtcdSettings, EtcdTls, FORMAT, HttpSettings, PkiPaths, QuorumClientSettings, Scheme,
 };
+pub use discovery::{DiscoverySettings, FeedSettings};
+pub use dns::{ContainerDns, DnsSettings, NameSettings};
 pub use error::SettingsError;
 pub use master::MasterSettings;
+pub use overlay::OverlaySettings;
 pub use quorum::{QuorumSettings, Voter};
 pub use scheduler::SchedulerSettings;
 

@@ -1,4 +1,4 @@
-use crate::{HttpSettings, PkiPaths, QuorumClientSettings, Settings};
+use crate::{DiscoverySettings, HttpSettings, PkiPaths, QuorumClientSettings, Settings};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 
@@ -22,6 +22,8 @@ pub struct SchedulerSettings {
     /// The folder with the secrets of apps, one file each. The scheduler's user must be able to read them.
     #[serde(default = "default_secrets")]
     pub secrets: PathBuf,
+    #[serde(default)]
+    pub discovery: DiscoverySettings,
 }
 
 fn default_secrets() -> PathBuf {

@@ -27,6 +27,7 @@ fn agent() -> AgentSettings {
             sockets: Some(vec![PathBuf::from("/run/docker.sock")]),
             registry_config: None,
             allow: vec![ContainerPermission::HostPaths],
+            ..ContainerSettings::default()
         },
     }
 }

@@ -36,6 +36,24 @@ pub async fn agent(args: ServiceArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Success)
 }
 
+pub async fn overlay(args: ServiceArgs) -> anyhow::Result<Exit> {
+    let (settings, shutdown) = init(&args.config)?;
+    mesoform_overlay::run(settings, shutdown).await?;
+    Ok(Exit::Success)
+}
+
+pub async fn dns(args: ServiceArgs) -> anyhow::Result<Exit> {
+    let (settings, shutdown) = init(&args.config)?;
+    mesoform_dns::run(settings, shutdown).await?;
+    Ok(Exit::Success)
+}
+
+pub async fn balancer(args: ServiceArgs) -> anyhow::Result<Exit> {
+    let (settings, shutdown) = init(&args.config)?;
+    mesoform_balancer::run(settings, shutdown).await?;
+    Ok(Exit::Success)
+}
+
 /// Starts logging, and reads the settings. The returned token tells the service to shut down. In a
 /// cluster on one machine, the process also exits when its supervisor (`mesoform up`) exits.
 fn init<S: Settings>(config: &Path) -> anyhow::Result<(S, CancellationToken)> {

@@ -15,7 +15,7 @@ use crate::exit::Exit;
 use crate::render::{self, Style, Table, count, printable};
 use jiff::Timestamp;
 use mesoform_cluster::report::{
-    DrainedHost, EtcdMember, HostReport, QuorumView, ServiceReport, View, WaitingApp,
+    DrainedHost, EtcdMember, FeedStatus, HostReport, QuorumView, ServiceReport, View, WaitingApp,
     drained_hosts, foreign_tasks, quorum_views, waiting_apps,
 };
 use mesoform_cluster::{
@@ -266,7 +266,18 @@ fn service_status(report: Option<&ServiceReport>, leader_log_index: Option<u64>)
         _ if !report.is_up() => report.status.clone(),
         (Some(error), _) => error.clone(),
         (None, Some(View::Quorum(view))) => voter_status(view, leader_log_index),
+        (None, Some(View::Follower(status))) => follower_status(status),
         _ => report.status.clone(),
+    }
+}
+
+/// The size of a service's table of endpoints, and whether the table is current.
+fn follower_status(status: &FeedStatus) -> String {
+    let size = format!("{}, {}", count(status.apps, "app"), count(status.instances, "instance"));
+    match (&status.scheduler, status.has_table) {
+        (Some(_), _) => size,
+        (None, true) => format!("no scheduler answers; serves the last table: {size}"),
+        (None, false) => "waits for a scheduler".to_owned(),
     }
 }
 

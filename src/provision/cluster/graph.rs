@@ -19,7 +19,8 @@ pub(crate) fn needs(service: Service) -> Vec<Service> {
         Service::Quorum => vec![],
         Service::Master => vec![Service::Quorum],
         Service::Scheduler => vec![Service::Quorum, Service::Master],
-        Service::Agent => vec![Service::Master],
+        Service::Agent | Service::Overlay => vec![Service::Master],
+        Service::Dns | Service::Balancer => vec![Service::Scheduler],
     }
 }
 
@@ -106,7 +107,8 @@ mod tests {
     #[test]
     fn services_start_after_dependencies() {
         let waves = start_order(&service_dependencies()).unwrap();
-        assert_eq!(waves, [vec!["quorum"], vec!["master"], vec!["scheduler", "agent"]]);
+        let waves: Vec<String> = waves.iter().map(|wave| wave.join(" ")).collect();
+        assert_eq!(waves, ["quorum", "master", "scheduler agent overlay", "dns balancer"]);
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod certificates;
 mod clocks;
 mod competing_quorums;
 mod crash_loops;
+mod discovery;
 mod disks;
 mod etcd;
 mod leaders;
@@ -192,6 +193,7 @@ impl Health {
         health.check_etcd(spec, reports);
         health.check_masters(spec, &views);
         health.check_schedulers(spec, &views);
+        health.check_discovery(spec, reports, &views);
         health
     }
 
@@ -214,7 +216,12 @@ impl Health {
                 None => {
                     let message = format!("the {service} is not installed");
                     let problem = HealthProblem::new(message, "run `mesoform up`");
-                    self.problems.push(problem.on_host(&host.name).with_service(*service));
+                    let problem = problem.on_host(&host.name).with_service(*service);
+                    match service {
+                        // A cluster of an older version has no DNS, and works without it.
+                        Service::Dns => self.warnings.push(problem),
+                        _ => self.problems.push(problem),
+                    }
                 }
                 Some(found) => self.check_service(host, *service, found),
             }
@@ -394,6 +401,7 @@ impl<'a> Views<'a> {
                     View::Master(view) => views.masters.push((host, view)),
                     View::Scheduler(view) => views.schedulers.push((host, view)),
                     View::Agent(view) => views.agents.push((host, view)),
+                    View::Follower(_) | View::Overlay => {}
                 }
             }
         }

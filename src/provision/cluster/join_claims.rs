@@ -96,7 +96,8 @@ mod tests {
             [1, 2].map(|expires_at| join_claims(&plan, JoinServer::Operator, expires_at).unwrap());
         assert_eq!((one.host.as_str(), one.dns.join(" ")), ("h2", "h2 localhost".to_owned()));
         let roles =
-            [Role::Quorum, Role::Master, Role::Scheduler, Role::Agent, Role::Issuer].to_vec();
+            [Role::Quorum, Role::Master, Role::Scheduler, Role::Agent, Role::Dns, Role::Issuer]
+                .to_vec();
         assert_eq!((one.roles, one.expires_at), (roles, 1));
         assert_ne!(one.id, other.id);
         let without_certificates =

@@ -54,8 +54,9 @@ pub use secrets::Secrets;
 pub use service::{Service, UnknownService};
 pub use signing::{certificate_grants, sign_request};
 pub use spec::{
-    ArtifactUrl, Auth, ClusterSpec, ContainerOptions, EtcdFiles, EtcdSpec, ExtraUnit, Extras,
-    FormerRoles, HostSpec, JoinUrl, NewHost, Options, Ports, RegistryConfig, SecretsFolder,
-    SpecError, SpecErrors, Timing, check_keys, has_masters, has_member, ignored_settings,
-    inventory_folder, new_host_lines, resolve, resolve_hosts, resolve_path,
+    ArtifactUrl, Auth, BalancerOptions, ClusterSpec, ContainerOptions, DnsOptions, EtcdFiles,
+    EtcdSpec, ExtraUnit, Extras, FormerRoles, HostSpec, JoinUrl, NewHost, Options, OverlayOptions,
+    Ports, RegistryConfig, SecretsFolder, SpecError, SpecErrors, Timing, check_keys, has_masters,
+    has_member, ignored_settings, inventory_folder, new_host_lines, resolve, resolve_hosts,
+    resolve_path,
 };

@@ -14,6 +14,9 @@ use std::path::{Path, PathBuf};
 use thiserror::Error;
 
 const NAME: &str = "local";
+/// Browsers and curl resolve all names below this domain to the loopback address.
+const DOMAIN: &str = "localhost";
+const BALANCER_PORT: u16 = 8088;
 
 /// The local cluster cannot be created.
 #[derive(Debug, Error)]
@@ -31,6 +34,11 @@ pub enum LocalClusterError {
          cluster has its own quorum"
     )]
     Etcd,
+    #[error(
+        "mesoform_overlay works only with an inventory (`mesoform up -i INV`); the local cluster \
+         has one host"
+    )]
+    Overlay,
     #[error(transparent)]
     Template(#[from] mesoform_template::TemplateError),
 }
@@ -66,13 +74,27 @@ impl LocalCluster {
         if spec.etcd.is_some() {
             return Err(LocalClusterError::Etcd);
         }
+        if spec.options.overlay.is_on() {
+            return Err(LocalClusterError::Overlay);
+        }
         Self::use_its_credentials(&mut spec, root);
+        let is_set = |name| inventory.hosts().any(|host| host.var(name).is_some());
+        let balancer = &mut spec.options.balancer;
+        balancer.domain.get_or_insert_with(|| DOMAIN.to_owned());
+        if !is_set("mesoform_balancer_http_port") {
+            balancer.http_port = BALANCER_PORT;
+        }
+        if !is_set("mesoform_balancer_api_port") {
+            // Any free port, since no other balancer needs it.
+            balancer.api_port = 0;
+        }
         // The cluster listens on 127.0.0.1 only, so there is no network traffic to encrypt. Every
         // user of the machine can use its APIs.
         spec.options.scheme = Scheme::Http;
         spec.options.auth = Auth::None;
         for host in &mut spec.hosts {
             host.address = "127.0.0.1".to_owned();
+            host.services.insert(Service::Balancer);
         }
         Ok(Self { spec, paths: HostPaths::under(root) })
     }
@@ -81,6 +103,18 @@ impl LocalCluster {
     pub fn use_its_credentials(spec: &mut ClusterSpec, root: &Path) {
         spec.name = NAME.to_owned();
         spec.state_dir = root.join("operator");
+    }
+
+    /// Omits DNS and balancer if the cluster was started without them, by a variable or by an older
+    /// version.
+    #[must_use]
+    pub fn as_started(mut self) -> Self {
+        let has_settings =
+            |service: &Service| self.paths.etc.join(format!("{service}.yml")).exists();
+        for host in &mut self.spec.hosts {
+            host.services.retain(|service| service.is_core() || has_settings(service));
+        }
+        self
     }
 
     /// The plan for the files of the cluster.
@@ -117,10 +151,13 @@ impl LocalCluster {
             let log = self.paths.var.join("log").join(format!("{}.log", service.name));
             LocalService { name: service.name, command, needs: service.needs, log }
         };
-        graph::service_dependencies().into_iter().map(local_service).collect()
+        let runs = |unit: &UnitDependencies| {
+            unit.name.parse().is_ok_and(|service| self.spec.hosts_with(service).next().is_some())
+        };
+        graph::service_dependencies().into_iter().filter(runs).map(local_service).collect()
     }
 
-    /// The ports on which the services listen, each with its service and the variable that sets
+    /// The ports without which the cluster cannot start, each with its service and the variable that sets
     /// the port. Masters sign no certificates in a local cluster, so the enrolment port is omitted.
     pub fn ports(&self) -> impl Iterator<Item = (u16, Service, &'static str)> {
         let all = self.spec.options.ports.all().into_iter();

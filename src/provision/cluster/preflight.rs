@@ -2,7 +2,7 @@
 
 use crate::operator_dir::PLACEHOLDER;
 use crate::spec::TASK_USER;
-use crate::{HostSpec, Ports, Service};
+use crate::{HostSpec, Service};
 use mesoform_plan::{
     ContainerEngine, EngineSettingsError, Facts, HostState, Step, engine_settings,
 };
@@ -109,7 +109,8 @@ pub(crate) struct ExpectedHost<'a> {
     pub cluster: &'a str,
     pub ca_fingerprint: &'a str,
     pub state_dir: &'a Path,
-    pub ports: &'a Ports,
+    /// See [`crate::Options::ports_of_services`].
+    pub ports: &'a [(u16, Service, &'static str)],
     pub task_user: &'a str,
     /// Size of the binary to upload in bytes; 0 if the host has it.
     pub upload_size: u64,
@@ -220,9 +221,9 @@ fn ports_in_use(
     host: &HostSpec,
     facts: &Facts,
     observed: &HostState,
-    ports: &Ports,
+    ports: &[(u16, Service, &'static str)],
 ) -> impl Iterator<Item = (u16, Service, &'static str)> {
-    ports.all().into_iter().filter(|(port, service, _)| {
+    ports.iter().copied().filter(|(port, service, _)| {
         let unit = service.unit();
         let is_used_by_service = match facts.port_listeners.get(port) {
             Some(all) => all.iter().any(|listener| listener.unit.as_ref() == Some(&unit)),

@@ -16,6 +16,12 @@ pub enum Service {
     Scheduler,
     /// Runs tasks on its host.
     Agent,
+    /// Connects the containers of its host with those of the other hosts.
+    Overlay,
+    /// Resolves the names of apps.
+    Dns,
+    /// Forwards the requests of users to apps.
+    Balancer,
 }
 
 /// Aliases on the command line, for operators who know Mesos and Marathon.
@@ -26,10 +32,32 @@ const ALIASES: &[(&str, Service)] = &[
     ("mesos-agent", Service::Agent),
     ("mesos-slave", Service::Agent),
     ("marathon", Service::Scheduler),
+    ("mesos-dns", Service::Dns),
+    ("marathon-lb", Service::Balancer),
 ];
 
 impl Service {
-    pub const ALL: [Self; 4] = [Self::Quorum, Self::Master, Self::Scheduler, Self::Agent];
+    pub const ALL: [Self; 7] = [
+        Self::Quorum,
+        Self::Master,
+        Self::Scheduler,
+        Self::Agent,
+        Self::Overlay,
+        Self::Dns,
+        Self::Balancer,
+    ];
+
+    /// The services that run apps. The others connect the apps with their clients.
+    pub const CORE: [Self; 4] = [Self::Quorum, Self::Master, Self::Scheduler, Self::Agent];
+
+    pub fn is_core(self) -> bool {
+        Self::CORE.contains(&self)
+    }
+
+    /// Whether the service has an HTTP API for users.
+    pub fn has_api(self) -> bool {
+        matches!(self, Self::Master | Self::Scheduler | Self::Agent | Self::Balancer)
+    }
 
     /// The name in command lines and file names.
     pub fn name(self) -> &'static str {
@@ -38,6 +66,9 @@ impl Service {
             Self::Master => "master",
             Self::Scheduler => "scheduler",
             Self::Agent => "agent",
+            Self::Overlay => "overlay",
+            Self::Dns => "dns",
+            Self::Balancer => "balancer",
         }
     }
 
@@ -53,6 +84,9 @@ impl Service {
             Self::Master => Role::Master,
             Self::Scheduler => Role::Scheduler,
             Self::Agent => Role::Agent,
+            Self::Overlay => Role::Overlay,
+            Self::Dns => Role::Dns,
+            Self::Balancer => Role::Balancer,
         }
     }
 }
@@ -66,7 +100,8 @@ impl fmt::Display for Service {
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error(
     "there is no service {0:?}; the services are quorum (also: zookeeper, zookeeper-equivalent), \
-     master (mesos-master), scheduler (marathon) and agent (mesos-agent, mesos-slave)"
+     master (mesos-master), scheduler (marathon), agent (mesos-agent, mesos-slave), overlay, \
+     dns (mesos-dns) and balancer (marathon-lb)"
 )]
 pub struct UnknownService(pub String);
 

@@ -51,7 +51,8 @@ impl AccessPolicy {
         match peer.filter(|peer| self.check_peer(peer).is_ok()) {
             None => ClientKind::Anonymous,
             Some(peer) => {
-                let agent_host = (peer.role == Role::Agent).then(|| peer.host.clone());
+                let is_limited = matches!(peer.role, Role::Agent | Role::Dns | Role::Balancer);
+                let agent_host = is_limited.then(|| peer.host.clone());
                 ClientKind::ClusterMember { agent_host }
             }
         }
@@ -71,6 +72,11 @@ impl AccessPolicy {
             && let Some(cause) = dns_rebinding::rejection_cause(parts)
         {
             return Err(forbidden(&format!("the request is rejected: {cause}")));
+        }
+        if let (Some(peer), Self::Api { .. }) = (&peer, self)
+            && !may_call(peer.role, parts.uri.path())
+        {
+            return Err(forbidden(&format!("the role {} may not call this API", peer.role)));
         }
         match (peer, self) {
             (Some(peer), Self::MutualTls { .. }) => self.authorize_peer(peer),
@@ -151,6 +157,18 @@ async fn verify(
             let message = format!("the token cannot be verified, so nothing was changed: {cause}");
             Err(Box::new(error_response(StatusCode::SERVICE_UNAVAILABLE, message)))
         }
+    }
+}
+
+/// DNS, balancer and overlay handle the packets of untrusted clients, so their keys open only the
+/// routes that these services need.
+fn may_call(role: Role, path: &str) -> bool {
+    let is_feed = || matches!(path, "/mesoform/endpoints" | "/mesoform/endpoints/report");
+    match role {
+        Role::Dns => is_feed(),
+        Role::Balancer => is_feed() || path.starts_with("/mesoform/balancer/"),
+        Role::Overlay => false,
+        _ => true,
     }
 }
 

@@ -15,7 +15,7 @@ pub const APP_SECRET: &str = "secrets/";
 /// Whether a join server may send the secret file `name` to a host with these roles.
 pub fn is_secret_allowed(name: &str, roles: &[Role]) -> bool {
     let holders: &[Role] = match name {
-        CREDENTIALS => &[Role::Master, Role::Scheduler, Role::Agent],
+        CREDENTIALS => &[Role::Master, Role::Scheduler, Role::Agent, Role::Balancer],
         ETCD_KEY => &[Role::Master, Role::Scheduler],
         // Masters need this file to send it to agents that join.
         REGISTRY_CONFIG => &[Role::Agent, Role::Master],

@@ -22,7 +22,7 @@ pub async fn restart(data_dir: &Path, args: &RestartArgs) -> anyhow::Result<Exit
         bail!(CommandError::Usage(message.to_owned()));
     }
     let (service, started_at, dir) = (args.service, Instant::now(), data_dir.display());
-    let cluster = LocalCluster::new(data_dir, &ExtraVars::default())?;
+    let cluster = LocalCluster::new(data_dir, &ExtraVars::default())?.as_started();
     let connection = match control::connect(data_dir).await {
         Ok(connection) => connection,
         Err(error) if error.kind() == ErrorKind::PermissionDenied => {

@@ -4,6 +4,7 @@
 mod connections;
 mod crashes;
 mod etcd;
+mod follower;
 mod http;
 mod journal;
 mod quorum;
@@ -53,7 +54,7 @@ pub async fn run(args: ReportArgs) -> anyhow::Result<Exit> {
     let states = tokio::time::timeout(SERVICE_TIMEOUT, systemd::states(&installed)).await;
     let depth = if args.diagnose { Depth::Diagnosis } else { Depth::Readiness };
     let report = report(&args.etc, states.unwrap_or_default(), depth).await;
-    render::json_line(&HostReport { unoptimised: !version::IS_OPTIMISED, ..report });
+    render::json_line(&HostReport { unoptimised: !version::IS_OPTIMISED, ..report }.for_sending());
     Ok(Exit::Success)
 }
 
@@ -122,6 +123,7 @@ async fn report(etc: &Path, mut states: BTreeMap<Service, UnitState>, depth: Dep
         version: env!("CARGO_PKG_VERSION").to_owned(),
         arch: std::env::consts::ARCH.to_owned(),
         services: services.collect(),
+        more_services: BTreeMap::new(),
         certificates: certificates(&etc.join("pki"), &installed),
         etcd,
         renewal: renewal(&etc.join("certificates.yml")),
@@ -165,6 +167,7 @@ fn is_connection_error(error: &anyhow::Error) -> bool {
         http_error.is_some_and(|error| !error.is_status())
             || status.is_some_and(|status| status.source().is_some())
             || cause.is::<TimedOut>()
+            || cause.is::<follower::NotListening>()
     })
 }
 
@@ -255,6 +258,9 @@ async fn view(etc: &Path, service: Service, depth: Depth) -> anyhow::Result<View
             Service::Master => View::Master(http::master(&config).await?),
             Service::Scheduler => View::Scheduler(http::scheduler(&config).await?),
             Service::Agent => View::Agent(http::agent(&config, depth).await?),
+            Service::Overlay => View::Overlay,
+            Service::Dns => View::Follower(follower::dns(&config).await?),
+            Service::Balancer => View::Follower(follower::balancer(&config).await?),
         })
     };
     tokio::time::timeout(SERVICE_TIMEOUT, query_view).await.unwrap_or_else(|_| Err(TimedOut.into()))

@@ -66,7 +66,7 @@ fn leading(reports: &Reports, service: Service) -> Vec<&str> {
         View::Quorum(view) => view.leader_id != 0 && view.leader_id == view.member_id,
         View::Master(view) => view.leading,
         View::Scheduler(view) => view.leading,
-        View::Agent(_) => false,
+        View::Agent(_) | View::Follower(_) | View::Overlay => false,
     };
     views(reports, service).filter(|(_, view)| leads(view)).map(|(host, _)| host).collect()
 }
@@ -89,7 +89,7 @@ fn leader_reported_by_followers(
         }
         View::Master(view) => view.leader.as_ref().map(|leader| by_hostname(&leader.host)),
         View::Scheduler(view) => view.leader.as_ref().map(|leader| by_hostname(&leader.host)),
-        View::Agent(_) => None,
+        View::Agent(_) | View::Follower(_) | View::Overlay => None,
     };
     views(reports, service).find_map(|(_, view)| known_leader(view).filter(|host| !queried(host)))
 }
@@ -133,6 +133,8 @@ mod tests {
             View::Master(_) => Service::Master,
             View::Scheduler(_) => Service::Scheduler,
             View::Agent(_) => Service::Agent,
+            View::Follower(_) => Service::Dns,
+            View::Overlay => Service::Overlay,
         };
         let service_report = |view| ServiceReport {
             active: "active".into(),

@@ -20,7 +20,8 @@ pub async fn run(args: StatusArgs) -> anyhow::Result<Exit> {
         bail!(CommandError::Usage(message.to_owned()));
     }
     let data_dir = local::data_dir(args.data_dir.as_deref())?;
-    let cluster = LocalCluster::new(&data_dir, &ExtraVars::parse(&args.hosts.extra_vars)?)?;
+    let cluster =
+        LocalCluster::new(&data_dir, &ExtraVars::parse(&args.hosts.extra_vars)?)?.as_started();
     if !cluster.paths.etc.is_dir() {
         bail!(CommandError::Usage(format!(
             "there is no cluster on this machine (no data in {}); `mesoform up` creates one; use \
@@ -83,8 +84,8 @@ fn add_systemd_fields(service: &mut ServiceReport) {
 
 fn status_of(view: &View) -> String {
     match view {
-        // The status table computes the text for voters of the key-value store itself.
-        View::Quorum(_) => String::new(),
+        // The status table computes the text for these services itself.
+        View::Quorum(_) | View::Follower(_) | View::Overlay => String::new(),
         View::Master(view) if view.leading => {
             let agents = view.agents.iter().filter(|agent| agent.registered).count();
             format!("leads, {}", count(agents, "agent"))
@@ -117,6 +118,10 @@ fn summary(
     if health.is_healthy() {
         lines.push(style.good("all is well"));
     }
+    let warning = |warning: &HealthProblem| {
+        style.bad(&printable(&format!("warning: {}; {}", warning.message, warning.remedy)))
+    };
+    lines.extend(health.warnings.iter().map(warning));
     let line = |problem: &HealthProblem| {
         let text = printable(&format!("{}; {}", problem.message, problem.remedy));
         format!("{} {text}", style.bad("wrong:"))

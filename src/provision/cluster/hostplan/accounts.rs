@@ -43,6 +43,10 @@ fn account(service: Service) -> &'static str {
         Service::Scheduler => "mesoform-scheduler",
         // The agent starts tasks as other users.
         Service::Agent => "root",
+        // The overlay service changes the host's network.
+        Service::Overlay => "root",
+        Service::Dns => "mesoform-dns",
+        Service::Balancer => "mesoform-balancer",
     }
 }
 
@@ -52,7 +56,7 @@ pub(super) fn users(host: &HostSpec, paths: &HostPaths, task_user: &str) -> Vec<
     let mut users: Vec<Step> = host
         .services
         .iter()
-        .filter(|service| **service != Service::Agent)
+        .filter(|service| account(**service) != "root")
         .map(|service| Step::User {
             name: account(*service).into(),
             home: paths.var.join(service.name()),
@@ -67,7 +71,7 @@ pub(super) fn users(host: &HostSpec, paths: &HostPaths, task_user: &str) -> Vec<
 
 /// Removes all users that mesoform creates.
 pub(super) fn remove_users() -> impl Iterator<Item = Step> {
-    let services = Service::ALL.into_iter().filter(|service| *service != Service::Agent);
+    let services = Service::ALL.into_iter().filter(|service| account(*service) != "root");
     let names = services.map(account).chain([TASK_USER]);
     names.map(|name| Step::UserAbsent { name: name.into() })
 }

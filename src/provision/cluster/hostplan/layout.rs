@@ -112,7 +112,7 @@ pub(super) fn identity(
     steps.extend(renewal::issuer(builder, host_context, accounts));
     if let Some(credentials) = builder.credentials {
         let sha256 = hex::encode(Sha256::digest(credentials));
-        for service in host_context.host.services.iter().filter(|s| **s != Service::Quorum) {
+        for service in host_context.host.services.iter().filter(|service| service.has_api()) {
             steps.push(Step::Credential {
                 path: host_context.host_paths.credentials(*service),
                 ownership: Ownership::new(accounts.root(), accounts.user_of(*service), 0o640),

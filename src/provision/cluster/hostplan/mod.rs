@@ -3,10 +3,13 @@
 
 mod acceptance;
 mod accounts;
+mod balancer;
+mod dns;
 mod engine;
 pub(crate) mod etcd;
 mod extras;
 mod layout;
+mod overlay;
 mod removal;
 mod renewal;
 mod secrets;
@@ -21,7 +24,7 @@ pub(crate) use service_removal::{
 };
 pub(crate) use settings::HostContext;
 
-use crate::{ClusterSpec, EtcdFiles, HostPaths, HostPlanError, HostSpec};
+use crate::{ClusterSpec, EtcdFiles, HostPaths, HostPlanError, HostSpec, Service};
 use accounts::Accounts;
 use mesoform_plan::{Plan, Step};
 use mesoform_settings::Launcher;
@@ -84,6 +87,7 @@ impl PlanBuilder<'_> {
         steps.extend(secrets::steps(&host_context, accounts));
         for service in &host.services {
             steps.extend(services::settings(self, &host_context, *service, accounts)?);
+            steps.extend(services::further_steps(self, &host_context, *service, accounts)?);
         }
         steps.extend(host.extras.files.iter().cloned());
         steps.extend(engine::steps(host));
@@ -125,6 +129,12 @@ impl PlanBuilder<'_> {
         for service in &host.services {
             steps.extend(services::settings(self, &host_context, *service, accounts)?);
         }
+        // The settings files tell `status` which services the cluster has.
+        let switched_off = Service::ALL.into_iter().filter(|service| !host.runs(*service));
+        steps.extend(switched_off.map(|service| Step::Absent {
+            path: paths.etc.join(format!("{service}.yml")),
+            recursive: false,
+        }));
         Ok(self.plan(host, steps))
     }
 

@@ -10,6 +10,9 @@ pub fn removal_plan(spec: &ClusterSpec, host: &HostSpec, keep_data: bool) -> Pla
     let mut steps = super::layout::remove_first_boot_units();
     let services = Service::ALL.iter().rev();
     steps.extend(services.map(|service| Step::UnitAbsent { name: service.unit() }));
+    for service in Service::ALL {
+        steps.extend(super::services::further_removal(&paths, service));
+    }
     steps.extend(super::renewal::remove_units(&paths));
     steps.extend(super::extras::remove(host, &paths));
     steps.extend(super::engine::remove_mesoform_files());

@@ -24,7 +24,9 @@ pub(crate) fn stop_plan(cluster: &str, host: &str, service: Service) -> Plan {
     if service == Service::Agent {
         units.extend(["mesoform-tasks.slice", "mesoform.slice"].map(str::to_owned));
     }
-    Plan::new(cluster, host, units.into_iter().map(|name| Step::UnitAbsent { name }).collect())
+    let mut steps: Vec<Step> = units.into_iter().map(|name| Step::UnitAbsent { name }).collect();
+    steps.extend(super::services::further_removal(&HostPaths::system(), service));
+    Plan::new(cluster, host, steps)
 }
 
 /// Removes a stopped service from a host that stays in the cluster. `data` lists the entries of its

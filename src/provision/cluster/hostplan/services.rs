@@ -2,8 +2,8 @@
 
 use super::accounts::Accounts;
 use super::layout::service_link;
-use super::{HostContext, PlanBuilder};
-use crate::{HostPlanError, Service};
+use super::{HostContext, PlanBuilder, balancer, dns, overlay};
+use crate::{HostPaths, HostPlanError, Service};
 use mesoform_plan::Step;
 use mesoform_settings::{Settings, parse};
 use serde::Serialize;
@@ -21,8 +21,40 @@ pub(super) fn settings(
         Service::Master => render_settings(builder, name, &host_context.master(), &path)?,
         Service::Scheduler => render_settings(builder, name, &host_context.scheduler(), &path)?,
         Service::Agent => render_settings(builder, name, &host_context.agent(), &path)?,
+        Service::Overlay => {
+            render_settings(builder, name, &overlay::settings(host_context), &path)?
+        }
+        Service::Dns => render_settings(builder, name, &dns::settings(host_context), &path)?,
+        Service::Balancer => {
+            render_settings(builder, name, &balancer::settings(host_context), &path)?
+        }
     };
     Ok(vec![Step::File { path, ownership: accounts.root_ownership(0o644), content }])
+}
+
+/// What `service` needs on a host besides its user, certificate, settings and unit.
+pub(super) fn further_steps(
+    builder: &PlanBuilder,
+    host_context: &HostContext,
+    service: Service,
+    accounts: Accounts,
+) -> Result<Vec<Step>, HostPlanError> {
+    match service {
+        Service::Overlay => overlay::steps(builder, host_context, accounts),
+        Service::Dns => dns::steps(builder, host_context, accounts),
+        Service::Balancer => balancer::steps(builder, host_context, accounts),
+        Service::Quorum | Service::Master | Service::Scheduler | Service::Agent => Ok(Vec::new()),
+    }
+}
+
+/// Removes what [`further_steps`] has added.
+pub(super) fn further_removal(paths: &HostPaths, service: Service) -> Vec<Step> {
+    match service {
+        Service::Overlay => overlay::removal(paths),
+        Service::Dns => dns::removal(paths),
+        Service::Balancer => balancer::removal(paths),
+        Service::Quorum | Service::Master | Service::Scheduler | Service::Agent => Vec::new(),
+    }
 }
 
 fn settings_path(host_context: &HostContext, service: Service) -> PathBuf {
@@ -55,7 +87,7 @@ struct UnitContext<'a> {
     cluster: &'a str,
     /// Templates refer to this field as `places`.
     #[serde(rename = "places")]
-    host_paths: &'a crate::HostPaths,
+    host_paths: &'a HostPaths,
     user: &'a str,
 }
 

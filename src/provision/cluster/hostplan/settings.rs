@@ -1,11 +1,12 @@
 //! Computes the settings of the services on one host.
 
+use super::{dns, overlay};
 use crate::spec::ContainerOptions;
 use crate::{Auth, ClusterSpec, HostPaths, HostSpec, Service};
 use mesoform_identity::Role;
 use mesoform_settings::{
-    AgentSettings, CertificatesSettings, ContainerSettings, FORMAT, HttpSettings, Launcher,
-    MasterSettings, PkiPaths, QuorumClientSettings, QuorumSettings, RenewalSettings,
+    AgentSettings, CertificatesSettings, ContainerSettings, FORMAT, FeedSettings, HttpSettings,
+    Launcher, MasterSettings, PkiPaths, QuorumClientSettings, QuorumSettings, RenewalSettings,
     SchedulerSettings, Voter,
 };
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -100,6 +101,7 @@ impl HostContext<'_> {
             failover_timeout_ms: timing.failover_timeout,
             leadership_ttl_ms: timing.leadership_ttl,
             secrets: self.secrets(),
+            discovery: self.spec.discovery(),
         }
     }
 
@@ -133,6 +135,28 @@ impl HostContext<'_> {
         }
     }
 
+    /// The settings with which `service` follows the table of endpoints.
+    pub fn feed(&self, service: Service) -> FeedSettings {
+        let ports = self.spec.options.ports;
+        let all = [
+            (Service::Quorum, ports.quorum_client),
+            (Service::Master, ports.master),
+            (Service::Scheduler, ports.scheduler),
+            (Service::Agent, ports.agent),
+            (Service::Balancer, self.spec.options.balancer.http_port),
+        ];
+        let on_host = all.into_iter().filter(|(service, _)| self.host.runs(*service));
+        let schedulers = self.spec.hosts_with(Service::Scheduler);
+        FeedSettings {
+            cluster: self.spec.name.clone(),
+            address: self.host.address.clone(),
+            services: on_host.map(|(service, port)| (service.name().to_owned(), port)).collect(),
+            schedulers: schedulers.map(|host| host.at(ports.scheduler)).collect(),
+            pki: self.pki(service),
+            data_dir: self.data_dir(service),
+        }
+    }
+
     /// Folder with the secrets of apps. A cluster on one machine uses the operator's folder
     /// directly.
     fn secrets(&self) -> PathBuf {
@@ -144,10 +168,16 @@ impl HostContext<'_> {
 
     fn containers(&self) -> ContainerSettings {
         let ContainerOptions { sockets, allow } = self.spec.options.containers.clone();
-        ContainerSettings { sockets, allow, registry_config: self.registry_config() }
+        ContainerSettings {
+            sockets,
+            allow,
+            registry_config: self.registry_config(),
+            dns: dns::for_containers(self),
+            overlay: overlay::for_containers(self),
+        }
     }
 
-    fn http(&self, service: Service, port: u16) -> HttpSettings {
+    pub fn http(&self, service: Service, port: u16) -> HttpSettings {
         let options = &self.spec.options;
         let credentials = self.host_paths.credentials(service);
         HttpSettings {
@@ -172,11 +202,11 @@ impl HostContext<'_> {
         SocketAddr::new(self.bind, port)
     }
 
-    fn data_dir(&self, service: Service) -> std::path::PathBuf {
+    pub fn data_dir(&self, service: Service) -> std::path::PathBuf {
         self.host_paths.var.join(service.name())
     }
 
-    fn pki(&self, service: Service) -> PkiPaths {
+    pub fn pki(&self, service: Service) -> PkiPaths {
         PkiPaths::in_dir(&self.host_paths.pki, service.name())
     }
 }

@@ -63,7 +63,7 @@ pub(super) async fn query_voters(run: &mut Run) -> Reports {
 pub(super) async fn query_host(host: &HostRun, options: &[&str]) -> Result<HostReport, RunError> {
     if let (None, Some(session)) = (&host.failure, &host.session) {
         match session.report().await {
-            Ok(Some(report)) => return Ok(report),
+            Ok(Some(report)) => return Ok(report.received()),
             // The session may have ended while the host still answers.
             Ok(None) | Err(SessionError::Lost(_) | SessionError::TimedOut(_)) => {}
             Err(error) => return Err(error.into()),
@@ -90,7 +90,7 @@ async fn query_by_command(
     if !options.is_empty() && matches!(output.exit, Exit::Code(USAGE_ERROR)) {
         output = connection.exec_as_root(&command, b"").await?;
     }
-    serde_json::from_slice(&output.stdout).map_err(|error| {
+    serde_json::from_slice(&output.stdout).map(HostReport::received).map_err(|error| {
         RunError::Failed(match (&output.exit, output.stderr.trim()) {
             (Exit::Code(COMMAND_NOT_FOUND), _) => NOT_INSTALLED.to_owned(),
             (_, "") => format!("the output of `mesoform report` is not valid: {error}"),

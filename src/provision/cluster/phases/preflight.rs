@@ -31,12 +31,13 @@ fn refuse(
     find_problems: impl Fn(&HostRun, &ExpectedHost) -> Vec<PreflightProblem>,
 ) -> Result<(), RunError> {
     let fingerprint = run.operator_dir.fingerprint();
+    let ports = run.spec.options.ports_of_services();
     for host in run.hosts.iter_mut().filter(|h| h.failure.is_none()) {
         let expected = ExpectedHost {
             cluster: &run.spec.name,
             ca_fingerprint: &fingerprint,
             state_dir: &run.operator_dir.dir,
-            ports: &run.spec.options.ports,
+            ports: &ports,
             task_user: &run.spec.options.task_user,
             upload_size: upload_size(host),
             now_ms: host.observed_at.as_millisecond(),

@@ -21,7 +21,8 @@ pub(super) fn extend_query(host: &HostRun, query: &mut StateQuery) {
 }
 
 /// Determines the services to remove. With `--check`, also reports them. Without `--prune`, only
-/// reports that they exist. Omits voters that are Raft members of the quorum (the key-value store):
+/// reports that they exist, unless a variable switches them off.
+/// Omits voters that are Raft members of the quorum (the key-value store):
 /// the module `membership` removes their services after they have left the quorum.
 pub(super) fn compare(run: &mut Run, quorum: &QuorumState) {
     for host in run.hosts.iter_mut().filter(|host| host.failure.is_none()) {
@@ -35,14 +36,16 @@ pub(super) fn compare(run: &mut Run, quorum: &QuorumState) {
         });
         let leftover: BTreeSet<Service> = leftover.collect();
         let name = &host.spec.name;
+        let is_removed =
+            |service: &Service| run.prune || run.spec.options.is_switched_off(*service);
         for service in &leftover {
-            run.observer.on_event(match (run.prune, run.options.check) {
+            run.observer.on_event(match (is_removed(service), run.options.check) {
                 (true, true) => removal_event(name, *service),
                 (true, false) => continue,
                 (false, _) => RunEvent::Notice { message: not_removed_message(name, *service) },
             });
         }
-        host.services_to_remove = if run.prune { leftover } else { BTreeSet::new() };
+        host.services_to_remove = leftover.into_iter().filter(is_removed).collect();
     }
 }
 

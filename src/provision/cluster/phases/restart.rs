@@ -159,7 +159,7 @@ fn leading_host(reports: &Reports, service: Service) -> Option<String> {
     let leads = |view: &View| match view {
         View::Master(view) => view.leading,
         View::Scheduler(view) => view.leading,
-        View::Quorum(_) | View::Agent(_) => false,
+        View::Quorum(_) | View::Agent(_) | View::Follower(_) | View::Overlay => false,
     };
     views.find(|(_, view)| leads(view)).map(|(host, _)| host.clone())
 }

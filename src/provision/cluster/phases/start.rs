@@ -31,7 +31,10 @@ pub(super) async fn start_in_waves(run: &mut Run) -> Result<(), RunError> {
         for service in services {
             match service {
                 // Tasks survive a restart of their agent, so all agents can restart at once.
-                Service::Agent => start_in_parallel(run, &[service], Instances::Running).await?,
+                // DNS and overlay serve only their own host.
+                Service::Agent | Service::Overlay | Service::Dns => {
+                    start_in_parallel(run, &[service], Instances::Running).await?
+                }
                 Service::Quorum => {
                     let running = changed_voters(run, |unit| unit.active == "active");
                     voter_stops::restart(run, running, Restart::Changed).await?;

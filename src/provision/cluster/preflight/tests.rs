@@ -37,7 +37,7 @@ fn problems_with(
         cluster: "ours",
         ca_fingerprint: "f00d",
         state_dir: Path::new(".mesoform/ours"),
-        ports: &spec.options.ports,
+        ports: &spec.options.ports_of_services(),
         task_user,
         upload_size: 20 * 1024 * 1024,
         now_ms: 1_000_000,

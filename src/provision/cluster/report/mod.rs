@@ -13,6 +13,7 @@ pub use certificate::{CA, CertificateView};
 pub use drained::{DrainedHost, ForeignTasks, drained_hosts, foreign_tasks};
 pub use etcd::{EtcdMember, EtcdView};
 pub use faults::{AppProblem, CrashLoop, FailedConnection, Obstacle};
+pub use mesoform_endpoints::FeedStatus;
 pub use renewal::RenewalView;
 
 use crate::member_list::RaftMember;
@@ -36,6 +37,9 @@ pub struct HostReport {
     pub version: String,
     pub arch: String,
     pub services: BTreeMap<Service, ServiceReport>,
+    /// Used only between host and operator; see [`Self::for_sending`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub more_services: BTreeMap<Service, ServiceReport>,
     /// Certificates of the services and of the root CA.
     pub certificates: Vec<CertificateView>,
     /// Set if services on this host use an external etcd.
@@ -55,6 +59,21 @@ pub struct HostReport {
 }
 
 impl HostReport {
+    /// Moves the services that the released command lines do not know to a field that they ignore.
+    #[must_use]
+    pub fn for_sending(mut self) -> Self {
+        (self.services, self.more_services) =
+            self.services.into_iter().partition(|(service, _)| service.is_core());
+        self
+    }
+
+    /// Reverts [`Self::for_sending`].
+    #[must_use]
+    pub fn received(mut self) -> Self {
+        self.services.append(&mut self.more_services);
+        self
+    }
+
     /// The voter's state, if it answered.
     pub fn quorum(&self) -> Option<&QuorumView> {
         match self.services.get(&Service::Quorum)?.view.as_ref()? {
@@ -125,6 +144,10 @@ pub enum View {
     Master(MasterView),
     Scheduler(SchedulerView),
     Agent(AgentView),
+    /// DNS or balancer.
+    Follower(FeedStatus),
+    /// The overlay service reports only to systemd.
+    Overlay,
 }
 
 /// The state that one voter reports.
@@ -246,6 +269,8 @@ pub struct SchedulerView {
     pub connected_master: Option<String>,
     /// The reason why the leading scheduler currently refuses changes.
     pub refused: Option<String>,
+    /// The scheduler's version has a table of endpoints.
+    pub serves_endpoints: bool,
     /// Number of apps; set by the leading scheduler.
     pub apps: Option<usize>,
     /// Apps without enough instances; set by the leading scheduler.

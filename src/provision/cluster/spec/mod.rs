@@ -1,8 +1,11 @@
 //! The validated description of a cluster, from its inventory.
 
 mod artifact_url;
+mod balancer;
 mod connection;
 mod containers;
+mod discovery;
+mod dns;
 mod engine;
 mod error;
 mod etcd;
@@ -15,6 +18,7 @@ mod list_items;
 mod new_host;
 mod notes;
 mod options;
+mod overlay;
 mod paths;
 mod reader;
 mod resolve;
@@ -24,7 +28,9 @@ mod variables;
 mod voters;
 
 pub use artifact_url::ArtifactUrl;
+pub use balancer::BalancerOptions;
 pub use containers::{ContainerOptions, RegistryConfig};
+pub use dns::DnsOptions;
 pub use error::{SpecError, SpecErrors};
 pub use etcd::{EtcdFiles, EtcdSpec};
 pub use extras::{ExtraUnit, Extras};
@@ -35,6 +41,7 @@ pub use new_host::{NewHost, has_masters, has_member, new_host_lines};
 pub use notes::ignored_settings;
 pub(crate) use options::ENROLMENT_PORT;
 pub use options::{Auth, Options, Ports, TASK_USER, Timing};
+pub use overlay::OverlayOptions;
 pub use paths::{inventory_folder, resolve_path};
 pub use resolve::{resolve, resolve_hosts};
 pub use roles::FormerRoles;

@@ -119,8 +119,8 @@ mod tests {
         let list = Inventory::load("h1,", &extra).unwrap();
         let more = new_host_lines(&list, &[new_agent("a1", "10.0.0.9")]);
         let spec = resolve(&Inventory::load_with_lines("h1,", &more, &extra).unwrap()).unwrap();
-        assert_eq!(spec.host("h1").unwrap().services.len(), 4);
-        assert_eq!(spec.host("a1").unwrap().services, [Service::Agent].into());
+        assert_eq!(spec.host("h1").unwrap().services.len(), 5);
+        assert_eq!(spec.host("a1").unwrap().services, [Service::Agent, Service::Dns].into());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-use super::{ArtifactUrl, ContainerOptions, JoinUrl};
+use super::{ArtifactUrl, BalancerOptions, ContainerOptions, DnsOptions, JoinUrl, OverlayOptions};
 use crate::Service;
 use mesoform_settings::Scheme;
 use serde::Serialize;
@@ -26,6 +26,9 @@ pub struct Options {
     #[serde(rename = "pass_on")]
     pub peer_distribution: bool,
     pub containers: ContainerOptions,
+    pub dns: DnsOptions,
+    pub balancer: BalancerOptions,
+    pub overlay: OverlayOptions,
 }
 
 /// The default user of tasks, created by `up` on agents.
@@ -133,6 +136,9 @@ impl Default for Options {
             join_url: None,
             peer_distribution: true,
             containers: ContainerOptions::default(),
+            dns: DnsOptions::default(),
+            balancer: BalancerOptions::default(),
+            overlay: OverlayOptions::default(),
         }
     }
 }

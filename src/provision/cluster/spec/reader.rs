@@ -73,6 +73,41 @@ impl<'a> Reader<'a, '_> {
         }
     }
 
+    /// A flag without a default.
+    pub fn switch(&mut self, name: &str) -> Option<bool> {
+        let var = self.get(name)?;
+        if var.as_bool().is_none() {
+            self.report_invalid(name, var, "yes or no");
+        }
+        var.as_bool()
+    }
+
+    /// A domain name, in lower case and without a final dot. It leaves room for one more label.
+    pub fn domain(&mut self, name: &str) -> Option<String> {
+        const MAX_LENGTH: usize = 253 - 64;
+        let var = self.get(name)?;
+        let is_label = |label: &str| {
+            (1..=63).contains(&label.len())
+                && label.chars().all(|c| c.is_ascii_alphanumeric() || c == '-')
+                && !label.starts_with('-')
+                && !label.ends_with('-')
+        };
+        let is_valid = |domain: &String| {
+            let top = domain.rsplit('.').next().unwrap_or_default();
+            domain.len() <= MAX_LENGTH
+                && domain.split('.').all(is_label)
+                && !top.chars().all(|c| c.is_ascii_digit())
+        };
+        let text = var.as_text().filter(|_| var.as_bool().is_none());
+        let domain = text.map(|text| text.strip_suffix('.').unwrap_or(&text).to_lowercase());
+        let domain = domain.filter(is_valid);
+        if domain.is_none() {
+            let wanted = "a domain name without scheme, port or `*`, such as example.com";
+            self.report_invalid(name, var, wanted);
+        }
+        domain
+    }
+
     /// The name of a user on the hosts.
     pub fn user(&mut self, name: &str, value: &mut String) {
         let Some(var) = self.get(name) else { return };
@@ -105,7 +140,7 @@ impl<'a> Reader<'a, '_> {
         url
     }
 
-    fn report_invalid(&mut self, name: &str, var: &Var, wanted: &str) {
+    pub fn report_invalid(&mut self, name: &str, var: &Var, wanted: &str) {
         let cause = format!("{name} is {}", var.value);
         self.spec_errors.add(&var.origin, cause, format!("set it to {wanted}"));
     }

@@ -30,13 +30,15 @@ const AGENTS: &[&str] = &[
 ];
 const QUORUM: &[&str] = &["quorum", "zookeeper", "zookeepers"];
 const SCHEDULERS: &[&str] = &["schedulers", "marathon"];
+const BALANCERS: &[&str] = &["balancers"];
 
 /// The names of the groups with each role.
-pub(super) const GROUPS: [(Service, &[&str]); 4] = [
+pub(super) const GROUPS: [(Service, &[&str]); 5] = [
     (Service::Master, MASTERS),
     (Service::Agent, AGENTS),
     (Service::Quorum, QUORUM),
     (Service::Scheduler, SCHEDULERS),
+    (Service::Balancer, BALANCERS),
 ];
 
 /// Whether the hosts of a group with this name have a role.
@@ -148,7 +150,7 @@ impl Roles {
         };
         // Hosts that have joined the cluster are in groups even if the inventory is a list.
         if self.is_host_list && ![MASTERS, AGENTS].into_iter().any(in_any) {
-            return Service::ALL.into();
+            return Service::CORE.into();
         }
         let master = in_any(MASTERS);
         let is_selected = |names: &[&str]| if names.is_empty() { master } else { in_any(names) };
@@ -157,6 +159,7 @@ impl Roles {
             (Service::Master, master),
             (Service::Scheduler, is_selected(self.schedulers)),
             (Service::Agent, in_any(AGENTS)),
+            (Service::Balancer, in_any(BALANCERS)),
         ];
         wanted.into_iter().filter_map(|(service, runs)| runs.then_some(service)).collect()
     }

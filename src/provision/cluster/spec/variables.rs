@@ -1,7 +1,7 @@
 //! Reads mesoform's variables for the whole cluster (`mesoform_…`).
 
 use super::reader::Reader;
-use super::{Auth, Options, Ports, SpecErrors, Timing, containers};
+use super::{Auth, Options, Ports, SpecErrors, Timing, balancer, containers, dns, overlay};
 use mesoform_inventory::{Host, Var, closest_name};
 use mesoform_settings::Scheme;
 use std::collections::HashSet;
@@ -23,6 +23,8 @@ const KNOWN_VARIABLES: &[&str] = &[
     "attributes",
     "auth",
     "authorized_keys",
+    "balancer_api_port",
+    "balancer_http_port",
     "bootstrap",
     "cluster_name",
     "container_allow",
@@ -30,8 +32,12 @@ const KNOWN_VARIABLES: &[&str] = &[
     "count",
     "cpus",
     "disk",
+    "dns",
+    "dns_port",
+    "dns_zone",
     "docker",
     "docker_registries",
+    "domain",
     "election_timeout_ms",
     "extra_cloud_config",
     "extra_files",
@@ -64,6 +70,9 @@ const KNOWN_VARIABLES: &[&str] = &[
     "metal_token_file",
     "metal_url",
     "network",
+    "overlay",
+    "overlay_port",
+    "overlay_range",
     "package_manager",
     // Whether hosts serve the binary to other hosts.
     "pass_on",
@@ -130,6 +139,9 @@ pub(super) fn options(hosts: &[&Host], spec_errors: &mut SpecErrors) -> Options 
     options.artifact_url = reader.artifact_url("mesoform_artifact_url");
     options.join_url = reader.join_url("mesoform_join_url");
     options.containers = containers::options(&mut reader);
+    options.dns = dns::read(&mut reader);
+    options.balancer = balancer::read(&mut reader);
+    options.overlay = overlay::read(&mut reader);
     options
 }
 

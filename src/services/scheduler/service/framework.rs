@@ -74,6 +74,7 @@ mod tests {
             failover_timeout_ms: 1000,
             leadership_ttl_ms: 1000,
             secrets: SchedulerSettings::SECRETS.into(),
+            discovery: Default::default(),
         }
     }
 

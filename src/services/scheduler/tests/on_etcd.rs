@@ -54,6 +54,7 @@ impl Scheduler {
             // Long enough that a busy machine does not cause an election.
             leadership_ttl_ms: 60_000,
             secrets: SchedulerSettings::SECRETS.into(),
+            discovery: Default::default(),
         };
         let shutdown = CancellationToken::new();
         let task = tokio::spawn(mesoform_scheduler::run(settings, shutdown.clone()));

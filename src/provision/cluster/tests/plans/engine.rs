@@ -338,6 +338,8 @@ fn agents_get_container_settings() {
         sockets: Some(vec!["/run/a.sock".into(), "/run/b.sock".into()]),
         registry_config: Some("/etc/mesoform/pki/agent-registries.json".into()),
         allow: vec![ContainerPermission::Privileged, ContainerPermission::HostPaths],
+        dns: settings.containers.dns.clone(),
+        overlay: None,
     };
     assert_eq!(settings.containers, wanted);
 }

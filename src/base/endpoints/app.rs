@@ -1,0 +1,71 @@
+use crate::names::{NamedApp, NamedPort, Naming};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The parts of an app's definition that decide its names and routes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct App {
+    /// Such as `/shop/web`.
+    pub id: Arc<str>,
+    pub labels: BTreeMap<String, String>,
+    pub ports: Vec<Port>,
+    pub naming: Naming,
+    pub has_health_checks: bool,
+}
+
+/// A port of an app.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Port {
+    pub name: Option<String>,
+    pub protocol: Protocol,
+    /// The port on which balancers may listen for the app; 0 if there is none.
+    pub service_port: u16,
+    /// The `containerPort` of a port mapping.
+    pub container_port: Option<u16>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+    /// Whether an HTTP health check uses this port.
+    pub has_http_check: bool,
+}
+
+/// The protocols of a port.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protocol {
+    #[default]
+    Tcp,
+    Udp,
+    #[serde(rename = "udp,tcp", alias = "tcp,udp")]
+    Both,
+}
+
+impl Protocol {
+    pub fn has_tcp(self) -> bool {
+        self != Self::Udp
+    }
+
+    pub fn has_udp(self) -> bool {
+        self != Self::Tcp
+    }
+}
+
+impl App {
+    /// The app as the rules for DNS names see it.
+    pub fn named(&self) -> NamedApp<'_> {
+        let ports = self.ports.iter().map(|port| NamedPort {
+            name: port.name.as_deref(),
+            container_port: port.container_port,
+            tcp: port.protocol.has_tcp(),
+            udp: port.protocol.has_udp(),
+        });
+        NamedApp {
+            id: &self.id,
+            labels: &self.labels,
+            naming: &self.naming,
+            ports: ports.collect(),
+        }
+    }
+}

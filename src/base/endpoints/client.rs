@@ -1,0 +1,171 @@
+//! Finds the leading scheduler, and follows its table.
+
+use crate::protocol::{NotLeading, POLL_PATH, POLL_TIME, Poll, REPORT_PATH, Report, Update};
+use crate::{Acknowledgement, FeedStatus, Table, replica};
+use mesoform_errors::cause;
+use reqwest::{Response, StatusCode};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time for the head of a response, in addition to [`POLL_TIME`].
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time for the body of a response, which may be a snapshot of some megabytes.
+const BODY_TIMEOUT: Duration = Duration::from_secs(60);
+/// The pause after all schedulers have failed doubles from the first to the last value.
+const FIRST_PAUSE: Duration = Duration::from_millis(25);
+const LAST_PAUSE: Duration = Duration::from_secs(1);
+
+pub(crate) struct Client {
+    pub tls: Arc<rustls::ClientConfig>,
+    pub schedulers: Vec<String>,
+    /// Without an acknowledgement.
+    pub report: Report,
+    pub acknowledgement: watch::Receiver<Option<Acknowledgement>>,
+    pub tables: watch::Sender<Option<Arc<Table>>>,
+    /// The client sets `scheduler` and `error`.
+    pub status: watch::Sender<FeedStatus>,
+}
+
+/// Why a scheduler sends no table.
+struct Failure {
+    cause: String,
+    /// `host:port` of the leader, as this scheduler knows it.
+    leader: Option<String>,
+}
+
+impl From<String> for Failure {
+    fn from(cause: String) -> Self {
+        Self { cause, leader: None }
+    }
+}
+
+impl From<reqwest::Error> for Failure {
+    fn from(error: reqwest::Error) -> Self {
+        cause(&error).into()
+    }
+}
+
+impl Client {
+    /// Never returns.
+    pub async fn run(self) {
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let mut causes = Vec::new();
+            for scheduler in &self.schedulers {
+                let mut failure = self.follow(scheduler).await;
+                let mut asked = scheduler.clone();
+                if let Some(leader) = failure.leader.take() {
+                    self.record_loss(&asked, &failure);
+                    (failure, asked) = (self.follow(&leader).await, leader);
+                }
+                if self.record_loss(&asked, &failure) {
+                    pause = FIRST_PAUSE;
+                    causes.clear();
+                }
+                causes.push(format!("{asked}: {}", failure.cause));
+            }
+            causes.dedup();
+            self.status.send_modify(|status| status.error = Some(causes.join("; ")));
+            // Followers that lose their leader together do not all return at the same time.
+            sleep(pause.mul_f64(rand::random_range(0.5..1.0))).await;
+            pause = (pause * 2).min(LAST_PAUSE);
+        }
+    }
+
+    /// Returns whether the table came from `scheduler` until `failure`.
+    fn record_loss(&self, scheduler: &str, failure: &Failure) -> bool {
+        let was_following = self.status.borrow().scheduler.is_some();
+        if was_following {
+            let error = format!("{scheduler}: {}", failure.cause);
+            tracing::warn!("keeping the last table of endpoints: {error}");
+            self.status
+                .send_modify(|status| (status.scheduler, status.error) = (None, Some(error)));
+        }
+        was_following
+    }
+
+    /// Follows one scheduler until it fails. Each call has its own connection, since that of a
+    /// failed scheduler may hang.
+    async fn follow(&self, scheduler: &str) -> Failure {
+        let http = reqwest::Client::builder()
+            .no_proxy()
+            .redirect(reqwest::redirect::Policy::none())
+            .connect_timeout(CONNECT_TIMEOUT)
+            .tls_backend_preconfigured(rustls::ClientConfig::clone(&self.tls))
+            .build();
+        let http = match http {
+            Ok(http) => http,
+            Err(error) => return error.into(),
+        };
+        let polling = async {
+            loop {
+                if let Err(failure) = self.poll(&http, scheduler).await {
+                    return failure;
+                }
+            }
+        };
+        tokio::select! {
+            failure = polling => failure,
+            never = self.send_acknowledgements(&http, scheduler) => match never {},
+        }
+    }
+
+    async fn poll(&self, http: &reqwest::Client, scheduler: &str) -> Result<(), Failure> {
+        let old = self.tables.borrow().clone().unwrap_or_default();
+        let poll = Poll { position: old.position, report: self.report() };
+        let request = http.post(format!("https://{scheduler}{POLL_PATH}")).json(&poll).send();
+        let limit = POLL_TIME + RESPONSE_TIMEOUT;
+        let response = timeout(limit, request).await.map_err(|_| no_answer(limit))??;
+        let update = timeout(BODY_TIMEOUT, read_update(response)).await;
+        let update = update.map_err(|_| no_answer(BODY_TIMEOUT))??;
+        if update.to != old.position {
+            let table = replica::apply(&old, &update);
+            let table = table.ok_or_else(|| "the changes are for another table".to_owned())?;
+            self.tables.send_replace(Some(Arc::new(table)));
+        }
+        if self.status.borrow().scheduler.is_none() {
+            tracing::info!("following the table of endpoints of {scheduler}");
+            let scheduler = Some(scheduler.to_owned());
+            self.status.send_modify(|status| (status.scheduler, status.error) = (scheduler, None));
+        }
+        Ok(())
+    }
+
+    /// Sends each new acknowledgement at once. If that fails, the next poll delivers it.
+    async fn send_acknowledgements(
+        &self,
+        http: &reqwest::Client,
+        scheduler: &str,
+    ) -> std::convert::Infallible {
+        let mut acknowledgement = self.acknowledgement.clone();
+        acknowledgement.mark_unchanged();
+        while acknowledgement.changed().await.is_ok() {
+            let request = http.post(format!("https://{scheduler}{REPORT_PATH}"));
+            let _ = request.json(&self.report()).timeout(RESPONSE_TIMEOUT).send().await;
+        }
+        std::future::pending().await
+    }
+
+    fn report(&self) -> Report {
+        Report { acknowledgement: self.acknowledgement.borrow().clone(), ..self.report.clone() }
+    }
+}
+
+async fn read_update(response: Response) -> Result<Update, Failure> {
+    let (status, body) = (response.status(), response.bytes().await?);
+    if status == StatusCode::OK {
+        let invalid = |error| format!("the table is invalid: {error}").into();
+        return serde_json::from_slice(&body).map_err(invalid);
+    }
+    Err(match serde_json::from_slice::<NotLeading>(&body) {
+        Ok(NotLeading { message, leader }) => Failure { cause: message, leader },
+        Err(_) => format!("it answers with the status {status}").into(),
+    })
+}
+
+fn no_answer(limit: Duration) -> String {
+    format!("no answer within {} s", limit.as_secs())
+}

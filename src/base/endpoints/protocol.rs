@@ -1,0 +1,65 @@
+//! The messages between a follower and the leading scheduler: JSON over HTTP with mutual TLS.
+//!
+//! A follower posts a [`Poll`] with the position of its table. The leader answers with an update as
+//! soon as its own table differs, and after [`POLL_TIME`] at the latest. Other schedulers answer
+//! with the status 503 and [`NotLeading`].
+
+use crate::Position;
+use crate::changes::Changes;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The path of a [`Poll`].
+pub const POLL_PATH: &str = "/mesoform/endpoints";
+/// The path of a [`Report`] that cannot wait for the next poll.
+pub const REPORT_PATH: &str = "/mesoform/endpoints/report";
+/// How long the leader holds a poll while nothing changes.
+pub const POLL_TIME: Duration = Duration::from_secs(2);
+
+/// Asks for the changes after `position`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Poll {
+    pub position: Position,
+    pub report: Report,
+}
+
+/// What a follower tells the leader. Its role and the name of its host are in its certificate.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Report {
+    /// A random number for each process. While a balancer restarts, its host has two.
+    pub process: u64,
+    /// The name or address of the host.
+    pub address: String,
+    /// See [`crate::Host::services`].
+    pub services: BTreeMap<String, u16>,
+    pub acknowledgement: Option<Acknowledgement>,
+}
+
+/// A balancer's statement that it routes by the table at `position`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Acknowledgement {
+    pub position: Position,
+    /// The tasks that are not servable in this table, but still have requests or connections.
+    pub busy: BTreeSet<Arc<str>>,
+}
+
+/// The answer to a [`Poll`].
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Update {
+    /// The position to which `steps` apply. `None`: they are a snapshot.
+    pub from: Option<Position>,
+    pub to: Position,
+    pub steps: Vec<Arc<Changes>>,
+    /// The leader is new, and may not know all hosts and results of health checks yet.
+    pub is_learning: bool,
+}
+
+/// The answer of a scheduler that does not lead.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NotLeading {
+    pub message: String,
+    /// `host:port` of the leader's API, if it is known.
+    pub leader: Option<String>,
+}

@@ -1,0 +1,131 @@
+//! The table of endpoints. Clones share all apps and hosts.
+
+use crate::App;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+
+/// The apps of a cluster with their running instances, and the cluster's own hosts.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Table {
+    pub position: Position,
+    /// By the id of the app, such as `/shop/web`. An entry stays the same `Arc` until it changes.
+    pub apps: BTreeMap<Arc<str>, Arc<AppEntry>>,
+    /// By host name: the hosts on which a service follows the table.
+    pub hosts: BTreeMap<Arc<str>, Arc<Host>>,
+    pub leaders: Leaders,
+}
+
+/// Identifies a version of the table.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Position {
+    /// A random number that each leader chooses. 0: the table is a copy from the disk.
+    pub epoch: u64,
+    /// Counts the updates within the epoch.
+    pub number: u64,
+}
+
+/// An app and its running instances.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AppEntry {
+    pub app: Arc<App>,
+    /// By task id.
+    pub instances: BTreeMap<Arc<str>, Arc<Instance>>,
+}
+
+/// A running task of an app.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Instance {
+    pub task_id: Arc<str>,
+    pub agent_id: String,
+    /// The name of the host.
+    pub host: String,
+    /// The address of the host.
+    pub address: IpAddr,
+    /// The container's own address. Other hosts may have no route to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub container_address: Option<IpAddr>,
+    /// Whether `container_address` belongs to the overlay network.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_on_overlay: bool,
+    /// In the order of [`App::ports`]. During a deployment, old instances may have other ports.
+    pub ports: Vec<InstancePort>,
+    pub health: Health,
+    /// The instance is about to be stopped, and must get no new requests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_draining: bool,
+}
+
+/// A port of an instance.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstancePort {
+    /// `None`: the port exists only at the container's address.
+    pub host: Option<u16>,
+    /// The port in the task's network. `None`: a port of the image, which only the agent knows.
+    pub container: Option<u16>,
+}
+
+/// The result of all health checks of an instance.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Health {
+    /// All checks pass, or the app has none.
+    Healthy,
+    Unhealthy,
+    /// A check has no result yet.
+    #[serde(other)]
+    Pending,
+}
+
+/// A host of the cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Host {
+    pub address: IpAddr,
+    /// The ports of its services: `quorum`, `master`, `scheduler`, `agent` and `balancer`.
+    pub services: BTreeMap<String, u16>,
+}
+
+/// The addresses of the leaders' APIs (5050 and 8080), and the names of their hosts.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Leaders {
+    pub master: Option<Leader>,
+    pub scheduler: Option<Leader>,
+}
+
+/// A leading master or scheduler.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Leader {
+    pub host: String,
+    pub address: SocketAddr,
+}
+
+impl Instance {
+    /// Whether the instance may get new requests.
+    pub fn is_servable(&self) -> bool {
+        self.health == Health::Healthy && !self.is_draining
+    }
+
+    /// Where other hosts reach the port with this index: at the host, or else at the container.
+    pub fn endpoint(&self, index: usize) -> Option<SocketAddr> {
+        let port = self.ports.get(index)?;
+        match port.host {
+            Some(host_port) => Some(SocketAddr::new(self.address, host_port)),
+            None => Some(SocketAddr::new(self.container_address?, port.container?)),
+        }
+    }
+}
+
+impl AppEntry {
+    pub fn new(app: App, instances: impl IntoIterator<Item = Instance>) -> Self {
+        let by_task = instances.into_iter().map(|i| (i.task_id.clone(), Arc::new(i)));
+        Self { app: Arc::new(app), instances: by_task.collect() }
+    }
+}
+
+impl FromIterator<AppEntry> for Table {
+    fn from_iter<I: IntoIterator<Item = AppEntry>>(entries: I) -> Self {
+        let apps = entries.into_iter().map(|entry| (entry.app.id.clone(), Arc::new(entry)));
+        Self { apps: apps.collect(), ..Self::default() }
+    }
+}

@@ -1,0 +1,26 @@
+use crate::{PkiPaths, Settings};
+use ipnet::Ipv4Net;
+use serde::{Deserialize, Serialize};
+use std::path::PathBuf;
+
+/// `overlay.yml`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct OverlaySettings {
+    pub format: u32,
+    pub cluster: String,
+    /// The name or address at which other hosts reach this host.
+    pub address: String,
+    /// `host:port` of each master's port for the cluster's services (5055).
+    pub masters: Vec<String>,
+    pub pki: PkiPaths,
+    /// The range that contains the subnets of all hosts.
+    pub range: Ipv4Net,
+    /// The UDP port of VXLAN.
+    pub port: u16,
+    pub data_dir: PathBuf,
+    /// The file that tells the agent the subnet of this host.
+    pub network_file: PathBuf,
+}
+
+impl Settings for OverlaySettings {}

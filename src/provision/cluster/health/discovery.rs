@@ -1,0 +1,62 @@
+//! Problems of DNS, balancer and overlay.
+
+use super::{Health, HealthProblem, Views, excerpt};
+use crate::report::{FeedStatus, View};
+use crate::{ClusterSpec, HostSpec, Reports, Service};
+
+/// The overlay service begins its status text with this while something is wrong.
+const PROBLEM_PREFIX: &str = "problem: ";
+
+impl Health {
+    pub(super) fn check_discovery(&mut self, spec: &ClusterSpec, reports: &Reports, views: &Views) {
+        // Without such a leader, no service can follow, and other checks name the cause.
+        let has_table = views.schedulers.iter().any(|(_, v)| v.leading && v.serves_endpoints);
+        for host in &spec.hosts {
+            let Some(Ok(report)) = reports.get(&host.name) else { continue };
+            let wanted = report.services.iter().filter(|(service, _)| host.runs(**service));
+            for (service, found) in wanted.filter(|(_, found)| found.is_up()) {
+                match &found.view {
+                    Some(View::Follower(status)) => {
+                        self.check_follower(host, *service, status, has_table);
+                    }
+                    Some(View::Overlay) => self.check_overlay(host, &found.status),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn check_follower(
+        &mut self,
+        host: &HostSpec,
+        service: Service,
+        status: &FeedStatus,
+        has_table: bool,
+    ) {
+        for warning in &status.warnings {
+            self.warnings.push(from_text(host, service, warning));
+        }
+        if has_table && status.scheduler.is_none() {
+            let cause = excerpt(status.error.as_deref().unwrap_or("it is connecting"));
+            let message = format!("the {service} gets no changes of apps ({cause})");
+            let remedy = "check that this host reaches the port of the schedulers";
+            let problem = HealthProblem::new(message, remedy);
+            self.problems.push(problem.on_host(&host.name).with_service(service));
+        }
+    }
+
+    fn check_overlay(&mut self, host: &HostSpec, status: &str) {
+        if let Some(text) = status.strip_prefix(PROBLEM_PREFIX) {
+            self.problems.push(from_text(host, Service::Overlay, text));
+        }
+    }
+}
+
+/// A problem that a service has described as "cause; cure".
+fn from_text(host: &HostSpec, service: Service, text: &str) -> HealthProblem {
+    let text = excerpt(text);
+    let logs = format!("see `journalctl -u {}` there", service.unit());
+    let (cause, remedy) = text.split_once("; ").unwrap_or((&text, &logs));
+    let problem = HealthProblem::new(format!("{service}: {cause}"), remedy);
+    problem.on_host(&host.name).with_service(service)
+}
