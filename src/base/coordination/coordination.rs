@@ -2,11 +2,13 @@ use crate::call::CALL_TIMEOUT;
 use crate::compare_and_swap::{CasResult, compare_and_swap};
 use crate::list::{list, range};
 use crate::pool::Pool;
+use crate::voters::{self, VoterStatus};
 use crate::watch::watch;
 use crate::{
     Entry, Leader, Leadership, Position, Result, WatchEvent, election, external_etcd, health_check,
     observe,
 };
+use futures::future::join_all;
 use mesoform_etcd::pb::RangeRequest;
 use mesoform_identity::Identity;
 use mesoform_settings::QuorumClientSettings;
@@ -45,6 +47,26 @@ impl Coordination {
     pub async fn check_consensus(&self) -> Result<()> {
         external_etcd::check_external_etcd(&self.pool).await?;
         self.get(CONSENSUS_KEY).await.map(drop)
+    }
+
+    /// Whether the quorum is an etcd that mesoform does not run.
+    pub fn is_external_etcd(&self) -> bool {
+        self.pool.external_etcd.is_some()
+    }
+
+    /// Asks all voters at once. Returns the endpoint of each, with its status or the cause why it has not answered
+    /// within `limit`.
+    pub async fn voter_statuses(
+        &self,
+        limit: Duration,
+    ) -> Vec<(String, std::result::Result<VoterStatus, String>)> {
+        let endpoints = self.pool.endpoints();
+        let mut reads = Vec::new();
+        for endpoint in endpoints {
+            reads.push(voters::status(endpoint.clone(), limit));
+        }
+        let statuses = join_all(reads).await;
+        endpoints.iter().map(|endpoint| endpoint.name().to_owned()).zip(statuses).collect()
     }
 
     /// The entry of `key`, if there is one.

@@ -4,7 +4,7 @@
 const ELECTIONS_PREFIX: &str = "/mesoform/election/";
 
 /// The prefix of all candidates of an election.
-pub(crate) fn election_prefix(election: &str) -> String {
+pub fn election_prefix(election: &str) -> String {
     format!("{ELECTIONS_PREFIX}{election}/")
 }
 

@@ -20,6 +20,7 @@ mod observe;
 mod op;
 mod pool;
 mod position;
+mod voters;
 mod watch;
 mod write_error;
 
@@ -30,7 +31,9 @@ pub use election::Leadership;
 pub use endpoint::{dial, dial_etcd};
 pub use entry::{Entry, Leader};
 pub use error::{CoordinationError, Result};
+pub use keys::election_prefix;
 pub use op::{MAX_OPS, Op};
 pub use position::Position;
+pub use voters::VoterStatus;
 pub use watch::WatchEvent;
 pub use write_error::WriteError;

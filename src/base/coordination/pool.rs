@@ -86,6 +86,10 @@ impl Pool {
         self.endpoints[self.connection().endpoint_index].name()
     }
 
+    pub(crate) fn endpoints(&self) -> &[VoterEndpoint] {
+        &self.endpoints
+    }
+
     pub(crate) fn voter_count(&self) -> usize {
         self.endpoints.len()
     }

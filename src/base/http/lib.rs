@@ -38,6 +38,7 @@ mod wire_protocol;
 
 pub use accept_header::AcceptHeader;
 pub use caller::{Caller, Encrypted, PeerCertificate};
+pub use connection::refuse_plain_http;
 pub use connection_budget::ConnectionBudget;
 pub use credentials::{Credentials, credential_line};
 pub use cross_origin::refuse_cross_origin;

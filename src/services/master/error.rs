@@ -1,4 +1,5 @@
 use mesoform_coordination::CoordinationError;
+use mesoform_gateway::GatewayError;
 use mesoform_http::HttpError;
 use mesoform_identity::IdentityError;
 use thiserror::Error;
@@ -12,4 +13,6 @@ pub enum MasterError {
     Coordination(#[from] CoordinationError),
     #[error(transparent)]
     Http(#[from] HttpError),
+    #[error(transparent)]
+    Gateway(#[from] GatewayError),
 }

@@ -6,9 +6,11 @@ use crate::leader_loop::LeaderLoop;
 use crate::{MasterError, api, internal_api, notify};
 use mesoform_access::{TokenStore, protect, token_routes, verification_route};
 use mesoform_coordination::Coordination;
+use mesoform_gateway::{Elections, Gateway};
 use mesoform_http::{ConnectionBudget, HttpServer, Limits as HttpLimits, require_roles};
 use mesoform_identity::{Identity, Role};
 use mesoform_settings::MasterSettings;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -28,7 +30,10 @@ pub async fn run(settings: MasterSettings, shutdown: CancellationToken) -> Resul
     let http_servers = bind_http_servers(&settings, &identity).await?;
     let coordination = Coordination::connect(&settings.quorum, &identity)?;
     let consensus = Quorum::new(coordination.clone());
-    let served = serve(&settings, consensus, &coordination, http_servers, shutdown).await;
+    let (address, elections) = (&settings.http.advertise, Elections::observe(&coordination));
+    let gateway =
+        Gateway::start(&identity, address, coordination.clone(), elections, shutdown.clone())?;
+    let served = serve(&settings, consensus, &coordination, &gateway, http_servers, shutdown).await;
     // Wait until this process has left the election. Otherwise its candidacy could still win, and
     // no master would lead until its lease ends.
     coordination.wait_until_withdrawn().await;
@@ -77,6 +82,7 @@ async fn serve<C: Consensus>(
     settings: &MasterSettings,
     consensus: C,
     coordination: &Coordination,
+    gateway: &Arc<Gateway>,
     http_servers: HttpServers,
     shutdown: CancellationToken,
 ) -> Result<(), MasterError> {
@@ -89,6 +95,7 @@ async fn serve<C: Consensus>(
     let leader_loop = tokio::spawn(parts.leader_loop.run(service.clone()));
     let tokens = TokenStore::new(coordination.clone());
     let public_routes = api::router(lookup.clone()).merge(token_routes(tokens.clone()));
+    let public_routes = public_routes.merge(api::lists::router(lookup.clone(), gateway));
     let (public, public_routes) = protect(http_servers.public, public_routes, tokens.clone());
     let verification = require_roles(&[Role::Agent], verification_route(tokens));
     let internal_routes = internal_api::router(lookup).merge(verification);

@@ -1,6 +1,7 @@
 use crate::core::LoadError;
 use crate::engine::JournalError;
 use mesoform_coordination::CoordinationError;
+use mesoform_gateway::GatewayError;
 use mesoform_http::HttpError;
 use mesoform_identity::IdentityError;
 use mesoform_mesos::ClientError;
@@ -15,6 +16,8 @@ pub enum SchedulerError {
     Coordination(#[from] CoordinationError),
     #[error(transparent)]
     Http(#[from] HttpError),
+    #[error(transparent)]
+    Gateway(#[from] GatewayError),
     #[error("cannot create the client for the leading scheduler: {0}")]
     Proxy(#[from] reqwest::Error),
     #[error("cannot create the client for the masters: {0}")]

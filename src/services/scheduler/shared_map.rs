@@ -31,6 +31,11 @@ impl<K, V> SharedMap<K, V> {
         self.len == 0
     }
 
+    /// Whether both maps are unchanged clones of one map. Maps that are not may still be equal.
+    pub fn is_clone_of(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.blocks, &other.blocks)
+    }
+
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> + Clone {
         self.blocks.iter().flat_map(|block| block.iter()).map(|(key, value)| (key, value))
     }

@@ -4,12 +4,14 @@ mod context;
 mod overloaded;
 mod pacing;
 mod pending_responses;
+mod plain_http;
 mod response_body;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use context::ServerContext;
 pub(crate) use pending_responses::PendingResponses;
+pub use plain_http::refuse_plain_http;
 
 use crate::Encrypted;
 use crate::guard::ConnectionInfo;
@@ -91,10 +93,11 @@ impl Connection {
         }
     }
 
-    async fn handshake(&self, stream: TcpStream) -> io::Result<AcceptedStream> {
+    async fn handshake(&self, mut stream: TcpStream) -> io::Result<AcceptedStream> {
         let Some(tls) = self.context.protocol.detect(&stream).await? else {
             return Ok(AcceptedStream::Plain(stream));
         };
+        refuse_plain_http(&mut stream).await?;
         let stream = tls.acceptor.accept(stream).await?;
         let certificate = tls.client_certificate(&stream);
         Ok(AcceptedStream::Tls(Box::new(stream), certificate))

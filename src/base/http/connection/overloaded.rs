@@ -15,16 +15,22 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_DISCARDED: u64 = 64 << 10;
 
 /// Sends status 503 to a client for which the server has no slot; if `http1` is false, only closes
-/// the connection. The request is read, too: closing a socket with unread data resets the
+/// the connection.
+pub(super) async fn send_overloaded<S>(stream: S, http1: bool)
+where
+    S: AsyncRead + AsyncWrite + Unpin,
+{
+    send_and_close(stream, if http1 { RESPONSE } else { "" }).await;
+}
+
+/// Sends `response`, and reads the request: closing a socket with unread data resets the
 /// connection, and the client would not see the response.
-pub(super) async fn send_overloaded<S>(mut stream: S, http1: bool)
+pub(super) async fn send_and_close<S>(mut stream: S, response: &str)
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
     let response = async {
-        if http1 {
-            stream.write_all(RESPONSE.as_bytes()).await?;
-        }
+        stream.write_all(response.as_bytes()).await?;
         stream.shutdown().await?;
         tokio::io::copy(&mut stream.take(MAX_DISCARDED), &mut tokio::io::sink()).await
     };

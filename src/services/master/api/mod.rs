@@ -1,6 +1,7 @@
 //! The HTTP API on the public port, with the paths of Mesos: `/x` and `/master/x`. The version and the views of
 //! the state also have paths with `.json`, for older tools.
 
+pub mod lists;
 mod local;
 pub mod scheduler;
 mod status;

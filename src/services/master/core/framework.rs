@@ -2,7 +2,6 @@ use super::amounts::Amounts;
 use super::task::Task;
 use super::{Now, StreamId};
 use mesoform_mesos::{AgentId, FrameworkInfo, OfferId, Resources, TaskId, TaskState, capability};
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +17,8 @@ pub struct Framework {
     pub stream_id: Option<StreamId>,
     pub suppressed: Suppressed,
     pub tasks: BTreeMap<TaskId, Arc<Task>>,
-    /// Finished tasks, in the API's JSON.
-    pub completed_tasks: VecDeque<Arc<Value>>,
+    /// The latest finished tasks, oldest first.
+    pub completed_tasks: VecDeque<Arc<Task>>,
     pub offers: BTreeSet<OfferId>,
     /// The resources of its tasks and offers.
     pub allocated: Amounts,
@@ -91,11 +90,11 @@ impl Framework {
         failover_timeout(&self.info)
     }
 
-    pub fn add_completed_task(&mut self, task: Value) {
+    pub fn add_completed_task(&mut self, task: Arc<Task>) {
         if self.completed_tasks.len() == MAX_COMPLETED_TASKS {
             self.completed_tasks.pop_front();
         }
-        self.completed_tasks.push_back(Arc::new(task));
+        self.completed_tasks.push_back(Arc::new(Arc::unwrap_or_clone(task).into_completed()));
     }
 }
 

@@ -37,7 +37,7 @@ pub use now::Now;
 pub use record::AgentRecord;
 pub use refusal::Refusal;
 pub use term::Term;
-pub use view::{AgentSummary, FencedSummary, FrameworkSummary};
+pub use view::{AgentSummary, FencedSummary, Fingerprint, FrameworkSummary};
 
 use agent::Agent;
 use agents::{Admission, AgentTotals, Fenced, Unreachable};

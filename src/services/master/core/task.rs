@@ -1,5 +1,5 @@
 use mesoform_mesos::agent_protocol::StatusUpdate;
-use mesoform_mesos::{AgentId, Resources, TaskInfo, TaskState, TaskStatus};
+use mesoform_mesos::{AgentId, CommandInfo, Resources, TaskInfo, TaskState, TaskStatus};
 
 /// A task, from its launch until its final update is acknowledged.
 #[derive(Debug, Clone)]
@@ -65,6 +65,19 @@ impl Task {
         if !self.state.is_terminal() && rank(state) >= rank(self.state) {
             self.state = state;
         }
+    }
+
+    /// The task without its command, environment and data, which may be large or secret, and which the API does not
+    /// show.
+    pub fn into_completed(mut self) -> Self {
+        let info = &mut self.info;
+        let user =
+            |command: CommandInfo| CommandInfo { user: command.user, ..CommandInfo::default() };
+        info.command = info.command.take().map(user);
+        info.container = info.container.take().map(|container| container.without_secrets());
+        (info.executor, info.data, self.pending) = (None, None, None);
+        self.statuses.iter_mut().for_each(|status| status.data = None);
+        self
     }
 
     /// Stores a status for the API. Replaces an earlier status with the same state, since some clients reject

@@ -106,13 +106,22 @@ impl EngineHandle {
         F: FnOnce(Result<Box<Core>, EngineError>) -> Response + Send + 'static,
     {
         let engine = self.clone();
-        let snapshot = async move { engine.snapshot().await };
+        let snapshot = async move { engine.read(|core| Box::new(core.clone())).await };
         self.responses.get(key.to_owned(), source, snapshot, build).await
     }
 
-    async fn snapshot(&self) -> Result<Box<Core>, EngineError> {
+    /// Calls `read` in the engine's event loop, so it must be quick. [`Self::respond`] is for large responses.
+    /// # Errors
+    /// The leadership has ended.
+    pub async fn read<T, F>(&self, read: F) -> Result<T, EngineError>
+    where
+        T: Send + 'static,
+        F: FnOnce(&Core) -> T + Send + 'static,
+    {
         let (reply, response) = oneshot::channel();
-        self.commands.send(Command::Snapshot(reply)).await.map_err(|_| EngineError::NotLeading)?;
+        // The receiver is dropped if the request was cancelled.
+        let command = Command::Read(Box::new(move |core| drop(reply.send(read(core)))));
+        self.commands.send(command).await.map_err(|_| EngineError::NotLeading)?;
         response.await.map_err(|_| EngineError::NotLeading)
     }
 

@@ -27,6 +27,6 @@ enum Command {
         change: CoreChange,
         reply: oneshot::Sender<Result<(), Refusal>>,
     },
-    /// Clone the core, to build a response from it.
-    Snapshot(oneshot::Sender<Box<Core>>),
+    /// Read from the core, for example to clone it for a response.
+    Read(Box<dyn FnOnce(&Core) + Send>),
 }

@@ -89,10 +89,7 @@ impl<L: Leadership> Engine<L> {
 
     fn handle_command(&mut self, command: Command) {
         match command {
-            Command::Snapshot(reply) => {
-                // The receiver is dropped if the request was cancelled.
-                let _ = reply.send(Box::new(self.core.clone()));
-            }
+            Command::Read(read) => read(&self.core),
             Command::Apply { new_stream, change, reply } => {
                 let stream_id = new_stream.as_ref().map(|(stream_id, _)| *stream_id);
                 self.streams.extend(new_stream);

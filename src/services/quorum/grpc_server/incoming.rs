@@ -81,8 +81,9 @@ impl HandshakePolicy {
         }
     }
 
-    async fn verify_client(&self, stream: TcpStream) -> Result<Connection, String> {
+    async fn verify_client(&self, mut stream: TcpStream) -> Result<Connection, String> {
         stream.set_nodelay(true).map_err(|e| e.to_string())?;
+        mesoform_http::refuse_plain_http(&mut stream).await.map_err(|e| e.to_string())?;
         let stream = self.tls.accept(stream).await.map_err(|e| e.to_string())?;
         let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
         let peer = peer_of(certificate.ok_or("no certificate")?).map_err(|e| e.to_string())?;

@@ -18,8 +18,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// The roles whose certificates give access to the whole API.
-const ALLOWED_ROLES: [CertRole; 2] = [CertRole::Operator, CertRole::Scheduler];
+/// The roles whose certificates give access to the whole API. Masters relay the requests of their clients.
+const ALLOWED_ROLES: [CertRole; 3] = [CertRole::Operator, CertRole::Scheduler, CertRole::Master];
 const LEADER_HEADER: HeaderName = HeaderName::from_static("x-marathon-leader");
 
 /// How long a deposed leader may take to finish its responses.
@@ -87,7 +87,7 @@ impl ApiServer {
                         forwarded = self.proxy.forward(&self.own_candidate, &leader, &api_request) => forwarded,
                         () = self.wait_for_end_of_grace_period(&leader) => match api_request.is_read() {
                             true => continue,
-                            false => Ok(Proxy::unknown_outcome(&leader.candidate)),
+                            false => Ok(self.proxy.unknown_outcome(&leader)),
                         },
                     };
                     let error = match forwarded {

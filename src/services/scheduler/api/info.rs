@@ -18,6 +18,8 @@ pub fn show(api: &ApiServer) -> Response {
     let port =
         api.own_candidate.http.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     let secure = api.scheme() == "https";
+    let master = api.masters.borrow().leader.clone();
+    let master_url = master.map(|master| format!("{}://{}/", api.scheme(), master.address));
     reply::ok(json!({
         "name": "marathon",
         "version": API_VERSION,
@@ -37,6 +39,7 @@ pub fn show(api: &ApiServer) -> Response {
             "local_port_min": 10000,
             "local_port_max": 20000,
             "master": view.and_then(|v| v.master.clone()),
+            "mesos_leader_ui_url": master_url,
         },
         "zookeeper_config": {},
         "http_config": {

@@ -11,6 +11,7 @@ mod drained;
 mod events;
 mod groups;
 mod info;
+mod instances;
 mod labels;
 mod leader;
 mod metrics;
@@ -25,6 +26,7 @@ mod standby;
 mod status;
 mod task_counts;
 mod tasks;
+mod topics;
 mod versions;
 
 use mesoform_http::Limits;

@@ -70,6 +70,12 @@ impl From<Problems> for ErrorResponse {
     }
 }
 
+impl From<mesoform_gateway::ApiError> for ErrorResponse {
+    fn from(error: mesoform_gateway::ApiError) -> Self {
+        Self::new(error.status, error.message)
+    }
+}
+
 impl From<Refusal> for ErrorResponse {
     fn from(refusal: Refusal) -> Self {
         let message = refusal.to_string();

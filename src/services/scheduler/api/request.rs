@@ -3,6 +3,7 @@ use crate::model::AppId;
 use axum::extract::{ConnectInfo, Query, Request};
 use bytes::Bytes;
 use http::{HeaderMap, Method, StatusCode, Uri};
+use hyper::upgrade::OnUpgrade;
 use mesoform_http::AcceptHeader;
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -21,6 +22,8 @@ pub struct ApiRequest {
     /// The address of the client, or of the scheduler that has forwarded the request. `None` only
     /// in tests.
     pub remote: Option<IpAddr>,
+    /// Set if the client asks to switch to another protocol.
+    pub upgrade: Option<OnUpgrade>,
 }
 
 impl ApiRequest {
@@ -44,6 +47,7 @@ impl ApiRequest {
             query: query.map(|q| q.0).unwrap_or_default(),
             body,
             remote: remote.map(|ConnectInfo(address)| address.ip()),
+            upgrade: parts.extensions.get().cloned(),
         })
     }
 

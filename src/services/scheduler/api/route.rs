@@ -18,6 +18,11 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
     if let ["mesoform", "drained", host @ ..] = &parts[..] {
         return drained::serve(handle, &request, host).await;
     }
+    match parts[..] {
+        ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
+        ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),
+        _ => {}
+    }
     let ["v2", resource, rest @ ..] = &parts[..] else {
         return Err(ErrorResponse::no_such_route());
     };

@@ -14,6 +14,8 @@ pub struct ApiServer {
     pub own_candidate: Candidate,
     pub cluster: String,
     pub role: watch::Receiver<Role>,
+    /// The election of the masters, for the link to the leader's web UI.
+    pub masters: watch::Receiver<mesoform_gateway::Election>,
     pub proxy: Proxy,
     pub standby: Standby,
     pub check_consensus: ConsensusCheck,

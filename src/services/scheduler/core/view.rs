@@ -62,6 +62,17 @@ impl View {
         Self { state, ..Self::default() }
     }
 
+    /// Whether apps, groups, instances and the launch queue are unchanged between two views of one core. A health check
+    /// counts only if its result differs from the last one, which is an event.
+    pub fn shares_apps_with(&self, other: &Self) -> bool {
+        self.events.next_number() == other.events.next_number()
+            && self.state.apps.is_clone_of(&other.state.apps)
+            && self.state.groups.is_clone_of(&other.state.groups)
+            && self.state.instances.is_clone_of(&other.state.instances)
+            && self.launch_queue.is_clone_of(&other.launch_queue)
+            && self.on_disconnected_agents == other.on_disconnected_agents
+    }
+
     /// The launch queue: apps with missing instances.
     pub fn queue(&self) -> impl Iterator<Item = QueueItem> {
         self.launch_queue.keys().filter_map(|id| self.queue_item(id))

@@ -10,6 +10,7 @@ use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standb
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
 use mesoform_coordination::Coordination;
+use mesoform_gateway::{Elections, Gateway};
 use mesoform_http::HttpServer;
 use mesoform_identity::{Identity, Role as CertRole};
 use mesoform_settings::SchedulerSettings;
@@ -42,13 +43,21 @@ pub async fn run(
     let own_candidate = candidate(&settings);
     let server =
         HttpServer::bind(&settings.http, Some(&identity)).await?.with_limits(api::limits());
-    let api_server =
-        api_server(&settings, &identity, &coordination, own_candidate.clone(), roles.clone())?;
     let stop = shutdown.child_token();
+    let elections = Elections::observe(&coordination);
+    let api_server = api_server(&settings, &identity, &coordination, &elections, roles.clone())?;
+    let gateway = Gateway::start(
+        &identity,
+        &own_candidate.http,
+        coordination.clone(),
+        elections,
+        stop.clone(),
+    )?;
     let records = api_server.standby.records.clone();
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
     let routes = api_server.router().merge(token_routes(tokens.clone()));
+    let routes = routes.merge(gateway.scheduler_routes());
     let (server, routes) = protect(server, routes, tokens);
     let serving = tokio::spawn(server.serve(routes, stop.clone()));
     let notifier = StatusNotifier::new(roles);
@@ -90,14 +99,15 @@ fn api_server(
     settings: &SchedulerSettings,
     identity: &Identity,
     coordination: &Coordination,
-    own_candidate: Candidate,
+    elections: &Elections,
     role: watch::Receiver<Role>,
 ) -> Result<ApiServer, SchedulerError> {
     // HTTP/1.1 uses one connection per concurrent request. On a shared connection, a slow client
     // would delay all others.
     let tls = identity.client_config_to(&[CertRole::Scheduler], &[b"http/1.1"])?;
     Ok(ApiServer {
-        own_candidate,
+        own_candidate: candidate(settings),
+        masters: elections.masters.clone(),
         cluster: settings.cluster.clone(),
         role,
         proxy: Proxy::new(&tls)?,

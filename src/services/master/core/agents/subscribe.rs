@@ -69,7 +69,7 @@ impl Core {
     }
 
     /// The host name of the agent with this id, if it is known.
-    pub(super) fn host_of(&self, id: &AgentId) -> Option<&String> {
+    pub(in crate::core) fn host_of(&self, id: &AgentId) -> Option<&String> {
         let agent = self.agents.get(id).map(|a| &a.info.hostname);
         let recovering = || self.recovering.get(id).map(|r| &r.hostname);
         let unreachable = || self.unreachable.get(id).map(|u| &u.record.hostname);

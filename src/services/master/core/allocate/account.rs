@@ -46,10 +46,9 @@ impl Core {
     pub(in crate::core) fn remove_task(&mut self, key: &TaskKey) {
         let (framework_id, task_id) = key;
         self.release(key);
-        let json = self.task_json(key);
         let Some(framework) = self.frameworks.get_mut(framework_id) else { return };
         let Some(task) = framework.tasks.remove(task_id) else { return };
-        framework.add_completed_task(json);
+        framework.add_completed_task(task.clone());
         if task.state.is_terminal() {
             *self.ended_tasks.entry(task.state).or_default() += 1;
         }

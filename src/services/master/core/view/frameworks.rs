@@ -103,7 +103,7 @@ impl Core {
             "offered_resources": resources_json(&offered),
             "tasks": tasks_json(reachable),
             "unreachable_tasks": tasks_json(unreachable),
-            "completed_tasks": framework.completed_tasks,
+            "completed_tasks": tasks_json(framework.completed_tasks.iter().collect()),
             "offers": framework.offers.iter().map(|o| json!({ "id": o.value })).collect::<Vec<_>>(),
             "executors": [],
         });

@@ -85,10 +85,8 @@ impl Core {
     /// The ids of all frameworks, each with the ids of the agents that run or have run its tasks.
     fn agents_of_frameworks(&self) -> Vec<(&str, BTreeSet<&str>)> {
         let agents = self.frameworks.iter().map(|(id, framework)| {
-            let current = framework.tasks.values().map(|task| task.agent_id.as_str());
-            let completed = framework.completed_tasks.iter();
-            let completed = completed.filter_map(|task| task["slave_id"].as_str());
-            (id.as_str(), current.chain(completed).collect())
+            let tasks = framework.tasks.values().chain(&framework.completed_tasks);
+            (id.as_str(), tasks.map(|task| task.agent_id.as_str()).collect())
         });
         agents.collect()
     }

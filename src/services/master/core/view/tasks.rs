@@ -1,17 +1,10 @@
 use super::resources::resources_json;
+use crate::core::Core;
 use crate::core::task::Task;
-use crate::core::{Core, TaskKey};
 use mesoform_mesos::{FrameworkId, TaskState, TaskStatus};
 use serde_json::{Map, Value, json};
 
 impl Core {
-    /// A task in Mesos' `/state`; null if it is unknown.
-    pub(in crate::core) fn task_json(&self, (framework_id, task_id): &TaskKey) -> Value {
-        let framework = self.frameworks.get(framework_id);
-        let task = framework.and_then(|f| f.tasks.get(task_id));
-        task.map_or(Value::Null, |task| render(framework_id, task))
-    }
-
     /// The state that the API shows.
     pub(in crate::core) fn visible_state(task: &Task) -> TaskState {
         if task.unreachable && !task.state.is_terminal() {
@@ -24,8 +17,11 @@ impl Core {
     /// Mesos' `/tasks`.
     pub fn tasks_json(&self) -> Value {
         let all = self.frameworks.iter().flat_map(|(id, framework)| {
-            let current = framework.tasks.values().map(move |task| render(id, task));
-            current.chain(framework.completed_tasks.iter().map(|task| (**task).clone()))
+            framework
+                .tasks
+                .values()
+                .chain(&framework.completed_tasks)
+                .map(move |task| render(id, task))
         });
         json!({ "tasks": all.collect::<Vec<_>>() })
     }

@@ -243,7 +243,7 @@ async fn an_agents_certificate_gives_no_access() {
     assert_eq!(response.status, StatusCode::FORBIDDEN);
     let response = send(&scheduler.router, as_role(CertRole::Agent, "/ping")).await;
     assert_eq!(response.status, StatusCode::OK);
-    for role in [CertRole::Operator, CertRole::Scheduler] {
+    for role in [CertRole::Operator, CertRole::Scheduler, CertRole::Master] {
         assert_eq!(send(&scheduler.router, as_role(role, "/v2/apps")).await.status, StatusCode::OK);
     }
 }

@@ -93,6 +93,7 @@ pub fn api_server(
         own_candidate,
         cluster: "demo".to_owned(),
         role,
+        masters: watch::channel(Default::default()).1,
         proxy: Proxy::new(&empty_tls_config()).unwrap(),
         standby: Standby::default(),
         check_consensus: Arc::new(check_consensus),

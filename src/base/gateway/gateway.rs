@@ -1,0 +1,93 @@
+use crate::agent_directory::AgentDirectory;
+use crate::changes::ChangeFeed;
+use crate::client::{self, PROTOCOLS};
+use crate::election::Elections;
+use crate::error::{ApiError, GatewayError};
+use crate::leader_client::LeaderClient;
+use crate::views::{Page, TASKS, TaskRow};
+use mesoform_coordination::Coordination;
+use mesoform_identity::{Identity, Peer, Role};
+use serde::Deserialize;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio_util::sync::CancellationToken;
+
+/// How long an agent may send nothing while a response is open.
+const AGENT_STALL_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a list of agents waits for the scheduler.
+const DRAINED_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The clients with which a master or a scheduler reaches the rest of the cluster.
+#[derive(Debug)]
+pub struct Gateway {
+    /// The cluster, role and host of this service.
+    pub(crate) own: Peer,
+    pub(crate) coordination: Coordination,
+    pub(crate) masters: LeaderClient,
+    pub(crate) schedulers: LeaderClient,
+    pub(crate) agent_client: reqwest::Client,
+    pub(crate) changes: ChangeFeed,
+    pub(crate) shutdown: CancellationToken,
+    agents: AgentDirectory,
+}
+
+/// The response of the scheduler's `/mesoform/drained`.
+#[derive(Deserialize)]
+struct DrainedHosts {
+    hosts: Vec<DrainedHost>,
+}
+
+#[derive(Deserialize)]
+struct DrainedHost {
+    host: String,
+}
+
+impl Gateway {
+    /// Starts the gateway of the service with `identity`, whose public API has the address `own_address`. Must be
+    /// called within a tokio runtime.
+    /// # Errors
+    /// The HTTP clients cannot be created.
+    pub fn start(
+        identity: &Identity,
+        own_address: &str,
+        coordination: Coordination,
+        elections: Elections,
+        shutdown: CancellationToken,
+    ) -> Result<Arc<Self>, GatewayError> {
+        let masters = LeaderClient::new(Role::Master, elections.masters, identity, own_address)?;
+        let schedulers =
+            LeaderClient::new(Role::Scheduler, elections.schedulers, identity, own_address)?;
+        let tls = identity.client_config_to(&[Role::Agent], PROTOCOLS)?;
+        let agent_client = client::builder(&tls).read_timeout(AGENT_STALL_TIMEOUT).build()?;
+        Ok(Arc::new(Self {
+            own: identity.peer().clone(),
+            changes: ChangeFeed::start(masters.clone(), schedulers.clone(), shutdown.clone()),
+            agents: AgentDirectory::new(masters.clone()),
+            coordination,
+            masters,
+            schedulers,
+            agent_client,
+            shutdown,
+        }))
+    }
+
+    pub fn agents(&self) -> &AgentDirectory {
+        &self.agents
+    }
+
+    /// The leading master's tasks that match `query`, a query string of `/mesoform/tasks`.
+    /// # Errors
+    /// The query is invalid, or no master answers.
+    pub async fn tasks(&self, query: &str) -> Result<Page<TaskRow>, ApiError> {
+        self.masters.get_json(&format!("{TASKS}?{query}")).await
+    }
+
+    /// The names of the drained hosts; `None` if no scheduler answers quickly.
+    pub async fn drained_hosts(&self) -> Option<BTreeSet<String>> {
+        self.schedulers.leader()?;
+        let read = self.schedulers.get_json::<DrainedHosts>("/mesoform/drained");
+        let drained = tokio::time::timeout(DRAINED_TIMEOUT, read).await.ok()?.ok()?;
+        Some(drained.hosts.into_iter().map(|drained| drained.host).collect())
+    }
+}

@@ -1,0 +1,78 @@
+use super::{Amounts, Page};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The query of `/mesoform/agents`, besides [`super::ListQuery`].
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+pub struct AgentFilter {
+    pub state: Option<AgentState>,
+    /// Saves the request to the scheduler for [`AgentRow::drained`].
+    pub without_drained: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AgentList {
+    #[serde(flatten)]
+    pub page: Page<AgentRow>,
+    pub totals: AgentTotals,
+}
+
+/// Sums for the whole cluster, whatever the filter.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct AgentTotals {
+    pub agents: usize,
+    pub active: usize,
+    pub tasks: usize,
+    pub total: Amounts,
+    pub used: Amounts,
+    pub free: Amounts,
+}
+
+/// An agent. The master knows little more than id and host of one that is recovering or unreachable.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+pub struct AgentRow {
+    pub id: String,
+    pub host: String,
+    /// `host:port` of its API, as the agent has reported it.
+    pub address: Option<String>,
+    pub state: AgentState,
+    /// `None` if no scheduler has answered.
+    pub drained: Option<bool>,
+    pub obstacles: Vec<Obstacle>,
+    pub attributes: BTreeMap<String, String>,
+    pub total: Amounts,
+    pub used: Amounts,
+    /// Not used by tasks. Includes resources in open offers.
+    pub free: Amounts,
+    pub tasks: usize,
+    pub registered_at: Option<f64>,
+    pub unreachable_since: Option<f64>,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum AgentState {
+    #[default]
+    Active,
+    /// The agent does not answer, but has not timed out yet.
+    Disconnected,
+    /// The agent has not registered again since the election.
+    Recovering,
+    Unreachable,
+}
+
+/// Why an agent cannot start a kind of task.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Obstacle {
+    pub blocks: Blocked,
+    pub reason: String,
+}
+
+/// The tasks that an obstacle blocks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Blocked {
+    All,
+    Containers,
+}

@@ -1,0 +1,108 @@
+use super::{Amounts, Page};
+use mesoform_mesos::TaskState;
+use serde::de::IntoDeserializer as _;
+use serde::de::value::{Error, StrDeserializer};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The query of `/mesoform/tasks`, besides [`super::ListQuery`].
+#[derive(Debug, Clone, Default, Deserialize)]
+pub struct TaskFilter {
+    pub id: Option<String>,
+    pub state: Option<StateFilter>,
+    /// The id or the host name of an agent.
+    pub agent: Option<String>,
+    pub framework: Option<String>,
+    pub app: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(try_from = "String")]
+pub enum StateFilter {
+    Active,
+    Ended,
+    Only(TaskState),
+}
+
+impl StateFilter {
+    pub fn matches(self, state: TaskState) -> bool {
+        match self {
+            Self::Active => !state.is_terminal(),
+            Self::Ended => state.is_terminal(),
+            Self::Only(wanted) => state == wanted,
+        }
+    }
+}
+
+impl TryFrom<String> for StateFilter {
+    type Error = &'static str;
+
+    fn try_from(name: String) -> Result<Self, Self::Error> {
+        match name.as_str() {
+            "active" => Ok(Self::Active),
+            "ended" => Ok(Self::Ended),
+            state => {
+                let state: StrDeserializer<'_, Error> = state.into_deserializer();
+                let unknown = |_| "expected `active`, `ended`, or a state such as `TASK_RUNNING`";
+                TaskState::deserialize(state).map(Self::Only).map_err(unknown)
+            }
+        }
+    }
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct TaskList {
+    #[serde(flatten)]
+    pub page: Page<TaskRow>,
+    /// The number of tasks in each state that match all filters except `state`.
+    pub states: BTreeMap<TaskState, usize>,
+}
+
+/// A task, without its command and environment.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct TaskRow {
+    pub id: String,
+    pub name: String,
+    /// Set if the task's id has Marathon's format.
+    pub app: Option<String>,
+    pub framework_id: String,
+    pub framework_name: String,
+    pub agent_id: String,
+    /// `None` if the agent was removed.
+    pub host: Option<String>,
+    /// As [`super::AgentRow::address`].
+    pub agent_address: Option<String>,
+    pub state: TaskState,
+    /// The result of health checks that the agent runs.
+    pub healthy: Option<bool>,
+    /// The message of the last status.
+    pub message: Option<String>,
+    pub resources: Amounts,
+    pub image: Option<String>,
+    /// The time of the first status.
+    pub started_at: Option<f64>,
+    /// The time of the last status.
+    pub updated_at: Option<f64>,
+    /// The path of the sandbox in the agent's `/files/` routes.
+    pub sandbox: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct TaskDetails {
+    #[serde(flatten)]
+    pub task: TaskRow,
+    pub labels: BTreeMap<String, String>,
+    /// The host ports, such as `[31000-31001]`.
+    pub ports: Option<String>,
+    /// The last status of each state, oldest first.
+    pub statuses: Vec<StatusRow>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct StatusRow {
+    pub state: TaskState,
+    pub timestamp: Option<f64>,
+    pub healthy: Option<bool>,
+    pub message: Option<String>,
+    pub reason: Option<String>,
+}

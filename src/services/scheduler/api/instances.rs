@@ -1,0 +1,45 @@
+//! `/mesoform/instances`: the tasks of `/v2/tasks` in pages, for apps with thousands of instances.
+
+use super::app_json::task_json;
+use super::reply::{ErrorResponse, HandlerResult, READ_METHODS};
+use super::request::{ApiRequest, app_id};
+use super::role::LeaderHandle;
+use crate::core::View;
+use crate::model::Instance;
+use axum::Json;
+use axum::response::IntoResponse;
+use mesoform_gateway::views::{ListQuery, Order, compare_names};
+use mesoform_mesos::TaskState;
+
+pub async fn serve(handle: &LeaderHandle, request: ApiRequest) -> HandlerResult {
+    if !request.is_read() {
+        return Err(ErrorResponse::method_not_allowed(READ_METHODS));
+    }
+    let view = handle.view();
+    Ok(handle.responses.build(move || list(&view, &request).into_response()).await)
+}
+
+fn list(view: &View, request: &ApiRequest) -> HandlerResult {
+    let query = ListQuery::of(&request.uri)?;
+    let instances: Vec<_> = match request.param("app").filter(|app| !app.is_empty()) {
+        Some(app) => {
+            let id = app_id(&[app.trim_matches('/')])?;
+            view.state.apps.get(&id).ok_or_else(|| ErrorResponse::no_such_app(&id))?;
+            view.state.instances_of(&id).collect()
+        }
+        None => view.state.instances.values().flat_map(|all| all.values()).collect(),
+    };
+    let entries = instances.into_iter().map(|instance| (&**instance, view.state_of(instance)));
+    let entries = entries.filter(|(instance, state)| {
+        query.matches(|| [instance.id.task_id(), instance.host.clone(), state.to_string()])
+    });
+    let orders: [Order<(&Instance, TaskState)>; 5] = [
+        ("id", |a, b| a.0.id.cmp(&b.0.id)),
+        ("host", |a, b| compare_names(&a.0.host, &b.0.host)),
+        ("state", |a, b| a.1.cmp(&b.1)),
+        ("started", |a, b| a.0.staged_at.cmp(&b.0.staged_at)),
+        ("version", |a, b| a.0.version.cmp(&b.0.version)),
+    ];
+    let page = query.page(entries.collect(), &orders, |(instance, _)| task_json(view, instance))?;
+    Ok(Json(page).into_response())
+}
