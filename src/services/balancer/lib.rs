@@ -9,8 +9,14 @@ use tokio_util::sync::CancellationToken;
 /// # Errors
 /// The certificate is unusable.
 pub async fn run(settings: BalancerSettings, shutdown: CancellationToken) -> Result<(), FeedError> {
-    let _feed = Feed::start(&settings.feed, Role::Balancer, &shutdown).await?;
+    let mut feed = Feed::start(&settings.feed, Role::Balancer, &shutdown).await?;
     mesoform_notify::Notifier::default().ready();
-    shutdown.cancelled().await;
+    feed.tables.mark_changed();
+    while feed.tables.changed().await.is_ok() {
+        let position = feed.tables.borrow().as_ref().map(|table| table.position);
+        let acknowledge =
+            |position| mesoform_endpoints::Acknowledgement { position, ..Default::default() };
+        feed.acknowledgement.send_replace(position.map(acknowledge));
+    }
     Ok(())
 }

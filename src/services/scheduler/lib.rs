@@ -2,13 +2,14 @@
 //!
 //! `core` makes the decisions, without IO. `engine` commits them to the quorum (the key-value
 //! store) before they take effect. `mesos` is the subscription at the leading master. `api` is
-//! Marathon's HTTP API: every scheduler serves it, and forwards requests to the leader. `service`
-//! starts all these parts.
+//! Marathon's HTTP API: every scheduler serves it, and forwards requests to the leader. `feed`
+//! publishes the table of endpoints. `service` starts all these parts.
 
 mod api;
 mod core;
 mod engine;
 mod error;
+mod feed;
 mod mesos;
 mod model;
 mod records;

@@ -36,6 +36,11 @@ impl<K, V> SharedMap<K, V> {
         Arc::ptr_eq(&self.blocks, &other.blocks)
     }
 
+    /// Whether one map is an unchanged clone of the other. Takes constant time.
+    pub fn is_same(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.blocks, &other.blocks)
+    }
+
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> + Clone {
         self.blocks.iter().flat_map(|block| block.iter()).map(|(key, value)| (key, value))
     }

@@ -17,3 +17,7 @@ pub fn describe(app: &App, settings: Option<&RouteSettings>) -> Exposure {
     let url = domain.map(|domain| format!("http://{}.{domain}", app_label(&app.id)));
     Exposure { urls: url.into_iter().collect(), warnings: Vec::new() }
 }
+
+pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Exposure> {
+    apps.iter().map(|app| describe(app, settings)).collect()
+}

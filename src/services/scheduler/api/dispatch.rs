@@ -6,7 +6,7 @@ use super::request::ApiRequest;
 use super::role::{ElectedLeader, LeaderHandle, Role, Term};
 use super::server::ApiServer;
 use super::standby::Standby;
-use super::{Proxy, info, leader, metrics, reply, route, status};
+use super::{Proxy, addresses, endpoints, info, leader, metrics, reply, route, status};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
@@ -33,6 +33,10 @@ impl ApiServer {
 
     /// Handles a request. If no leader responds, reads are served from the local copy of the stored state.
     async fn answer(&self, caller: Option<Caller>, api_request: ApiRequest) -> Response {
+        if endpoints::is_for_feed(&api_request) {
+            let served = endpoints::serve(self, caller, &api_request).await;
+            return served.unwrap_or_else(ErrorResponse::into_response);
+        }
         if let Some(response) = self.answer_locally(&api_request) {
             return response;
         }
@@ -51,7 +55,7 @@ impl ApiServer {
         tokio::select! {
             biased;
             response = self.dispatch_to_leader(api_request) => response,
-            handle = self.standby.wait_until_leaderless() => respond(&handle, standby_request).await,
+            handle = self.standby.wait_until_leaderless() => respond(self, &handle, standby_request).await,
         }
     }
 
@@ -146,7 +150,7 @@ impl ApiServer {
     }
 
     async fn answer_as_leader(&self, handle: &LeaderHandle, api_request: ApiRequest) -> Response {
-        let mut response = respond(handle, api_request).await;
+        let mut response = respond(self, handle, api_request).await;
         let url = format!("{}://{}", self.scheme(), self.own_candidate.http);
         if let Ok(url) = HeaderValue::from_str(&url) {
             response.headers_mut().insert(LEADER_HEADER, url);
@@ -202,8 +206,13 @@ impl ApiServer {
     }
 }
 
-async fn respond(handle: &LeaderHandle, api_request: ApiRequest) -> Response {
-    let outcome = route::route(handle, api_request).await;
+async fn respond(api: &ApiServer, handle: &LeaderHandle, api_request: ApiRequest) -> Response {
+    let outcome = match api_request.parts()[..] {
+        ["mesoform", "addresses", ref app @ ..] => {
+            addresses::serve(handle, &api.feed.settings, &api_request, app).await
+        }
+        _ => route::route(handle, api_request).await,
+    };
     let mut response = outcome.unwrap_or_else(ErrorResponse::into_response);
     let no_cache = HeaderValue::from_static("no-cache, no-store, must-revalidate");
     response.headers_mut().insert(header::CACHE_CONTROL, no_cache);

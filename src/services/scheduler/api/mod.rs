@@ -2,12 +2,14 @@
 //! engine (the leading scheduler's event loop). The API has its own router: app ids contain
 //! slashes, and clients send these slashes doubled or escaped, or add a trailing slash.
 
+mod addresses;
 mod app_json;
 mod app_list;
 mod apps;
 mod deployments;
 mod dispatch;
 mod drained;
+mod endpoints;
 mod events;
 mod groups;
 mod info;

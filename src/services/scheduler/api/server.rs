@@ -1,6 +1,7 @@
 use super::Proxy;
 use super::role::{Candidate, Role};
 use super::standby::Standby;
+use crate::feed::EndpointFeed;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -18,6 +19,7 @@ pub struct ApiServer {
     pub masters: watch::Receiver<mesoform_gateway::Election>,
     pub proxy: Proxy,
     pub standby: Standby,
+    pub feed: EndpointFeed,
     pub check_consensus: ConsensusCheck,
     /// Whether the quorum is an etcd that mesoform does not run.
     pub uses_external_etcd: bool,

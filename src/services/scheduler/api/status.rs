@@ -34,6 +34,7 @@ pub fn show(api: &ApiServer) -> Response {
         body["framework_id"] = view.state.framework_id.clone().into();
         body["connected_master"] = view.master.clone().into();
         body["refused"] = handle.read_only_reason.clone().into();
+        body["serves_endpoints"] = handle.read_only_reason.is_none().into();
         body["apps"] = view.state.apps.len().into();
         body["instances"] = instances(&view);
         body["deployments"] = view.state.deployments().len().into();

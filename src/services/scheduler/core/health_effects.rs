@@ -2,7 +2,7 @@
 
 use super::health::ProbeResult;
 use super::{Core, Effect, Event, Now, Output};
-use crate::model::{AppDefinition, Goal, Instance};
+use crate::model::{Goal, Instance};
 use mesoform_mesos::TaskState;
 use std::sync::Arc;
 
@@ -10,19 +10,10 @@ impl Core {
     /// Schedules the health checks of `instance` if it runs.
     pub(super) fn schedule_health_checks(&mut self, instance: &Instance, now: Now) {
         if instance.is_running()
-            && let Some(app) = self.launched_from(instance)
+            && let Some(app) = self.state.launched_from(instance)
         {
             self.health.start(instance, &app, now, &mut self.random);
         }
-    }
-
-    /// The definition that `instance` was launched from, if it is still known.
-    pub(super) fn launched_from(&self, instance: &Instance) -> Option<Arc<AppDefinition>> {
-        let versions = self.state.versions.get(&instance.app);
-        let launched = versions.and_then(|all| all.get(&instance.version)).cloned();
-        let has_same_config =
-            |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
-        launched.or_else(|| self.state.apps.get(&instance.app).cloned().filter(has_same_config))
     }
 
     /// Whether `instance` runs and its health checks pass.

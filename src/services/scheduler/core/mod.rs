@@ -62,7 +62,7 @@ pub use now::Now;
 pub use offer::{Offer, decimal, milli};
 pub use offer_stats::OfferStats;
 pub use output::Output;
-pub use state::State;
+pub use state::{Instances, State};
 pub use totals::Totals;
 pub use view::{QueueItem, View};
 

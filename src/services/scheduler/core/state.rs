@@ -166,6 +166,15 @@ impl State {
         }
     }
 
+    /// The definition that `instance` was launched from, if it is still known.
+    pub fn launched_from(&self, instance: &Instance) -> Option<Arc<AppDefinition>> {
+        let versions = self.versions.get(&instance.app);
+        let launched = versions.and_then(|all| all.get(&instance.version)).cloned();
+        let has_same_config =
+            |app: &Arc<AppDefinition>| app.config_version() == instance.config_version;
+        launched.or_else(|| self.apps.get(&instance.app).cloned().filter(has_same_config))
+    }
+
     /// The definition of an app before a deployment.
     pub fn definition_of(&self, original: &OriginalApp) -> Option<Arc<AppDefinition>> {
         match original.version {

@@ -46,7 +46,7 @@ pub use health_check::{HealthCheck, HealthProtocol, IpProtocol};
 pub use instance::{Goal, Instance, delays_next_launch, is_active_state};
 pub use instance_id::InstanceId;
 pub use network::{MESOS_BRIDGE, NO_NETWORK, Network, NetworkMode};
-pub use port_definition::PortDefinition;
+pub use port_definition::{PortDefinition, Protocol};
 pub use port_mapping::PortMapping;
 pub use ports::{AppPort, AssignedPort, HostPort};
 pub use problems::Problems;

@@ -3,6 +3,7 @@ use crate::SchedulerError;
 use crate::api::{Candidate, ElectedLeader, LeaderHandle, Role};
 use crate::core::{Core, MAX_PROBES, State, View};
 use crate::engine::{Engine, Inbox, JournalError, StopCause, journal, write_error_message};
+use crate::feed::{EndpointFeed, TermInputs};
 use crate::mesos::{FrameworkConnection, SecretFiles};
 use crate::records;
 use crate::records_copy::RecordsCopy;
@@ -37,6 +38,7 @@ pub struct LeaderLoop {
     /// A copy of the records, which is kept up to date while this scheduler does not lead. The API
     /// serves reads from it while no leader answers.
     pub records: RecordsCopy,
+    pub feed: EndpointFeed,
 }
 
 impl LeaderLoop {
@@ -248,13 +250,14 @@ impl LeaderLoop {
         let (lost, quorum) = (leadership.lost(), QuorumId(leadership.quorum_id()));
         let (commands, command_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (inputs, input_queue) = mpsc::channel(CHANNEL_CAPACITY);
+        let (effects, effect_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (calls, call_queue) = mpsc::channel(CHANNEL_CAPACITY);
         let (view_sender, view) = watch::channel(Arc::new(View::default()));
         let (probe_sender, probe_queue) = mpsc::channel(MAX_PROBES);
         let inbox = Inbox { commands: command_queue, inputs: input_queue };
         let seed = Uuid::new_v4().as_u128();
         let core = |now| Core::new(state, seed, now);
-        let engine = Engine::new(core, leadership, inbox, calls, probe_sender, view_sender);
+        let engine = Engine::new(core, leadership, inbox, effects, probe_sender, view_sender);
         let probing = tokio::spawn(probes::run(probe_queue, inputs.clone(), end_of_term.clone()));
         let connection = FrameworkConnection {
             client: framework::client(&self.settings, &self.identity, quorum)?,
@@ -265,6 +268,14 @@ impl LeaderLoop {
             masters: self.coordination.observe(MASTER_ELECTION),
             stop: end_of_term.clone(),
         };
+        let term_inputs = TermInputs {
+            view: view.clone(),
+            masters: connection.masters.clone(),
+            scheduler: (self.own_candidate.host.clone(), self.own_candidate.http.clone()),
+            effects: effect_queue,
+            calls,
+        };
+        let feeding = tokio::spawn(self.feed.clone().lead(term_inputs, end_of_term.clone()));
         let connection_task = tokio::spawn(connection.run(call_queue));
         let (responses, read_only_reason) = (SharedResponses::default(), None);
         let handle_view = view.clone();
@@ -286,7 +297,7 @@ impl LeaderLoop {
         });
         let (leadership, stop_cause) = engine.run(end_of_term.clone()).await;
         end_of_term.cancel();
-        let _ = tokio::join!(connection_task, probing, watching);
+        let _ = tokio::join!(connection_task, feeding, probing, watching);
         Ok((leadership, view, stop_cause))
     }
 }

@@ -7,6 +7,7 @@ mod status_notifier;
 
 use crate::SchedulerError;
 use crate::api::{self, ApiServer, Candidate, ConsensusCheck, Proxy, Role, Standby};
+use crate::feed::EndpointFeed;
 use leader_loop::LeaderLoop;
 use mesoform_access::{TokenStore, protect, token_routes};
 use mesoform_coordination::Coordination;
@@ -53,7 +54,7 @@ pub async fn run(
         elections,
         stop.clone(),
     )?;
-    let records = api_server.standby.records.clone();
+    let (records, feed) = (api_server.standby.records.clone(), api_server.feed.clone());
     tokio::spawn(watch_leader(&api_server, stop.clone()));
     let tokens = TokenStore::new(coordination.clone());
     let routes = api_server.router().merge(token_routes(tokens.clone()));
@@ -69,6 +70,7 @@ pub async fn run(
         own_candidate,
         role,
         records,
+        feed,
     };
     let outcome = if await_consensus(&coordination, &notifier, &stop).await {
         leader_loop.revoke_earlier_candidacies().await;
@@ -112,6 +114,7 @@ fn api_server(
         role,
         proxy: Proxy::new(&tls)?,
         standby: Standby::default(),
+        feed: EndpointFeed::new(settings.discovery.clone()),
         check_consensus: consensus_check(coordination.clone()),
         uses_external_etcd: settings.quorum.etcd.is_some(),
         failover_timeout: settings.failover_timeout_ms / 1000,

@@ -5,7 +5,7 @@ use axum::Router;
 use mesoform_checks::issue;
 use mesoform_http::HttpServer;
 use mesoform_identity::{Authority, Identity, Role};
-use mesoform_settings::{HttpSettings, Scheme};
+use mesoform_settings::{HttpSettings, PkiPaths, Scheme};
 use std::net::Ipv4Addr;
 use tokio_util::sync::CancellationToken;
 
@@ -20,8 +20,12 @@ impl Cluster {
         Self { authority, dir: tempfile::tempdir().unwrap() }
     }
 
-    fn identity(&self, role: Role) -> Identity {
-        Identity::load(&issue(&self.authority, self.dir.path(), role, "h1")).unwrap()
+    pub fn identity(&self, role: Role) -> Identity {
+        Identity::load(&self.pki(role)).unwrap()
+    }
+
+    pub fn pki(&self, role: Role) -> PkiPaths {
+        issue(&self.authority, self.dir.path(), role, "h1")
     }
 
     /// A scheduler's proxy.

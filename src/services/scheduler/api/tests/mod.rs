@@ -1,6 +1,7 @@
 mod changes;
 mod cluster;
 mod drained;
+mod endpoints;
 mod events;
 mod forwarded_changes;
 mod groups;

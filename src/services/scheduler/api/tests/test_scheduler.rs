@@ -9,11 +9,13 @@ use crate::core::{
 };
 use crate::engine::tests::memory::{InMemoryStore, QuorumState};
 use crate::engine::{Engine, Inbox};
+use crate::feed::{EndpointFeed, TermInputs};
 use axum::Router;
 use axum::body::Body;
 use http::{HeaderMap, Request, StatusCode};
 use mesoform_http::SharedResponses;
 use mesoform_mesos::TaskState;
+use mesoform_settings::DiscoverySettings;
 use regex::Regex;
 use serde_json::Value;
 use std::sync::Arc;
@@ -96,6 +98,7 @@ pub fn api_server(
         masters: watch::channel(Default::default()).1,
         proxy: Proxy::new(&empty_tls_config()).unwrap(),
         standby: Standby::default(),
+        feed: EndpointFeed::default(),
         check_consensus: Arc::new(check_consensus),
         uses_external_etcd: false,
         failover_timeout: 604_800,
@@ -117,20 +120,25 @@ fn empty_tls_config() -> Arc<rustls::ClientConfig> {
 
 /// A leading scheduler, and a master that offers 4 cores when the scheduler revives offers.
 pub fn scheduler() -> TestScheduler {
-    scheduler_with_offers(Some(4000))
+    scheduler_with(Some(4000), None)
 }
 
 /// A leading scheduler that cannot launch instances, since the master sends no offers.
 pub fn scheduler_without_offers() -> TestScheduler {
-    scheduler_with_offers(None)
+    scheduler_with(None, None)
+}
+
+/// Like [`scheduler`], with a table of endpoints.
+pub fn scheduler_with_feed(settings: DiscoverySettings) -> TestScheduler {
+    scheduler_with(Some(4000), Some(EndpointFeed::new(settings)))
 }
 
 /// Each offer contains `cpus` thousandths of a core.
-fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
+fn scheduler_with(cpus: Option<i64>, feed: Option<EndpointFeed>) -> TestScheduler {
     let store = InMemoryStore::default();
     let (commands, command_queue) = mpsc::channel(64);
     let (inputs, input_queue) = mpsc::channel(64);
-    let (calls, call_queue) = mpsc::channel(64);
+    let (calls, mut call_queue) = mpsc::channel(64);
     let (probes, probe_queue) = mpsc::channel(MAX_PROBES);
     let (view_sender, view) = watch::channel(Arc::default());
     let inbox = Inbox { commands: command_queue, inputs: input_queue };
@@ -141,7 +149,16 @@ fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
     let abdicate = stop.child_token();
     tokio::spawn(engine.run(stop.child_token()));
     tokio::spawn(answer_probes(inputs.clone(), probe_queue));
-    tokio::spawn(fake_master(cpus, inputs, call_queue));
+    if let Some(feed) = feed.clone() {
+        let (calls, passed_on) = mpsc::channel(64);
+        let effects = std::mem::replace(&mut call_queue, passed_on);
+        let (view, masters) = (view.clone(), watch::channel(None).1);
+        let scheduler = ("h1".to_owned(), "127.0.0.1:8080".to_owned());
+        let inputs = TermInputs { view, masters, scheduler, effects, calls };
+        tokio::spawn(feed.lead(inputs, abdicate.clone()));
+    }
+    let address = feed.is_some().then(|| "192.0.2.2".to_owned());
+    tokio::spawn(fake_master(cpus, address, inputs, call_queue));
     let (responses, read_only_reason) = (SharedResponses::default(), None);
     let handle = LeaderHandle {
         term: Some(TERM),
@@ -152,7 +169,8 @@ fn scheduler_with_offers(cpus: Option<i64>) -> TestScheduler {
         read_only_reason,
     };
     let (role, roles) = watch::channel(Role::Leading(handle));
-    let router = api_server(roles, candidate("h1:8080"), QuorumState::Available).router();
+    let server = api_server(roles, candidate("h1:8080"), QuorumState::Available);
+    let router = ApiServer { feed: feed.unwrap_or_default(), ..server }.router();
     TestScheduler { router, store, view, role, abdicated: abdicate, _stop: stop.drop_guard() }
 }
 
@@ -167,6 +185,7 @@ async fn answer_probes(inputs: mpsc::Sender<Input>, mut probes: mpsc::Receiver<P
 
 async fn fake_master(
     cpus: Option<i64>,
+    address: Option<String>,
     inputs: mpsc::Sender<Input>,
     mut calls: mpsc::Receiver<Effect>,
 ) {
@@ -176,7 +195,9 @@ async fn fake_master(
     let mut next_offer = || {
         let number = offers;
         offers += 1;
-        cpus.map(|cpus| Input::Offers(vec![offer(number, cpus)]))
+        cpus.map(|cpus| {
+            Input::Offers(vec![Offer { address: address.clone(), ..offer(number, cpus) }])
+        })
     };
     if let Some(offer) = next_offer() {
         let _ = inputs.send(offer).await;

@@ -1,0 +1,62 @@
+//! `/mesoform/addresses`: the URLs and DNS names of apps, and the warnings about their labels. They
+//! are not part of `/v2/apps`, since some Marathon clients refuse unknown fields.
+
+use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
+use super::request::{ApiRequest, app_id};
+use super::role::LeaderHandle;
+use crate::core::View;
+use crate::feed::{DrainLimits, app_of};
+use crate::model::AppId;
+use axum::response::IntoResponse;
+use http::Method;
+use mesoform_endpoints::App;
+use mesoform_endpoints::routes::{self, Exposure};
+use mesoform_settings::DiscoverySettings;
+use serde::Serialize;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Serialize)]
+struct Addresses {
+    urls: Vec<String>,
+    names: Vec<String>,
+    warnings: Vec<String>,
+}
+
+pub async fn serve(
+    handle: &LeaderHandle,
+    settings: &Arc<DiscoverySettings>,
+    request: &ApiRequest,
+    path: &[&str],
+) -> HandlerResult {
+    if request.method == Method::OPTIONS {
+        return Ok(reply::options(READ_METHODS));
+    }
+    if !request.is_read() {
+        return Err(ErrorResponse::method_not_allowed(READ_METHODS));
+    }
+    let id = (!path.is_empty()).then(|| app_id(path)).transpose()?;
+    let (reader, settings) = (handle.clone(), settings.clone());
+    // The routes of an app depend on all other apps, which may claim the same ones.
+    let build = move |()| {
+        let mut all = of_all(&reader.view(), &settings);
+        let Some(id) = id else { return reply::ok(json!({ "apps": all })) };
+        match all.remove(&id) {
+            Some(addresses) => reply::ok(json!(addresses)),
+            None => ErrorResponse::no_such_app(&id).into_response(),
+        }
+    };
+    Ok(handle.responses.get(request.uri.path().to_owned(), (), async {}, build).await)
+}
+
+fn of_all(view: &View, settings: &DiscoverySettings) -> BTreeMap<AppId, Addresses> {
+    let apps: Vec<App> = view.state.apps.values().map(|definition| app_of(definition)).collect();
+    let exposures = routes::describe_all(&Vec::from_iter(&apps), settings.routes.as_ref());
+    let addresses = apps.iter().zip(exposures).map(|(app, Exposure { urls, mut warnings })| {
+        warnings.extend(DrainLimits::of(&app.labels).warnings);
+        let names = settings.names.as_ref().map(|names| app.named().names(&names.zone));
+        Addresses { urls, names: names.unwrap_or_default(), warnings }
+    });
+    view.state.apps.keys().cloned().zip(addresses).collect()
+}

@@ -1,0 +1,176 @@
+//! Converts the apps and instances of a view to the entries of the table.
+
+use super::addresses::Addresses;
+use crate::core::{CheckResult, Instances, Results, View};
+use crate::model::{self, AppDefinition, AppId, Goal, HealthProtocol};
+use crate::shared_map::SharedMap;
+use ipnet::Ipv4Net;
+use mesoform_endpoints::names::Naming;
+use mesoform_endpoints::{App, AppEntry, Health, Instance, InstancePort, Port, Protocol};
+use mesoform_mesos::TaskState;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+/// The entries of the last view. Only apps whose data has changed are converted again.
+#[derive(Debug, Default)]
+pub struct Entries {
+    overlay: Option<Ipv4Net>,
+    by_app: BTreeMap<AppId, Converted>,
+}
+
+/// An entry, and the data from which it was made.
+#[derive(Debug)]
+struct Converted {
+    definition: Arc<AppDefinition>,
+    instances: Option<Instances>,
+    health: Option<Results>,
+    entry: Arc<AppEntry>,
+}
+
+impl Entries {
+    pub fn new(overlay: Option<Ipv4Net>) -> Self {
+        Self { overlay, by_app: BTreeMap::new() }
+    }
+
+    /// Makes the next call of [`Self::of`] convert all instances.
+    pub fn invalidate(&mut self) {
+        self.by_app.values_mut().for_each(|converted| converted.instances = None);
+    }
+
+    pub fn of(
+        &mut self,
+        view: &View,
+        addresses: &mut Addresses,
+    ) -> BTreeMap<Arc<str>, Arc<AppEntry>> {
+        let state = &view.state;
+        self.by_app.retain(|id, _| state.apps.contains_key(id) || state.instances.contains_key(id));
+        let deleted = state.instances.keys().filter(|id| !state.apps.contains_key(*id));
+        for id in state.apps.keys().chain(deleted) {
+            if let Some(converted) = self.convert_if_changed(view, id, addresses) {
+                self.by_app.insert(id.clone(), converted);
+            }
+        }
+        let entries = self.by_app.values().map(|converted| &converted.entry);
+        entries.map(|entry| (entry.app.id.clone(), entry.clone())).collect()
+    }
+
+    fn convert_if_changed(
+        &self,
+        view: &View,
+        id: &AppId,
+        addresses: &mut Addresses,
+    ) -> Option<Converted> {
+        let (state, old) = (&view.state, self.by_app.get(id));
+        // A deleted app stays in the table while its instances drain.
+        let definition =
+            state.effective_definition(id).or_else(|| Some(old?.definition.clone())).or_else(
+                || state.instances_of(id).find_map(|instance| state.launched_from(instance)),
+            )?;
+        let (instances, health) = (state.instances.get(id), view.health.get(id));
+        let old = old.filter(|old| Arc::ptr_eq(&old.definition, &definition));
+        if old.is_some_and(|old| is_same(&old.instances, instances) && is_same(&old.health, health))
+        {
+            return None;
+        }
+        let running = state.instances_of(id).filter(|i| i.state == TaskState::Running);
+        let converted = running.filter_map(|instance| {
+            let launched = state.launched_from(instance).unwrap_or_else(|| definition.clone());
+            let results = health.and_then(|all| all.get(&instance.id));
+            let health = health_of(&launched, results.map(|results| results.as_slice()));
+            let instance = self.instance(instance, &launched, health, addresses)?;
+            Some((instance.task_id.clone(), Arc::new(instance)))
+        });
+        let app = old.map_or_else(|| Arc::new(app_of(&definition)), |old| old.entry.app.clone());
+        let entry = AppEntry { app, instances: converted.collect() };
+        // Most changes are only the times of health checks.
+        let unchanged = old.map(|old| old.entry.clone()).filter(|old| **old == entry);
+        let entry = unchanged.unwrap_or_else(|| Arc::new(entry));
+        Some(Converted {
+            definition,
+            instances: instances.cloned(),
+            health: health.cloned(),
+            entry,
+        })
+    }
+
+    fn instance(
+        &self,
+        instance: &model::Instance,
+        launched: &AppDefinition,
+        health: Health,
+        addresses: &mut Addresses,
+    ) -> Option<Instance> {
+        let address = addresses.get(instance.address.as_ref().unwrap_or(&instance.host))?;
+        let mut own_addresses = instance.task_addresses.iter().filter_map(|a| a.parse().ok());
+        let container_address =
+            own_addresses.find(|own: &IpAddr| *own != address && !launched.has_host_network());
+        let is_on_overlay = match (container_address, self.overlay) {
+            (Some(IpAddr::V4(own)), Some(range)) => range.contains(&own),
+            _ => false,
+        };
+        let ports = launched.assigned_ports(instance).into_iter();
+        Some(Instance {
+            task_id: instance.id.task_id().into(),
+            agent_id: instance.agent_id.clone(),
+            host: instance.host.clone(),
+            address,
+            container_address,
+            is_on_overlay,
+            ports: ports.map(|p| InstancePort { host: p.host, container: p.container }).collect(),
+            health,
+            is_draining: instance.goal != Goal::Running,
+        })
+    }
+}
+
+fn is_same<K, V>(old: &Option<SharedMap<K, V>>, new: Option<&SharedMap<K, V>>) -> bool {
+    match (old, new) {
+        (Some(old), Some(new)) => old.is_same(new),
+        (old, new) => old.is_none() && new.is_none(),
+    }
+}
+
+fn health_of(launched: &AppDefinition, results: Option<&[CheckResult]>) -> Health {
+    match results {
+        _ if launched.health_checks.is_empty() => Health::Healthy,
+        Some(all) if all.iter().any(|check| check.alive == Some(false)) => Health::Unhealthy,
+        Some(all) if all.iter().all(|check| check.alive == Some(true)) => Health::Healthy,
+        _ => Health::Pending,
+    }
+}
+
+/// The parts of `definition` that every host may know.
+pub fn app_of(definition: &AppDefinition) -> App {
+    let docker = definition.container.as_ref().and_then(|container| container.docker.as_ref());
+    let parameters = docker.iter().flat_map(|docker| &docker.parameters);
+    let env =
+        definition.env.iter().filter_map(|(name, value)| Some((name.as_str(), value.text()?)));
+    let port = |(index, port): (usize, model::AppPort)| Port {
+        name: port.name.map(str::to_owned),
+        protocol: match port.protocol {
+            model::Protocol::Tcp => Protocol::Tcp,
+            model::Protocol::Udp => Protocol::Udp,
+            model::Protocol::Both => Protocol::Both,
+        },
+        service_port: port.service_port,
+        container_port: port.mapping.map(|m| m.container_port).filter(|port| *port != 0),
+        labels: port.labels.clone(),
+        has_http_check: definition.health_checks.iter().any(|check| {
+            matches!(check.protocol, HealthProtocol::Http | HealthProtocol::MesosHttp)
+                && check.port.is_none()
+                && usize::from(check.port_index.unwrap_or(0)) == index
+        }),
+    };
+    App {
+        id: definition.id.as_str().into(),
+        labels: definition.labels.clone(),
+        ports: definition.ports().enumerate().map(port).collect(),
+        naming: Naming::new(
+            docker.map(|docker| docker.image.as_str()),
+            parameters.map(|parameter| (parameter.key.as_str(), parameter.value.as_str())),
+            env,
+        ),
+        has_health_checks: !definition.health_checks.is_empty(),
+    }
+}

@@ -1,0 +1,23 @@
+//! Publishes the table of endpoints for DNS and balancers, and lets instances finish their requests
+//! before they are killed. `docs/design/endpoints.md` has the reasons.
+//!
+//! `publisher` turns each view of the core into a table (`entries`, `addresses`, `hosts`).
+//! `kill_gate` is between the engine and the master, and holds a kill until `balancers` have
+//! released the instance. Nothing here is stored: each leader starts again.
+
+mod addresses;
+mod balancers;
+mod drain_limits;
+mod entries;
+mod held_kills;
+mod hosts;
+mod kill_gate;
+mod publisher;
+mod term;
+
+pub use drain_limits::DrainLimits;
+pub use entries::app_of;
+pub use term::{EndpointFeed, TermInputs};
+
+#[cfg(test)]
+mod tests;

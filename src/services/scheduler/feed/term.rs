@@ -1,0 +1,97 @@
+//! Connects the API with the feed of the current leadership.
+
+use super::balancers::Balancers;
+use super::hosts::Hosts;
+use super::kill_gate::KillGate;
+use super::publisher::Publisher;
+use crate::core::{Effect, View};
+use bytes::Bytes;
+use mesoform_coordination::Leader;
+use mesoform_endpoints::{History, POLL_TIME, Poll, Report};
+use mesoform_identity::{Peer, Role};
+use mesoform_settings::DiscoverySettings;
+use std::sync::Arc;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
+
+/// The feed of this scheduler. It answers only while the scheduler leads.
+#[derive(Debug, Clone, Default)]
+pub struct EndpointFeed {
+    pub settings: Arc<DiscoverySettings>,
+    term: watch::Sender<Option<Term>>,
+}
+
+#[derive(Debug, Clone)]
+struct Term {
+    /// `None` until the first table is complete.
+    history: watch::Receiver<Option<History>>,
+    hosts: watch::Sender<Hosts>,
+    balancers: watch::Sender<Balancers>,
+}
+
+/// What the feed needs from a leader.
+pub struct TermInputs {
+    pub view: watch::Receiver<Arc<View>>,
+    /// The election of the masters.
+    pub masters: watch::Receiver<Option<Leader>>,
+    /// The name of this scheduler's host, and the `host:port` of its API.
+    pub scheduler: (String, String),
+    /// The engine's calls to the master, which the feed passes on to `calls`.
+    pub effects: mpsc::Receiver<Effect>,
+    pub calls: mpsc::Sender<Effect>,
+}
+
+impl EndpointFeed {
+    pub fn new(settings: DiscoverySettings) -> Self {
+        Self { settings: Arc::new(settings), term: watch::Sender::default() }
+    }
+
+    /// Publishes tables and passes calls on, until `end_of_term`.
+    pub async fn lead(self, inputs: TermInputs, end_of_term: CancellationToken) {
+        let TermInputs { view, masters, scheduler, effects, calls } = inputs;
+        let (history, tables) = watch::channel(None);
+        let hosts = watch::Sender::new(Hosts::default());
+        let balancers =
+            watch::Sender::new(Balancers::new(&self.settings.balancers, Instant::now()));
+        let gate =
+            KillGate { effects, calls, tables: tables.clone(), balancers: balancers.subscribe() };
+        let overlay = self.settings.overlay;
+        let publisher =
+            Publisher { view, masters, scheduler, hosts: hosts.clone(), overlay, history };
+        self.term.send_replace(Some(Term { history: tables, hosts, balancers }));
+        // Separate tasks, so that a large table does not delay the calls.
+        let publishing =
+            tokio::spawn(end_of_term.clone().run_until_cancelled_owned(publisher.run()));
+        end_of_term.run_until_cancelled(gate.run()).await;
+        let _ = publishing.await;
+        self.term.send_replace(None);
+    }
+
+    /// Records what a follower has sent. Returns false if this scheduler does not lead.
+    pub fn record(&self, follower: &Peer, report: &Report) -> bool {
+        let Some(term) = self.term.borrow().clone() else { return false };
+        let now = Instant::now();
+        term.hosts.send_if_modified(|hosts| hosts.record(&follower.host, report, now));
+        if follower.role == Role::Balancer {
+            term.balancers.send_modify(|balancers| balancers.record(&follower.host, report, now));
+        }
+        true
+    }
+
+    /// Waits for a table other than the follower's, and returns the JSON of the update. `None`: this
+    /// scheduler has no table.
+    pub async fn poll(&self, follower: &Peer, poll: &Poll) -> Option<Bytes> {
+        self.record(follower, &poll.report);
+        let mut histories = self.term.borrow().as_ref()?.history.clone();
+        let is_newer = |history: &Option<History>| {
+            history.as_ref().is_some_and(|history| history.table().position != poll.position)
+        };
+        if matches!(timeout(POLL_TIME, histories.wait_for(is_newer)).await, Ok(Err(_))) {
+            return None;
+        }
+        // A clone, so that the publisher does not wait while a snapshot is encoded.
+        let history = histories.borrow().clone()?;
+        Some(history.update_from(poll.position))
+    }
+}
