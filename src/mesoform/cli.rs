@@ -1,5 +1,7 @@
 //! Command-line arguments and their help.
 
+mod api;
+mod app;
 mod binary;
 mod bundle;
 mod certificates;
@@ -17,6 +19,8 @@ mod tips;
 mod vagrant;
 mod voter;
 
+pub use api::{ApiOptions, PipeArgs};
+pub use app::{AppAction, AppArgs, ChangeOptions, DeployArgs, Example, RollbackArgs};
 pub use binary::BinaryOptions;
 pub use bundle::BundleArgs;
 pub use certificates::{CertificatesAction, CertificatesArgs};
@@ -50,6 +54,7 @@ Examples:
   mesoform up -i hosts.ini --check     show what `up` would change on the hosts of an inventory
   mesoform up -i hosts.ini             create or update the cluster on these hosts
   mesoform status -i hosts.ini         show services, leaders and problems
+  mesoform app deploy web.json         start or update an app
   mesoform restart zookeeper-equivalent -i hosts.ini
   mesoform down -i hosts.ini           remove the cluster from its hosts
   mesoform vagrant                     start three virtual machines with a cluster
@@ -71,6 +76,7 @@ impl Cli {
         let output = match &self.command {
             Command::Up(args) => args.output,
             Command::Status(args) => args.output,
+            Command::App(args) => args.action.api().output,
             Command::Restart(args) => args.output,
             Command::Down(args) => args.output,
             Command::Drain(args) => args.output,
@@ -99,6 +105,8 @@ pub enum Command {
     Up(UpArgs),
     /// Show the services, leaders and problems of a cluster
     Status(StatusArgs),
+    /// Deploy, show, scale and remove apps
+    App(AppArgs),
     /// Restart a service, one voter of the quorum at a time
     Restart(RestartArgs),
     /// Stop a cluster and remove it from its hosts
@@ -190,6 +198,15 @@ pub enum Command {
     /// Ask the leading scheduler about a drained host (used by `drain` over SSH)
     #[command(hide = true)]
     Drained(DrainedArgs),
+    /// Connect standard input and output to a port (used over SSH if sshd forwards no connections)
+    #[command(hide = true)]
+    Pipe(PipeArgs),
+    /// Answer HTTP requests with a greeting (used by the example apps)
+    #[command(hide = true)]
+    Hello {
+        #[arg(long)]
+        port: u16,
+    },
 }
 
 /// Selects hosts and variables.

@@ -17,7 +17,13 @@ const DESTRUCTIVE_COMMANDS: [&str; 6] =
     ["down", "restore", "destroy", "delete", "reinstall", "remove"];
 
 /// The parent command (empty for none), words that are not subcommands of it, and what to run instead.
-const SUBCOMMAND_TIPS: [(&str, &[&str], &str); 6] = [
+const SUBCOMMAND_TIPS: [(&str, &[&str], &str); 8] = [
+    ("app", &["stop", "suspend"], "`mesoform app scale ID 0` stops all instances of an app"),
+    (
+        "app",
+        &["create", "add", "update", "start", "run"],
+        "`mesoform app deploy FILE` creates or updates apps",
+    ),
     (
         "",
         &["stop", "halt", "shutdown"],
@@ -120,7 +126,7 @@ fn tip(word: &str, command: &str) -> Option<String> {
     }
     match command {
         "apply" => Some(format!("use --cloud-config {word} for the document")),
-        "bundle" | "completions" | "man" | "vagrant" => None,
+        "app" | "bundle" | "completions" | "man" | "vagrant" => None,
         _ => Some(format!("use -i {word} for the inventory")),
     }
 }

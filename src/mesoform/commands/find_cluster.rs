@@ -1,9 +1,9 @@
-//! Finds the cluster for a command without `-i`. Only `render`, plain `restart` and the commands
-//! that only read do this: a command that can destroy something never guesses.
+//! Finds the cluster for a command without `-i`. Only `render`, plain `restart`, the commands that
+//! only read and those that use the API do this: a command that can destroy a cluster never guesses.
 
 use super::local::{data_dir, is_running};
 use super::spec::load::NO_INVENTORY;
-use crate::cli::StatusArgs;
+use crate::cli::{InventoryOptions, StatusArgs};
 use crate::exit::CommandError;
 use crate::render::printable;
 use anyhow::bail;
@@ -53,11 +53,19 @@ pub fn find_inventory(sources: &mut Vec<String>) -> anyhow::Result<()> {
 /// # Errors
 /// Same as [`find`].
 pub fn is_local_for_status(args: &mut StatusArgs) -> anyhow::Result<bool> {
-    let sources = &mut args.hosts.inventory;
-    if !sources.is_empty() || args.data_dir.is_some() {
+    is_local(&mut args.hosts, args.data_dir.as_deref())
+}
+
+/// Same as [`is_local_for_status`], for any command with these options.
+///
+/// # Errors
+/// Same as [`find`].
+pub fn is_local(hosts: &mut InventoryOptions, data_dir: Option<&Path>) -> anyhow::Result<bool> {
+    let sources = &mut hosts.inventory;
+    if !sources.is_empty() || data_dir.is_some() {
         return Ok(sources.is_empty());
     }
-    if args.hosts.limit.is_none() && running_local_cluster().is_some() {
+    if hosts.limit.is_none() && running_local_cluster().is_some() {
         note_unused_inventories();
         return Ok(true);
     }
@@ -106,7 +114,8 @@ fn running_local_cluster() -> Option<PathBuf> {
     data_dir(None).ok().filter(|dir| is_running(dir))
 }
 
-fn inventories() -> Vec<&'static str> {
+/// The inventories that are used without `-i`.
+pub fn inventories() -> Vec<&'static str> {
     let is_usable = |file: &&str| {
         let Some(metadata) = std::fs::metadata(file).ok().filter(|it| it.is_file()) else {
             return false;

@@ -1,6 +1,8 @@
 //! One file per command.
 
 mod adopt;
+mod api;
+mod app;
 mod apply;
 mod backup;
 mod bundle;
@@ -12,12 +14,15 @@ mod down;
 mod drain;
 mod executor;
 mod find_cluster;
+mod first_steps;
+mod hello;
 mod hosts;
 mod inventory;
 mod join;
 mod local;
 mod majority;
 mod pass_on;
+mod pipe;
 mod play;
 mod push;
 mod render;
@@ -49,6 +54,7 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         }
         Command::Up(args) => run_async(up::run(args)),
         Command::Status(args) => run_async(status::run(args)),
+        Command::App(args) => run_async(app::run(args.action)),
         Command::Restart(args) => run_async(restart::run(args)),
         Command::Down(args) => run_async(down::run(args)),
         Command::Vagrant(args) => run_async(vagrant::run(args)),
@@ -86,6 +92,8 @@ pub fn run(cli: Cli) -> anyhow::Result<Exit> {
         Command::Certificates(args) => run_async(certificates::run(args)),
         Command::Report(args) => run_async(report::run(args)),
         Command::Drained(args) => run_async(drain::run_drained(args)),
+        Command::Pipe(args) => run_async(pipe::run(args)),
+        Command::Hello { port } => run_async(hello::run(port)),
     }
 }
 

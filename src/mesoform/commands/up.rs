@@ -1,7 +1,7 @@
 use super::confirm::{Confirmation, confirm};
 use super::run::{OperatorDirUse, RunSettings, finish, until_interrupted};
 use super::spec::{CreatedScope, CreationOptions, SpecBuilder, with_existing_machines};
-use super::warnings;
+use super::{first_steps, warnings};
 use crate::cli::{OutputFormat, OutputOptions, UpArgs};
 use crate::exit::Exit;
 use crate::render::{self, Style, count, seconds};
@@ -82,6 +82,10 @@ async fn set_up(
         text.push_str(&format!("{}\n", style.bad(warning)));
     }
     text.push_str(&warnings::of_health(&summary, style));
+    if !args.check {
+        let inventories = args.hosts.inventory.iter().map(|source| ("-i", source.as_str()));
+        text.push_str(&format!("\n{}", first_steps::text(inventories)));
+    }
     finish(args.output, &summary, &object, &text)
 }
 

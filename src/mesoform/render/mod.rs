@@ -7,7 +7,7 @@ mod run_log;
 mod table;
 mod text;
 
-pub use json::print as json_line;
+pub use json::{print as json_line, text as json_text};
 pub use live::without_progress;
 pub use run_log::RunLog;
 pub use table::Table;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
-/// The phases that can take many minutes: those that wait for new machines of a cloud provider, or for a host to be
-/// drained.
-const LONG_PHASES: [&str; 3] = ["create", "log-in", "drain"];
+/// The phases that can take many minutes: those that wait for new machines of a cloud provider, for a host to be
+/// drained, or for the instances of apps.
+const LONG_PHASES: [&str; 4] = ["create", "log-in", "drain", "deploy"];
 
 /// Prints plain lines for logs and pipes. They contain the current activity of hosts only in [`LONG_PHASES`].
 pub struct Plain {

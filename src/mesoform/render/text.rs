@@ -147,7 +147,7 @@ pub fn printable(text: &str) -> String {
 }
 
 /// Unicode's explicit directional formatting characters.
-fn is_directional_formatting(c: char) -> bool {
+pub(super) fn is_directional_formatting(c: char) -> bool {
     matches!(c, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 

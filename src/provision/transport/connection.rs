@@ -13,7 +13,7 @@ use crate::root_shell::{self, OUTPUT_LIMIT, RootShell, encode_newlines};
 use crate::shell::with_sh;
 use crate::sudo::{self, BecomeMethod, SudoUser};
 use crate::target::{ConnectionKind, Target};
-use crate::transport::Transport;
+use crate::transport::{ByteStream, Transport};
 use crate::{Result, TransportError, ssh};
 use mesoform_secret::Secret;
 
@@ -95,6 +95,12 @@ impl Connection {
     /// Starts a command as the login user, with `sh`.
     pub async fn stream(&self, command: &str) -> Result<Channel> {
         self.transport.start(&with_sh(command)).await
+    }
+
+    /// Opens a TCP connection from the host to `address`, like `ssh -W`. Returns `None` if the host
+    /// forbids this (`AllowTcpForwarding`), or if this kind of connection cannot do it.
+    pub async fn forward(&self, address: &str, port: u16) -> Result<Option<Box<dyn ByteStream>>> {
+        self.transport.forward(address, port).await
     }
 
     /// Starts a command as root, with the sudo settings of the target. The root shell `exec`s the

@@ -116,6 +116,8 @@ pub enum TransportError {
     /// providers do this.
     #[error("{host}: the host refuses user {user}: {message}; set ansible_user={instead}")]
     OtherUser { host: String, user: String, message: String, instead: String },
+    #[error("{host}: the host cannot connect to port {port} of {address}: {cause}")]
+    NotForwarded { host: String, address: String, port: u16, cause: String },
     /// The login has succeeded, but the host starts no command.
     #[error("{host}: the host does not run commands: {cause}; use an account with a shell")]
     CommandRefused { host: String, cause: String },

@@ -47,6 +47,6 @@ pub use shell::shell_word;
 pub use sudo::{BecomeMethod, SudoOptions};
 pub use target::{AddressFamily, ConnectionKind, HostKeyChecking, Target};
 pub use target_options::TargetOptions;
-pub use transport::Transport;
+pub use transport::{ByteStream, Transport};
 
 pub type Result<T, E = TransportError> = std::result::Result<T, E>;

@@ -1,3 +1,4 @@
+use crate::commands::first_steps;
 use crate::render::{Style, seconds};
 use mesoform_cluster::LocalCluster;
 use serde_json::{Value, json};
@@ -21,8 +22,11 @@ pub fn object(cluster: &LocalCluster, millis: u64, is_root: bool) -> Value {
     })
 }
 
-/// Addresses of the cluster and an example request. `is_root`: whether the cluster runs as root.
+/// Addresses of the cluster and commands to try. `is_root`: whether the cluster runs as root.
 pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) -> String {
+    let dir = data_dir(cluster).to_string();
+    let is_default = super::data_dir(None).is_ok_and(|default| default.as_os_str() == &*dir);
+    let first_steps = first_steps::text((!is_default).then_some(("--data-dir", &*dir)));
     let ports = cluster.spec.options.ports;
     let (up, startup_time, data) =
         (style.good("The cluster is running"), seconds(millis), data_dir(cluster));
@@ -37,13 +41,8 @@ pub fn text(cluster: &LocalCluster, millis: u64, is_root: bool, style: Style) ->
   quorum (etcd v3)  https://127.0.0.1:{quorum} (certificates in {data}/operator)
   data and logs     {data}
 
-Start an app:
-
-  curl -X POST http://127.0.0.1:{scheduler}/v2/apps -H 'Content-Type: application/json' -d '{{
-    "id": "/hello", "instances": 1, "cpus": 0.1, "mem": 32,
-    "cmd": "while true; do echo hello; sleep 5; done"}}'
-  curl http://127.0.0.1:{scheduler}/v2/apps/hello/tasks
-
+In another terminal:
+{first_steps}
 Ctrl-C stops the cluster; the next `mesoform up` continues with its data.
 {warning}"#
     )
@@ -61,7 +60,7 @@ mod tests {
     use std::path::Path;
 
     #[test]
-    fn example_request_can_be_copied() {
+    fn commands_can_be_copied() {
         let extra = ExtraVars::parse(&["mesoform_scheduler_port=18080".to_owned()]).unwrap();
         let cluster = LocalCluster::new(Path::new("/data"), &extra).unwrap();
         insta::assert_snapshot!(text(&cluster, 118, false, Style::of(ColorChoice::Never)));

@@ -10,12 +10,12 @@ use tokio::time::timeout;
 
 use super::Client;
 use super::client::{ClientError, add_lines_of_command};
-use super::host_stream::{HostStream, host_and_port, open_stream, proxy_command_permit};
+use super::host_stream::{host_and_port, open_stream, proxy_command_permit};
 use crate::auth::{Auth, Keys, log_in};
 use crate::host_messages::HostMessages;
 use crate::known_hosts::{KnownHosts, NewHostKeys};
 use crate::target::{HostKeyChecking, Target};
-use crate::{Result, TransportError};
+use crate::{ByteStream, Result, TransportError};
 
 /// Interval of keepalive messages. The connection counts as lost after three unanswered ones.
 const KEEPALIVE: Duration = Duration::from_secs(5);
@@ -101,7 +101,7 @@ async fn attempt(
 /// is only tolerated if host key checking is off.
 async fn exchange_keys(
     target: &Target,
-    stream: Box<dyn HostStream>,
+    stream: Box<dyn ByteStream>,
     messages: &HostMessages,
     new_host_keys: &NewHostKeys,
 ) -> Result<(Handle<Client>, bool), Failure> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use backon::{ExponentialBuilder, Retryable};
 use russh::client::Handle;
-use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{ChildStderr, Command};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
@@ -16,10 +16,7 @@ use super::{Client, tcp};
 use crate::host_messages::HostMessages;
 use crate::target::Target;
 use crate::tokens::local_shell;
-use crate::{Result, TransportError};
-
-pub(super) trait HostStream: AsyncRead + AsyncWrite + Send + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> HostStream for T {}
+use crate::{ByteStream, Result, TransportError};
 
 /// Limits concurrent ProxyCommand starts. By default, sshd starts to drop connections at ten
 /// pending logins (`MaxStartups`).
@@ -41,7 +38,7 @@ pub(super) async fn open_stream(
     target: &Target,
     jump_host: Option<&Handle<Client>>,
     messages: &HostMessages,
-) -> Result<Box<dyn HostStream>> {
+) -> Result<Box<dyn ByteStream>> {
     match (jump_host, &target.proxy_command) {
         (Some(jump_host), _) => connect_through(target, jump_host).await,
         (None, Some(command)) => start_proxy_command(target, command, messages),
@@ -51,7 +48,7 @@ pub(super) async fn open_stream(
 
 /// Connects by TCP. Retries within the time limit if the connection is refused or gets no answer,
 /// since the host may be booting. Other errors are final.
-async fn connect_directly(target: &Target) -> Result<Box<dyn HostStream>> {
+async fn connect_directly(target: &Target) -> Result<Box<dyn ByteStream>> {
     // The crate `provider` gives an address in the reserved domain `.invalid` (RFC 6761) to hosts
     // whose machine does not exist yet.
     if target.address.ends_with(".invalid") {
@@ -93,7 +90,7 @@ async fn connect_directly(target: &Target) -> Result<Box<dyn HostStream>> {
 async fn connect_through(
     target: &Target,
     jump_host: &Handle<Client>,
-) -> Result<Box<dyn HostStream>> {
+) -> Result<Box<dyn ByteStream>> {
     let (address, port) = (target.address.as_str(), u32::from(target.port));
     let open = jump_host.channel_open_direct_tcpip(address, port, "127.0.0.1", 0);
     match timeout(target.timeout, open).await {
@@ -112,7 +109,7 @@ fn start_proxy_command(
     target: &Target,
     command: &str,
     messages: &HostMessages,
-) -> Result<Box<dyn HostStream>> {
+) -> Result<Box<dyn ByteStream>> {
     let mut process = Command::new(local_shell());
     process.args(["-c", command]);
     process.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -12,14 +12,14 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use russh::Disconnect;
 use russh::client::Handle;
+use russh::{ChannelOpenFailure, Disconnect};
 use tokio::time::{Duration, timeout};
 
 use crate::auth::Auth;
 use crate::channel::Channel;
 use crate::target::Target;
-use crate::transport::Transport;
+use crate::transport::{ByteStream, Transport};
 use crate::{Result, TransportError};
 
 use client::Client;
@@ -90,6 +90,30 @@ impl Transport for Ssh {
             let (read, write) = channel.split();
             write.exec(true, command).await.map_err(|error| self.lost(&error.to_string()))?;
             Ok(channel_io::channel(self.host.clone(), read, write))
+        })
+    }
+
+    fn forward<'a>(
+        &'a self,
+        address: &'a str,
+        port: u16,
+    ) -> BoxFuture<'a, Result<Option<Box<dyn ByteStream>>>> {
+        Box::pin(async move {
+            let open = self.handle.channel_open_direct_tcpip(address, port.into(), "127.0.0.1", 0);
+            let host = self.host.to_string();
+            let cause = match timeout(self.timeout, open).await {
+                Ok(Ok(channel)) => {
+                    return Ok(Some(Box::new(channel.into_stream()) as Box<dyn ByteStream>));
+                }
+                Ok(Err(russh::Error::ChannelOpenFailure(ChannelOpenFailure::ConnectFailed))) => {
+                    let (address, cause) = (address.to_owned(), "connection failed".to_owned());
+                    return Err(TransportError::NotForwarded { host, address, port, cause });
+                }
+                Ok(Err(russh::Error::ChannelOpenFailure(_))) => return Ok(None),
+                Ok(Err(error)) => error.to_string(),
+                Err(_) => "the host did not open a channel in time".to_owned(),
+            };
+            Err(TransportError::Lost { host, during: "forwarding a connection", cause })
         })
     }
 

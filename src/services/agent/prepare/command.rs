@@ -64,6 +64,9 @@ pub fn launch_settings(key: &TaskKey, task: &Task, paths: &AgentPaths) -> Launch
     }
 }
 
+/// The variable with the path of mesoform on the host.
+pub(super) const EXECUTABLE: &str = "MESOFORM_EXECUTABLE";
+
 pub(super) fn program(command: &CommandInfo) -> Program {
     let value = command.value.clone().unwrap_or_default();
     if command.is_shell() {
@@ -83,6 +86,7 @@ fn environment(
 ) -> BTreeMap<String, String> {
     let path = defaults.path.clone().unwrap_or_else(|| PATH.to_owned());
     let mut environment = BTreeMap::from([("PATH".to_owned(), path)]);
+    environment.extend(defaults.executable.clone().map(|path| (EXECUTABLE.to_owned(), path)));
     let variables = command.environment.iter().flat_map(|e| &e.variables);
     let usable = variables.filter(|v| !v.name.is_empty() && !v.name.contains('='));
     environment.extend(usable.map(|v| (v.name.clone(), v.value.clone().unwrap_or_default())));

@@ -29,6 +29,7 @@ pub fn build_container(
         // The image has its own PATH.
         environment.remove("PATH");
     }
+    environment.remove(super::command::EXECUTABLE);
     for name in ["MESOS_SANDBOX", "MESOS_DIRECTORY"] {
         environment.insert(name.into(), SANDBOX.into());
     }

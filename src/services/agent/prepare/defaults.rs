@@ -14,6 +14,8 @@ use std::path::PathBuf;
 pub struct TaskDefaults {
     /// The agent's own PATH, for tasks without one.
     pub path: Option<String>,
+    /// The agent's own program, which the example apps run.
+    pub executable: Option<String>,
     /// Whether the agent is root, so that tasks can run as other users.
     pub is_root: bool,
     /// The default user, if neither the task nor its framework has one.
@@ -54,7 +56,8 @@ impl TaskDefaults {
         let path = std::env::var("PATH").ok();
         let proxies = Proxies::of_this_process();
         let containers = ContainerDefaults::of(settings);
-        Ok(Self { path, is_root, task_user, log_bytes, proxies, containers })
+        let executable = std::env::current_exe().ok().map(|path| path.display().to_string());
+        Ok(Self { path, executable, is_root, task_user, log_bytes, proxies, containers })
     }
 }
 

@@ -54,7 +54,15 @@ fn unprivileged() -> TaskDefaults {
         supports_command_volumes: true,
     };
     let proxies = Proxies::default();
-    TaskDefaults { path: None, is_root: false, task_user: None, log_bytes: 1, proxies, containers }
+    TaskDefaults {
+        path: None,
+        executable: None,
+        is_root: false,
+        task_user: None,
+        log_bytes: 1,
+        proxies,
+        containers,
+    }
 }
 
 #[test]

@@ -26,6 +26,12 @@ const VIEWS: [(&str, View); 6] = [
     ("roles", Core::roles_json),
 ];
 
+/// The route of the internal port from which schedulers read the unused resources.
+pub fn unused_resources_router(lookup: LeaderLookup) -> Router {
+    let show = |lookup, uri| views::show(lookup, uri, "unused", Core::unused_resources_json);
+    Router::new().route("/mesoform/unused-resources", get(show)).with_state(lookup)
+}
+
 /// The routes of the public port 5050.
 pub fn router(lookup: LeaderLookup) -> Router {
     let mut router = Router::new().route("/mesoform/status", get(status::status));

@@ -6,7 +6,7 @@ use super::request::ApiRequest;
 use super::role::{ElectedLeader, LeaderHandle, Role, Term};
 use super::server::ApiServer;
 use super::standby::Standby;
-use super::{Proxy, addresses, endpoints, info, leader, metrics, reply, route, status};
+use super::{Proxy, addresses, deploy, endpoints, info, leader, metrics, reply, route, status};
 use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
@@ -211,6 +211,7 @@ async fn respond(api: &ApiServer, handle: &LeaderHandle, api_request: ApiRequest
         ["mesoform", "addresses", ref app @ ..] => {
             addresses::serve(handle, &api.feed.settings, &api_request, app).await
         }
+        ["mesoform", "deploy"] => deploy::serve(handle, &api.free_resources, api_request).await,
         _ => route::route(handle, api_request).await,
     };
     let mut response = outcome.unwrap_or_else(ErrorResponse::into_response);

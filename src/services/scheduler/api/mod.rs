@@ -6,7 +6,9 @@ mod addresses;
 mod app_json;
 mod app_list;
 mod apps;
+mod deploy;
 mod deployments;
+mod differences;
 mod dispatch;
 mod drained;
 mod endpoints;
@@ -17,6 +19,7 @@ mod instances;
 mod labels;
 mod leader;
 mod metrics;
+mod overview;
 mod proxy;
 mod queue;
 mod reply;
@@ -33,6 +36,7 @@ mod versions;
 
 use mesoform_http::Limits;
 
+pub use deploy::FreeResources;
 pub use proxy::Proxy;
 pub use role::{Candidate, ElectedLeader, LeaderHandle, Role};
 pub use server::{ApiServer, ConsensusCheck};

@@ -41,12 +41,12 @@ fn item_json(view: &View, item: &QueueItem, with_offers: bool, now: Timestamp) -
 
 fn summary(offers: &OfferStats, reason: &str) -> Value {
     let mut last_mismatches: BTreeMap<OfferMismatch, usize> = BTreeMap::new();
-    offers.agents.values().for_each(|mismatch| *last_mismatches.entry(*mismatch).or_default() += 1);
+    offers.agents.mismatches().for_each(|kind| *last_mismatches.entry(kind).or_default() += 1);
     let mut summary = json!({
         "reason": reason,
         "processedOffersCount": offers.processed,
         "unusedOffersCount": offers.unused,
-        "rejectSummaryLastOffers": offer_summary(offers.agents.len(), &last_mismatches),
+        "rejectSummaryLastOffers": offer_summary(offers.agents.mismatches().count(), &last_mismatches),
         "rejectSummaryLaunchAttempt": offer_summary(offers.processed, &offers.declined),
     });
     for (name, at) in

@@ -3,7 +3,7 @@
 use super::reply::{self, ErrorResponse, HandlerResult, READ_METHODS};
 use super::request::{ApiRequest, app_id};
 use super::role::LeaderHandle;
-use super::{apps, deployments, drained, events, groups, leader, queue, tasks, versions};
+use super::{apps, deployments, drained, events, groups, leader, overview, queue, tasks, versions};
 use axum::response::{IntoResponse, Response};
 use http::Method;
 
@@ -21,6 +21,7 @@ pub async fn route(handle: &LeaderHandle, mut request: ApiRequest) -> HandlerRes
     match parts[..] {
         ["mesoform", "instances"] => return super::instances::serve(handle, request).await,
         ["mesoform", "changes", "scheduler"] => return super::topics::serve(handle, &request),
+        ["mesoform", "overview"] => return overview::serve(handle, request).await,
         _ => {}
     }
     let ["v2", resource, rest @ ..] = &parts[..] else {

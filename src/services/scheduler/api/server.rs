@@ -1,4 +1,5 @@
 use super::Proxy;
+use super::deploy::FreeResources;
 use super::role::{Candidate, Role};
 use super::standby::Standby;
 use crate::feed::EndpointFeed;
@@ -21,6 +22,7 @@ pub struct ApiServer {
     pub standby: Standby,
     pub feed: EndpointFeed,
     pub check_consensus: ConsensusCheck,
+    pub free_resources: FreeResources,
     /// Whether the quorum is an etcd that mesoform does not run.
     pub uses_external_etcd: bool,
     /// The framework's failover timeout in seconds, which `/v2/info` shows.

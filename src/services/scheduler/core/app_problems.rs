@@ -44,10 +44,12 @@ pub enum Kind {
 impl View {
     /// At most one problem for each app.
     pub fn app_problems(&self, now: Timestamp) -> impl Iterator<Item = AppProblem> {
-        self.state.apps.keys().filter_map(move |id| {
-            let app = self.state.effective_definition(id)?;
-            Check { view: self, app: &app, now }.problem()
-        })
+        self.state.apps.keys().filter_map(move |id| self.app_problem(id, now))
+    }
+
+    pub fn app_problem(&self, id: &AppId, now: Timestamp) -> Option<AppProblem> {
+        let app = self.state.effective_definition(id)?;
+        Check { view: self, app: &app, now }.problem()
     }
 }
 

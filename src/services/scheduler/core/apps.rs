@@ -24,6 +24,9 @@ impl Core {
                 self.change_group(*change, options, now, output)
             }
             Command::DeleteGroup { group, force } => self.delete_group(&group, force, now, output),
+            Command::Deploy { definitions, force, dry_run } => {
+                self.deploy_definitions(definitions, force, dry_run, now, output)
+            }
             Command::Restart { app, force } => self.restart(&app, force, now, output),
             Command::Kill { scope, scale, force } => self.kill(&scope, scale, force, now, output),
             Command::Cancel { deployment, force } => self.cancel(&deployment, force, now, output),

@@ -1,3 +1,4 @@
+use super::Definitions;
 use crate::model::{AppId, AppUpdate, GroupChange, GroupId};
 use std::net::IpAddr;
 
@@ -64,6 +65,12 @@ pub enum Command {
     DeleteGroup {
         group: GroupId,
         force: bool,
+    },
+    /// Make apps and groups match their complete definitions, in one deployment.
+    Deploy {
+        definitions: Definitions,
+        force: bool,
+        dry_run: bool,
     },
     /// Deploy the same definition as a new version.
     Restart {

@@ -1,3 +1,4 @@
+use super::DeployResult;
 use crate::model::{AppDefinition, AppId, Deployment, GroupId, Instance, Problems, Timestamp};
 use std::sync::Arc;
 use thiserror::Error;
@@ -16,6 +17,8 @@ pub enum CommandResult {
         /// For a request with apps: whether all of them are new. For a group: whether the group is new.
         created: bool,
     },
+    /// What [`super::Command::Deploy`] has changed, or would change.
+    Deployed(DeployResult),
     /// The steps of a dry run.
     Plan(Box<Deployment>),
     /// The instances that are being killed.

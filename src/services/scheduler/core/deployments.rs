@@ -129,7 +129,7 @@ impl Core {
     }
 
     /// The ids of the current deployments that change any of these apps.
-    fn conflicting_deployments(&self, planned: &[PlannedChange]) -> BTreeSet<String> {
+    pub(super) fn conflicting_deployments(&self, planned: &[PlannedChange]) -> BTreeSet<String> {
         let locks = planned.iter().flat_map(|p| self.state.locks(&p.app));
         locks.map(|lock| lock.deployment.id.clone()).collect()
     }

@@ -10,8 +10,8 @@ const MAX_INSTANCES: f64 = 1_000_000.0;
 
 /// The new definitions of apps and groups; `None` deletes the app or group.
 #[derive(Default)]
-struct Edits {
-    apps: BTreeMap<AppId, Option<AppDefinition>>,
+pub(super) struct Edits {
+    pub apps: BTreeMap<AppId, Option<AppDefinition>>,
     groups: BTreeMap<GroupId, Option<Group>>,
 }
 
@@ -78,7 +78,7 @@ impl Core {
         }
     }
 
-    fn group_draft(&self, edits: Edits, now: Now) -> Result<Draft, Refusal> {
+    pub(super) fn group_draft(&self, edits: Edits, now: Now) -> Result<Draft, Refusal> {
         let draft = self.draft(edits.apps.into_iter().collect(), edits.groups, now)?;
         let before = |id: &GroupId| self.state.groups.get(id).map(|group| &group.dependencies);
         let has_same_dependencies = |(id, group): (&GroupId, &Option<Group>)| {
@@ -99,7 +99,7 @@ impl Core {
         edits.groups.extend(self.state.groups_in(group).map(|other| (other.id.clone(), None)));
     }
 
-    fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
+    pub(super) fn update_group(&self, update: GroupUpdate, version: Timestamp, edits: &mut Edits) {
         let GroupUpdate { id, apps, groups, dependencies, .. } = update;
         if let Some(apps) = apps {
             let direct_apps =
@@ -127,7 +127,7 @@ impl Core {
 
     /// Gives the changed group a new version, since a change that only deletes members would keep
     /// the old version.
-    fn bump_version(&self, id: &GroupId, version: Timestamp, edits: &mut Edits) {
+    pub(super) fn bump_version(&self, id: &GroupId, version: Timestamp, edits: &mut Edits) {
         if let Some(group) = self.state.groups.get(id).filter(|_| !edits.groups.contains_key(id)) {
             edits.groups.insert(id.clone(), Some(Group { version, ..(**group).clone() }));
         }

@@ -35,6 +35,12 @@ impl OfferMismatch {
         Self::InsufficientPorts,
     ];
 
+    /// How well a mismatch explains why an app waits. Later checks came closer to a match, but an
+    /// obstacle ranks highest, since an operator has to remove it.
+    pub fn rank(self) -> (bool, Self) {
+        (self == Self::AgentObstacle, self)
+    }
+
     /// The `reason` in the summaries of `/v2/queue`.
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -83,50 +89,10 @@ impl OfferPlan {
         ];
         checks.into_iter().find(|(enough, _)| !enough).map(|(_, mismatch)| mismatch)
     }
-
-    /// The reason as a message for users, with the required and the available amount.
-    pub fn explain(&self, app: &AppDefinition, mismatch: OfferMismatch) -> String {
-        let offer = &self.offer;
-        let amount = |resource: &str, wanted: f64, free: i64| {
-            format!("needs {wanted} {resource}, {} are free", free as f64 / 1000.0)
-        };
-        match mismatch {
-            OfferMismatch::UnfulfilledRole => {
-                let roles = app.accepted_resource_roles.join(", ");
-                format!("needs an agent with the attribute role:{roles}")
-            }
-            OfferMismatch::UnfulfilledConstraint => "does not fulfil the constraints".to_owned(),
-            OfferMismatch::AgentObstacle => offer.obstacle(app).unwrap_or_default().to_owned(),
-            OfferMismatch::NoContainerEngine => {
-                "needs a container image, and the agent has no Docker or Podman".to_owned()
-            }
-            OfferMismatch::InsufficientCpus => amount("CPUs", app.cpus, offer.cpus),
-            OfferMismatch::InsufficientMemory => amount("MiB of memory", app.mem, offer.mem),
-            OfferMismatch::InsufficientDisk => amount("MiB of disk", app.disk, offer.disk),
-            OfferMismatch::InsufficientPorts => self.explain_ports(app),
-        }
-    }
-
-    fn explain_ports(&self, app: &AppDefinition) -> String {
-        let range = |(first, last): &(u16, u16)| {
-            if first == last { first.to_string() } else { format!("{first}-{last}") }
-        };
-        let free: Vec<String> = self.offer.ports.iter().map(range).collect();
-        let free = if free.is_empty() { "none".to_owned() } else { free.join(", ") };
-        let missing: Vec<String> = fixed_ports(app)
-            .iter()
-            .filter(|port| !self.has_port(**port))
-            .map(u16::to_string)
-            .collect();
-        if missing.is_empty() {
-            return format!("needs {} ports; free ports: {free}", host_ports(app));
-        }
-        format!("needs port {}, which is not free; free ports: {free}", missing.join(", "))
-    }
 }
 
 /// The number of different host ports that one instance needs.
-fn host_ports(app: &AppDefinition) -> usize {
+pub(super) fn host_ports(app: &AppDefinition) -> usize {
     let any = app.ports().filter(|port| port.host == HostPort::Any).count();
     any + fixed_ports(app).len()
 }

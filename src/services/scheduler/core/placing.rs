@@ -4,7 +4,7 @@ use super::backoffs::Backoffs;
 use super::constraints::PlacementRules;
 use super::offer_plan::{OfferPlan, max_task_size};
 use super::{Core, Effect, Launch, Now, Offer, Output};
-use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId};
+use crate::model::{AppDefinition, AppId, Goal, Instance, InstanceId, Timestamp};
 use mesoform_mesos::TaskState;
 use std::cell::LazyCell;
 use std::cmp::Reverse;
@@ -88,9 +88,13 @@ impl Core {
         }
         let offers = Arc::make_mut(&mut pending.offers);
         for (offer_plan, before) in offer_plans.iter().zip(launches_before) {
+            let mismatch = offer_plan.mismatch(&app, &rules, &placed);
+            if let Some(mismatch) = mismatch {
+                offers.agents.add(&app, &offer_plan.offer, mismatch);
+            }
             if offer_plan.launches.len() > before {
                 offers.count_used(now);
-            } else if let Some(mismatch) = offer_plan.mismatch(&app, &rules, &placed) {
+            } else if let Some(mismatch) = mismatch {
                 offers.count_unused(&offer_plan.offer, mismatch, now);
             }
         }
@@ -106,27 +110,39 @@ impl Core {
         output: &mut Output,
     ) -> Option<Launch> {
         let ports = offer_plan.reserve(app, &mut self.random)?;
-        let instance = Arc::new(Instance {
-            id: InstanceId::new(&app.id, self.random.uuid()),
-            app: app.id.clone(),
-            version: app.version,
-            config_version: app.config_version(),
-            agent_id: offer_plan.offer.agent_id.clone(),
-            host: offer_plan.offer.host.clone(),
-            address: offer_plan.offer.address.clone(),
-            task_addresses: Vec::new(),
-            attributes: offer_plan.offer.attributes.clone(),
-            ports,
-            goal: Goal::Running,
-            state: TaskState::Staging,
-            staged_at: now.wall,
-            started_at: None,
-            unreachable_since: None,
-        });
+        let id = InstanceId::new(&app.id, self.random.uuid());
+        let instance = Arc::new(new_instance(id, app, &offer_plan.offer, ports, now.wall));
         output.put_instance(&instance);
         self.state.put_instance(instance.clone());
         self.dirty.insert(app.id.clone());
         Some(Launch { instance, app: app.clone() })
+    }
+}
+
+/// An instance of `app` that is about to be launched on the agent of `offer`.
+pub(super) fn new_instance(
+    id: InstanceId,
+    app: &AppDefinition,
+    offer: &Offer,
+    ports: Vec<u16>,
+    now: Timestamp,
+) -> Instance {
+    Instance {
+        id,
+        app: app.id.clone(),
+        version: app.version,
+        config_version: app.config_version(),
+        agent_id: offer.agent_id.clone(),
+        host: offer.host.clone(),
+        address: offer.address.clone(),
+        task_addresses: Vec::new(),
+        attributes: offer.attributes.clone(),
+        ports,
+        goal: Goal::Running,
+        state: TaskState::Staging,
+        staged_at: now,
+        started_at: None,
+        unreachable_since: None,
     }
 }
 

@@ -46,7 +46,7 @@ impl View {
             return format!("the next launch is in {seconds} s, since tasks failed{cause}");
         }
         match self.master {
-            Some(_) => item.offers.explain(&item.app),
+            Some(_) => item.offers.agents.explain(&item.app, self.state.drained.len()),
             None => "the scheduler is not connected to a master".to_owned(),
         }
     }

@@ -11,6 +11,7 @@ mod secrets;
 mod task;
 
 pub use connection::{DescribeFramework, FrameworkConnection};
+pub use offers::offer as read_offer;
 pub use secrets::SecretFiles;
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Runs the scheduler: identity, API, election, and the tasks of a leader.
 
 mod framework;
+mod free_resources;
 mod leader_loop;
 mod probes;
 mod status_notifier;
@@ -116,6 +117,7 @@ fn api_server(
         standby: Standby::default(),
         feed: EndpointFeed::new(settings.discovery.clone()),
         check_consensus: consensus_check(coordination.clone()),
+        free_resources: free_resources::reader(identity)?,
         uses_external_etcd: settings.quorum.etcd.is_some(),
         failover_timeout: settings.failover_timeout_ms / 1000,
         leader_wait: LEADER_WAIT_TIMEOUT,

@@ -118,19 +118,45 @@ impl Core {
         let offer = Offer {
             id: id.clone(),
             framework_id: framework_id.clone(),
-            agent_id: agent_id.clone(),
-            hostname: agent.info.hostname.clone(),
-            url: Some(agent_url(&agent.info)),
-            resources: resources.to_offer(&role),
-            attributes: agent.info.attributes.clone(),
-            executor_ids: Vec::new(),
-            allocation_info: Some(AllocationInfo { role: Some(role.clone()) }),
-            extra: Extra::new(),
+            ..anonymous_offer(agent_id, &agent.info, &resources, &role)
         };
         let (framework_id, agent_id) = (framework_id.clone(), agent_id.clone());
         let open = OpenOffer { framework_id, agent_id, role, resources };
         self.offers.insert(id, open);
         Some(offer)
+    }
+
+    /// The resources that no task uses, as one offer for each active agent. These offers cannot be
+    /// accepted: the scheduler only estimates with them whether an app fits.
+    pub fn unused_resources_json(&self) -> serde_json::Value {
+        let active = self.agents.iter().filter(|(_, agent)| agent.is_active());
+        let offers = active.map(|(id, agent)| {
+            let mut unused = agent.total.clone();
+            unused.subtract(&agent.used);
+            anonymous_offer(id, &agent.info, &unused, "*")
+        });
+        serde_json::json!(offers.collect::<Vec<_>>())
+    }
+}
+
+/// An offer without an id and a framework.
+fn anonymous_offer(
+    agent_id: &AgentId,
+    info: &mesoform_mesos::AgentInfo,
+    resources: &Resources,
+    role: &str,
+) -> Offer {
+    Offer {
+        id: OfferId::new(""),
+        framework_id: FrameworkId::new(""),
+        agent_id: agent_id.clone(),
+        hostname: info.hostname.clone(),
+        url: Some(agent_url(info)),
+        resources: resources.to_offer(role),
+        attributes: info.attributes.clone(),
+        executor_ids: Vec::new(),
+        allocation_info: Some(AllocationInfo { role: Some(role.to_owned()) }),
+        extra: Extra::new(),
     }
 }
 

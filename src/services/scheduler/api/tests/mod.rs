@@ -1,5 +1,6 @@
 mod changes;
 mod cluster;
+mod deploy;
 mod drained;
 mod endpoints;
 mod events;

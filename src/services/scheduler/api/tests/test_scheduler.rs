@@ -100,6 +100,7 @@ pub fn api_server(
         standby: Standby::default(),
         feed: EndpointFeed::default(),
         check_consensus: Arc::new(check_consensus),
+        free_resources: Arc::new(|_| Box::pin(std::future::ready(Ok(vec![offer(0, 4000)])))),
         uses_external_etcd: false,
         failover_timeout: 604_800,
         leader_wait: Duration::from_secs(20),

@@ -112,7 +112,7 @@ fn a_long_wait_for_resources_is_a_problem() {
     let mut simulation = Simulation::with_agents(1);
     simulation.create_app("/web", 6).send_offers().run_all_tasks().send_offers();
     assert_eq!(problems(simulation.wait(29.0)), "");
-    assert_snapshot!(problems(simulation.wait(2.0)), @"/web Waiting, blocks its deployment: 2 of 6 instances could not be launched for 31 s: the only agent does not fit (h1: needs 1 CPUs, 0 are free)");
+    assert_snapshot!(problems(simulation.wait(2.0)), @"/web Waiting, blocks its deployment: 2 of 6 instances could not be launched for 31 s: 1 agent lacks CPUs: 1 asked, 0 free");
     assert_eq!(problems(simulation.scale("/web", 4)), "");
 }
 

@@ -5,6 +5,7 @@ mod cost;
 mod delaying;
 mod draining;
 mod failing;
+mod fit;
 mod groups;
 mod health_effects;
 mod launching;

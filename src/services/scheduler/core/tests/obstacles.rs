@@ -21,7 +21,10 @@ fn an_agent_with_an_obstacle_gets_no_tasks_until_it_is_gone() {
     assert_eq!(simulation.hosts("/web"), ["h2", "h2"]);
     simulation.agents[1].cpus = 2000;
     simulation.scale("/web", 3).send_offers();
-    assert_eq!(reason(&simulation), "none of 2 agents fits (h1: the disk is full)");
+    assert_eq!(
+        reason(&simulation),
+        "1 agent cannot start the app (h1: the disk is full); 1 agent lacks CPUs: 1 asked, 0 free"
+    );
     simulation.agents[0].attributes.remove(obstacle::ALL_TASKS);
     simulation.send_offers().run_all_tasks().expect_running("/web", 3);
 }
@@ -32,7 +35,7 @@ fn an_obstacle_for_containers_does_not_affect_commands() {
     set_attribute(&mut simulation, 0, obstacle::CONTAINERS, "docker has stopped");
     simulation.create(json!({ "id": "/image", "container": { "docker": { "image": "nginx" } } }));
     simulation.create_app("/web", 1).send_offers().run_all_tasks().expect_running("/web", 1);
-    assert_eq!(reason(&simulation), "the only agent does not fit (h1: docker has stopped)");
+    assert_eq!(reason(&simulation), "1 agent cannot start the app (h1: docker has stopped)");
 }
 
 #[test]

@@ -75,7 +75,7 @@ fn a_port_outside_the_offer_is_never_assigned() {
         .expect_launches(0);
     let now = simulation.now();
     let reason = simulation.core.view(now).waiting(now.wall).next().unwrap().reason;
-    assert!(reason.contains("needs port 80, which is not free; free ports: 31000"), "{reason}");
+    assert!(reason.contains("1 agent lacks ports: port 80 asked, h1 has 31000"), "{reason}");
 }
 
 #[test]
@@ -129,6 +129,6 @@ fn the_reason_says_no_agent_runs_images_only_if_none_has_a_container_engine() {
     assert!(reason(false).starts_with("no agent can run container images"));
     assert_eq!(
         reason(true),
-        "none of 2 agents fits (h1: needs a container image, and the agent has no Docker or Podman)"
+        "1 agent has no Docker or Podman; 1 agent does not meet the constraint hostname:LIKE:h1"
     );
 }

@@ -1,0 +1,161 @@
+use super::ApiOptions;
+use clap::{Args, Subcommand, ValueEnum};
+use std::path::PathBuf;
+
+const EXAMPLES: &str = "\
+Examples:
+  mesoform app deploy --example hello   start a first app
+  mesoform app deploy web.yml --check   show what would change, and whether it fits
+  mesoform app deploy web.yml           create or update the apps of a file
+  mesoform app show web                 show an app's addresses, instances and problems
+  mesoform app scale web 5
+
+Exit codes: 0 success, 1 an error before any app was changed, 2 an app failed or does not fit,
+4 the cluster could not be reached, 5 wrong options, 130 stopped by Ctrl-C.";
+
+#[derive(Debug, Args)]
+#[command(after_help = EXAMPLES)]
+pub struct AppArgs {
+    #[command(subcommand)]
+    pub action: AppAction,
+}
+
+#[derive(Debug, Subcommand)]
+pub enum AppAction {
+    /// Create or update the apps and groups that files define
+    #[command(alias = "apply")]
+    Deploy(DeployArgs),
+    /// List apps with their state and address
+    #[command(aliases = ["ls", "ps"])]
+    List {
+        /// Only list the apps in this group
+        group: Option<String>,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Show an app with its addresses, instances and problems
+    #[command(aliases = ["status", "describe"])]
+    Show {
+        /// Id of the app
+        id: String,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Set the number of instances of an app
+    Scale {
+        /// Id of the app
+        id: String,
+        /// Number of instances; 0 suspends the app
+        #[arg(value_name = "N", value_parser = clap::value_parser!(u32).range(0..=1_000_000))]
+        instances: u32,
+        #[command(flatten)]
+        change: ChangeOptions,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Replace all instances of an app, as its upgradeStrategy allows
+    Restart {
+        /// Id of the app
+        id: String,
+        #[command(flatten)]
+        change: ChangeOptions,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Undo the running deployment of an app, or return to an earlier version
+    Rollback(RollbackArgs),
+    /// Stop and delete apps or groups
+    #[command(aliases = ["rm", "delete", "destroy"])]
+    Remove {
+        /// Ids of apps or groups
+        #[arg(required = true, value_name = "ID")]
+        ids: Vec<String>,
+        /// Do not ask for confirmation
+        #[arg(short, long)]
+        yes: bool,
+        #[command(flatten)]
+        change: ChangeOptions,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+    /// Print the events of apps, instances and deployments as they happen
+    Events {
+        /// Only print the events of this app or group
+        id: Option<String>,
+        #[command(flatten)]
+        api: ApiOptions,
+    },
+}
+
+impl AppAction {
+    pub fn api(&self) -> &ApiOptions {
+        match self {
+            Self::Deploy(args) => &args.api,
+            Self::Rollback(args) => &args.api,
+            Self::List { api, .. }
+            | Self::Show { api, .. }
+            | Self::Scale { api, .. }
+            | Self::Restart { api, .. }
+            | Self::Remove { api, .. }
+            | Self::Events { api, .. } => api,
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+pub struct DeployArgs {
+    /// JSON or YAML with an app, a group, or a list of them; - is standard input
+    #[arg(value_name = "FILE", required_unless_present = "example")]
+    pub files: Vec<PathBuf>,
+    /// Deploy an example that is built into mesoform
+    #[arg(long, value_name = "NAME")]
+    pub example: Option<Example>,
+    /// Show the changes and whether they fit, without making them
+    #[arg(long)]
+    pub check: bool,
+    /// Do not ask before removing apps that a group's file does not contain
+    #[arg(short, long)]
+    pub yes: bool,
+    #[command(flatten)]
+    pub change: ChangeOptions,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+/// The files in `examples/`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum Example {
+    Hello,
+    Nginx,
+    Shop,
+}
+
+#[derive(Debug, Args)]
+pub struct RollbackArgs {
+    /// Id of the app
+    pub id: String,
+    /// One of the versions that `app show` lists, or its start [default: the previous one]
+    #[arg(id = "app_version", value_name = "VERSION")]
+    pub version: Option<String>,
+    /// Do not ask before removing apps that the running deployment has created
+    #[arg(short, long)]
+    pub yes: bool,
+    #[command(flatten)]
+    pub change: ChangeOptions,
+    #[command(flatten)]
+    pub api: ApiOptions,
+}
+
+/// Options of the commands that start a deployment.
+#[derive(Debug, Clone, Copy, Args)]
+pub struct ChangeOptions {
+    /// Replace a running deployment of the same apps
+    #[arg(long)]
+    pub force: bool,
+    /// Do not wait for the end of the deployment
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Seconds to wait for the end of the deployment
+    #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    pub timeout: u64,
+}

@@ -1,0 +1,147 @@
+//! `mesoform app deploy`.
+
+use super::definitions::{self, Definition, Mistake};
+use super::plan::{Action, Plan};
+use super::session::{LOCKED, Session, print_event};
+use super::wait;
+use crate::cli::{ChangeOptions, DeployArgs, OutputFormat, OutputOptions};
+use crate::commands::api::ErrorResponse;
+use crate::exit::Exit;
+use crate::render::{self, count, one_line};
+use anyhow::{anyhow, bail};
+use axum::http::Method;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+#[derive(Clone, Copy)]
+pub struct Mode {
+    pub check: bool,
+    /// Whether apps may be removed without a question.
+    pub is_confirmed: bool,
+    pub change: ChangeOptions,
+}
+
+/// The body of status 422.
+#[derive(Deserialize)]
+struct Invalid {
+    details: Vec<InvalidField>,
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct InvalidField {
+    path: String,
+    errors: Vec<String>,
+}
+
+pub async fn run(args: DeployArgs) -> anyhow::Result<Exit> {
+    let (definitions, mut mistakes) = definitions::read(&args.files, args.example);
+    if !mistakes.is_empty() {
+        // The scheduler finds the mistakes in the readable files, if it can be reached.
+        if !definitions.is_empty()
+            && let Ok(session) = Session::new(&args.api).await
+            && let Ok(Err(others)) = dry_run(&session, &definitions).await
+        {
+            mistakes.extend(others);
+        }
+        return Err(report(args.api.output, mistakes));
+    }
+    let mode = Mode { check: args.check, is_confirmed: args.yes, change: args.change };
+    apply(&Session::new(&args.api).await?, &definitions, mode).await
+}
+
+/// Shows what `definitions` change, and deploys them together.
+pub async fn apply(
+    session: &Session,
+    definitions: &[Definition],
+    mode: Mode,
+) -> anyhow::Result<Exit> {
+    let plan = dry_run(session, definitions).await?.map_err(|all| report(session.output, all))?;
+    match session.is_json() {
+        true => plan.apps.iter().for_each(|app| print_event("change", app)),
+        false => render::print_result(&plan.text(session.style, mode.check))?,
+    }
+    let is_locked = !plan.locked_by.is_empty() && !mode.change.force;
+    if mode.check {
+        if is_locked {
+            session.warn("a deployment of the same apps is still running; --force replaces it");
+        }
+        return finish_check(session, &plan);
+    }
+    if is_locked {
+        bail!(LOCKED);
+    }
+    let removed = plan.apps.iter().filter(|app| app.action == Action::Remove);
+    let removed: Vec<String> =
+        removed.map(|app| format!("{}, which its group does not list", app.id)).collect();
+    if !removed.is_empty() && !mode.is_confirmed {
+        session.confirm_removal(removed).await?;
+    }
+    let path = format!("/mesoform/deploy?force={}", mode.change.force);
+    let plan = match plan.changes() {
+        0 => plan,
+        _ => session.change(Method::POST, &path, Some(&body(definitions))).await?,
+    };
+    wait::finish(session, plan.deployment_id.as_deref(), &plan.goals(), mode.change).await
+}
+
+fn finish_check(session: &Session, plan: &Plan) -> anyhow::Result<Exit> {
+    let (changed, fits) = (plan.changes(), plan.fits());
+    if session.is_json() {
+        print_event("summary", json!({ "check": true, "changed": changed, "fits": fits }));
+    } else {
+        let changes = count(changed, "change");
+        render::print_result(&format!("{changes} would be made; nothing was changed\n"))?;
+    }
+    Ok(if fits { Exit::Success } else { Exit::HostFailed })
+}
+
+fn body(definitions: &[Definition]) -> Value {
+    definitions.iter().map(|definition| definition.value.clone()).collect()
+}
+
+/// The plan, or the mistakes in the definitions. Prints the warnings.
+async fn dry_run(
+    session: &Session,
+    definitions: &[Definition],
+) -> anyhow::Result<Result<Plan, Vec<Mistake>>> {
+    let warn = |warnings: &[String]| {
+        for warning in warnings {
+            match warning.split_once(": ").filter(|_| warning.starts_with('(')) {
+                Some((path, text)) => {
+                    session.warn(&definitions::locate(definitions, path, text).to_string());
+                }
+                None => session.warn(warning),
+            }
+        }
+    };
+    let body = body(definitions);
+    let error = match session.client.query::<Plan>("/mesoform/deploy?dryRun=true", &body).await {
+        Ok(plan) => {
+            warn(&plan.warnings);
+            return Ok(Ok(plan));
+        }
+        Err(error) => error,
+    };
+    let response = error.downcast_ref::<ErrorResponse>();
+    let Some(invalid) = response.and_then(|response| Invalid::deserialize(&response.body).ok())
+    else {
+        return Err(error);
+    };
+    warn(&invalid.warnings);
+    let mistakes = invalid.details.iter().flat_map(|InvalidField { path, errors }| {
+        errors.iter().map(|error| definitions::locate(definitions, path, error))
+    });
+    Ok(Err(mistakes.collect()))
+}
+
+fn report(output: OutputOptions, mut mistakes: Vec<Mistake>) -> anyhow::Error {
+    mistakes.sort();
+    if output.output == OutputFormat::Json {
+        mistakes.iter().for_each(|mistake| print_event("mistake", mistake));
+    }
+    let lines = mistakes.iter().map(|mistake| format!("\n  {}", one_line(&mistake.to_string())));
+    let lines: String = lines.collect();
+    anyhow!("{} in the definitions; nothing was changed:{lines}", count(mistakes.len(), "mistake"))
+}

@@ -1,0 +1,46 @@
+//! `mesoform app`: one file for each subcommand, and these for all of them:
+//!
+//! | file | job |
+//! |---|---|
+//! | `status.rs`, `lookup.rs` | read the state of apps; find an app by its id |
+//! | `definitions.rs`, `plan.rs` | read files; show what the scheduler would change |
+//! | `wait.rs`, `goal.rs`, `progress.rs` | follow a deployment; decide when it is over; display it |
+
+mod definitions;
+mod deploy;
+mod events;
+mod goal;
+mod list;
+pub mod lookup;
+mod plan;
+mod progress;
+mod remove;
+mod rollback;
+mod scale;
+mod session;
+mod show;
+mod status;
+mod wait;
+
+use crate::cli::AppAction;
+use crate::exit::Exit;
+use session::Session;
+
+pub async fn run(action: AppAction) -> anyhow::Result<Exit> {
+    match action {
+        AppAction::Deploy(args) => deploy::run(args).await,
+        AppAction::List { group, api } => list::run(&Session::new(&api).await?, group).await,
+        AppAction::Show { id, api } => show::run(&Session::new(&api).await?, &id).await,
+        AppAction::Scale { id, instances, change, api } => {
+            scale::run(&Session::new(&api).await?, &id, instances, change).await
+        }
+        AppAction::Restart { id, change, api } => {
+            scale::restart(&Session::new(&api).await?, &id, change).await
+        }
+        AppAction::Rollback(args) => rollback::run(&Session::new(&args.api).await?, &args).await,
+        AppAction::Remove { ids, yes, change, api } => {
+            remove::run(&Session::new(&api).await?, &ids, yes, change).await
+        }
+        AppAction::Events { id, api } => events::run(&Session::new(&api).await?, id).await,
+    }
+}

@@ -1,0 +1,38 @@
+//! `mesoform app scale` and `mesoform app restart`.
+
+use super::goal::Goal;
+use super::lookup::find_app;
+use super::session::{Session, Started};
+use super::wait;
+use crate::cli::ChangeOptions;
+use crate::exit::Exit;
+use axum::http::Method;
+use serde_json::json;
+
+pub async fn run(
+    session: &Session,
+    id: &str,
+    instances: u32,
+    options: ChangeOptions,
+) -> anyhow::Result<Exit> {
+    let app = find_app(&session.client, id).await?;
+    if app.wanted == instances as usize {
+        let goal = Goal::running(&app.id, &app.version.unwrap_or_default());
+        return wait::finish(session, None, &[goal], options).await;
+    }
+    let path = format!("/v2/apps{}?force={}", app.id, options.force);
+    let body = json!({ "instances": instances });
+    let started: Started = session.change(Method::PATCH, &path, Some(&body)).await?;
+    // A scale that replaces another deployment also has to finish that one's work.
+    let only_stops = (instances as usize) < app.wanted && app.deployment.is_none();
+    let goal = Goal { only_stops, ..Goal::running(&app.id, &started.version) };
+    wait::finish(session, Some(&started.deployment_id), &[goal], options).await
+}
+
+pub async fn restart(session: &Session, id: &str, options: ChangeOptions) -> anyhow::Result<Exit> {
+    let app = find_app(&session.client, id).await?;
+    let path = format!("/v2/apps{}/restart?force={}", app.id, options.force);
+    let started: Started = session.change(Method::POST, &path, None).await?;
+    let goal = Goal::running(&app.id, &started.version);
+    wait::finish(session, Some(&started.deployment_id), &[goal], options).await
+}

@@ -1,0 +1,103 @@
+//! The client and the output of one command.
+
+use crate::cli::{ApiOptions, OutputFormat, OutputOptions};
+use crate::commands::api::{ApiClient, ErrorResponse};
+use crate::commands::confirm::{Confirmation, confirm};
+use crate::exit::CommandError;
+use crate::render::{self, Style, one_line};
+use anyhow::{anyhow, bail};
+use axum::http::Method;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::io::Write as _;
+
+pub const LOCKED: &str = "a deployment of the same apps is still running; nothing was changed; add \
+                          --force to replace it, or undo it with `mesoform app rollback ID`";
+
+pub struct Session {
+    pub client: ApiClient,
+    pub output: OutputOptions,
+    /// For standard output.
+    pub style: Style,
+}
+
+/// Marathon's answer to a change.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Started {
+    pub deployment_id: String,
+    pub version: String,
+}
+
+#[derive(Serialize)]
+struct Event<'a, T> {
+    event: &'a str,
+    #[serde(flatten)]
+    fields: T,
+}
+
+/// Prints an object of `--output json`.
+pub fn print_event(event: &str, fields: impl Serialize) {
+    render::json_line(&Event { event, fields });
+}
+
+/// The line that [`print_event`] prints.
+pub fn event_line(event: &str, fields: impl Serialize) -> String {
+    render::json_text(&Event { event, fields }).unwrap_or_default()
+}
+
+impl Session {
+    pub async fn new(options: &ApiOptions) -> anyhow::Result<Self> {
+        let (client, output) = (ApiClient::new(options).await?, options.output);
+        Ok(Self { client, output, style: Style::of_stdout(output.color) })
+    }
+
+    pub fn is_json(&self) -> bool {
+        self.output.output == OutputFormat::Json
+    }
+
+    /// `mesoform app ARGUMENTS` for this cluster, in backticks.
+    pub fn command(&self, arguments: &str) -> String {
+        format!("`mesoform app {arguments}{}`", self.client.options())
+    }
+
+    pub fn warn(&self, message: &str) {
+        if self.is_json() {
+            return print_event("warning", json!({ "message": message }));
+        }
+        let label = Style::of(self.output.color).bad("warning:");
+        let _ = writeln!(std::io::stderr().lock(), "{label} {}", one_line(message));
+    }
+
+    /// Sends a request that starts a deployment.
+    pub async fn change<T: DeserializeOwned>(
+        &self,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> anyhow::Result<T> {
+        let result = tokio::select! {
+            result = self.client.call(method, path, body) => result,
+            _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
+                "interrupted; {} shows whether the change was made",
+                self.command("list")
+            ))),
+        };
+        result.map_err(|error| match error.downcast_ref::<ErrorResponse>() {
+            Some(response) if response.body["deployments"].is_array() => anyhow!(LOCKED),
+            _ => error,
+        })
+    }
+
+    /// Asks whether the apps or groups that `lines` describe may be removed.
+    pub async fn confirm_removal(&self, lines: Vec<String>) -> anyhow::Result<()> {
+        let heading = format!("This removes from the cluster {}:", self.client.cluster());
+        let lines = [heading].into_iter().chain(lines.iter().map(|line| format!("  {line}")));
+        let (question, answer) = ("Enter yes to continue".to_owned(), "yes".to_owned());
+        if !confirm(Confirmation { lines: lines.collect(), question, answer }).await {
+            bail!("not confirmed; nothing was changed");
+        }
+        Ok(())
+    }
+}

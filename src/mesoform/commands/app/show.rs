@@ -1,0 +1,122 @@
+//! `mesoform app show`.
+
+use super::lookup::find_app;
+use super::rollback;
+use super::session::{Session, print_event};
+use super::status::{self, Addresses, AppStatus, field, short_name};
+use crate::exit::Exit;
+use crate::render::{self, Table, one_line};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+/// The number of earlier versions in the text.
+const MAX_VERSIONS: usize = 5;
+
+#[derive(Serialize)]
+struct Details {
+    #[serde(flatten)]
+    status: AppStatus,
+    #[serde(flatten)]
+    addresses: Addresses,
+    /// The newest one is first.
+    versions: Vec<String>,
+    /// The definition, under the same name as in Marathon's API, so that `deploy` accepts this object.
+    app: Value,
+}
+
+/// The parts of a definition that the text shows.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Definition {
+    cmd: String,
+    args: Vec<String>,
+    env: BTreeMap<String, Value>,
+    labels: BTreeMap<String, String>,
+    constraints: Vec<Vec<String>>,
+    dependencies: Vec<String>,
+}
+
+pub async fn run(session: &Session, id: &str) -> anyhow::Result<Exit> {
+    let client = &session.client;
+    let status = find_app(client, id).await?;
+    let version = status.version.as_deref().unwrap_or_default();
+    let details = Details {
+        app: rollback::definition(client, &status.id, version).await?,
+        versions: rollback::versions(client, &status.id).await?,
+        addresses: status::addresses(client).await?.remove(&status.id).unwrap_or_default(),
+        status,
+    };
+    match session.is_json() {
+        true => print_event("app", &details),
+        false => render::print_result(&text(session, &details))?,
+    }
+    Ok(Exit::Success)
+}
+
+fn text(session: &Session, details: &Details) -> String {
+    let Details { status: app, addresses, versions, .. } = details;
+    let definition = Definition::deserialize(&details.app).unwrap_or_default();
+    let style = session.style;
+    let title = one_line(&format!("{} is {}", app.id, app.state));
+    let title = if app.trouble().is_some() { style.bad(&title) } else { style.good(&title) };
+    let join = |words: Vec<String>| words.join("  ");
+    let labels = definition.labels.iter().map(|(name, value)| format!("{name}={value}"));
+    let failure = app.last_failure.as_ref().map(|failure| {
+        let name = short_name(&failure.task_id);
+        format!("{} {name} on {}: {}", failure.timestamp, failure.host, failure.message)
+    });
+    let fields = [
+        ("image", app.image.clone().unwrap_or_default()),
+        ("command", definition.cmd.clone() + &definition.args.join(" ")),
+        ("each instance", format!("{} CPUs, {} MB of memory", app.cpus, app.mem)),
+        // The values may be secrets.
+        ("variables", join(definition.env.keys().cloned().collect())),
+        ("labels", join(labels.collect())),
+        ("constraints", join(definition.constraints.iter().map(|rule| rule.join(":")).collect())),
+        ("dependencies", definition.dependencies.join("  ")),
+        ("version", app.version.clone().unwrap_or_default()),
+    ];
+    let mut text = format!("{title}: {}\n{}", app.readiness(), addresses.fields());
+    text.extend(fields.iter().map(|(name, value)| field(name, value)));
+    for (index, version) in versions.iter().skip(1).take(MAX_VERSIONS).enumerate() {
+        text += &field(if index == 0 { "earlier" } else { "" }, version);
+    }
+    text += &field("deployment", app.deployment.as_deref().unwrap_or_default());
+    text += &field("last failure", &failure.unwrap_or_default());
+    if !app.instances().is_empty() {
+        text += &format!("\n{}", instances(app).text(render::width()));
+    }
+    let label = if app.problem.is_some() { "wrong:" } else { "waiting:" };
+    let warnings = addresses.warnings.iter().map(|warning| ("warning:", warning.as_str()));
+    let remarks = app.trouble().map(|trouble| (label, trouble)).into_iter().chain(warnings);
+    let remarks = remarks.map(|(label, it)| format!("{} {}\n", style.bad(label), one_line(it)));
+    match remarks.collect::<String>() {
+        remarks if remarks.is_empty() => text,
+        remarks => format!("{text}\n{remarks}"),
+    }
+}
+
+fn instances(app: &AppStatus) -> Table {
+    let mut table = Table::new(&["INSTANCE", "ADDRESS", "STATE", "AGE", "VERSION"]);
+    for instance in app.instances() {
+        let outdated = if instance.outdated { " (outdated)" } else { "" };
+        table.row(vec![
+            short_name(&instance.id),
+            instance.address(),
+            instance.state.clone(),
+            age(instance.seconds as u64),
+            format!("{}{outdated}", instance.version),
+        ]);
+    }
+    table
+}
+
+fn age(seconds: u64) -> String {
+    match seconds {
+        0..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..172_800 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}

@@ -1,0 +1,155 @@
+//! The state and the addresses of apps, as the scheduler reports them.
+
+use crate::commands::api::{ApiClient, ErrorResponse, query_value};
+use crate::render::{count, one_line};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// With more apps, the query could exceed its limit, so all apps are read.
+const MAX_IDS: usize = 20;
+
+#[derive(Debug, Clone, Default, Deserialize, Serialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct AppStatus {
+    pub id: String,
+    /// `None` while a removed app still has instances.
+    pub version: Option<String>,
+    pub state: String,
+    pub wanted: usize,
+    pub running: usize,
+    /// `None` without health checks.
+    pub healthy: Option<usize>,
+    pub stopping: usize,
+    /// Instances of the current configuration that run, and pass their health checks.
+    pub ready: usize,
+    pub cpus: f64,
+    pub mem: f64,
+    pub image: Option<String>,
+    pub deployment: Option<String>,
+    pub waiting: Option<String>,
+    pub problem: Option<Problem>,
+    pub last_failure: Option<Failure>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub instances: Option<Vec<Instance>>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize, Serialize)]
+pub struct Problem {
+    pub kind: String,
+    pub cause: String,
+    /// The deployment that the problem blocks.
+    pub deployment: Option<String>,
+}
+
+#[derive(Debug, Clone, Deserialize, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Failure {
+    pub task_id: String,
+    pub host: String,
+    pub message: String,
+    pub timestamp: String,
+    pub version: String,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Deserialize, Serialize)]
+pub struct Instance {
+    pub id: String,
+    pub host: String,
+    pub ports: Vec<u16>,
+    pub state: String,
+    pub outdated: bool,
+    pub version: String,
+    pub seconds: f64,
+}
+
+#[derive(Debug, Clone, Default, Deserialize, Serialize)]
+#[serde(default)]
+pub struct Addresses {
+    pub urls: Vec<String>,
+    pub names: Vec<String>,
+    /// About labels without effect.
+    pub warnings: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct Apps<T> {
+    apps: T,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    Counts,
+    Instances,
+}
+
+/// At least the apps with these paths, and those in groups with these paths. No path selects all.
+pub async fn read(
+    client: &ApiClient,
+    paths: &[&str],
+    detail: Detail,
+) -> anyhow::Result<Vec<AppStatus>> {
+    let mut url = format!("/mesoform/overview?instances={}", detail == Detail::Instances);
+    if paths.len() <= MAX_IDS {
+        url.extend(paths.iter().map(|path| format!("&id={}", query_value(path))));
+    }
+    Ok(client.get::<Apps<_>>(&url).await?.apps)
+}
+
+/// By app. Empty if the scheduler's version has no addresses.
+pub async fn addresses(client: &ApiClient) -> anyhow::Result<BTreeMap<String, Addresses>> {
+    match client.get::<Apps<_>>("/mesoform/addresses").await {
+        Ok(answer) => Ok(answer.apps),
+        Err(error) if error.downcast_ref().is_some_and(|it: &ErrorResponse| it.status == 404) => {
+            Ok(BTreeMap::new())
+        }
+        Err(error) => Err(error),
+    }
+}
+
+impl AppStatus {
+    pub fn instances(&self) -> &[Instance] {
+        self.instances.as_deref().unwrap_or_default()
+    }
+
+    /// For example `2 of 3 instances healthy`.
+    pub fn readiness(&self) -> String {
+        let state = if self.healthy.is_some() { "healthy" } else { "running" };
+        format!("{} of {} {state}", self.ready, count(self.wanted, "instance"))
+    }
+
+    /// Why the app does not run as it is defined.
+    pub fn trouble(&self) -> Option<&str> {
+        self.problem.as_ref().map(|problem| problem.cause.as_str()).or(self.waiting.as_deref())
+    }
+}
+
+impl Instance {
+    /// The host, with the ports if there are any.
+    pub fn address(&self) -> String {
+        let ports: Vec<String> = self.ports.iter().map(u16::to_string).collect();
+        match ports.is_empty() {
+            true => self.host.clone(),
+            false => format!("{}:{}", self.host, ports.join(",")),
+        }
+    }
+}
+
+/// The start of the UUID in the id of a task.
+pub fn short_name(task: &str) -> String {
+    let uuid = task.rsplit_once(".instance-").map_or(task, |(_, uuid)| uuid);
+    one_line(uuid).chars().take(8).collect()
+}
+
+/// An indented line with a name and a value; nothing for an empty value.
+pub fn field(name: &str, value: &str) -> String {
+    match value.is_empty() {
+        true => String::new(),
+        false => format!("  {name:<13} {}\n", one_line(value)),
+    }
+}
+
+impl Addresses {
+    pub fn fields(&self) -> String {
+        field("URL", &self.urls.join("  ")) + &field("names", &self.names.join("  "))
+    }
+}

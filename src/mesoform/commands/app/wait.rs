@@ -1,0 +1,227 @@
+//! Follows a deployment to its end, and reports the result. It polls the state, since the stream of
+//! events ends with each leader.
+
+use super::goal::{Goal, Verdict};
+use super::progress::Progress;
+use super::session::{Session, print_event};
+use super::status::{self, Addresses, AppStatus, Detail, Instance, field, short_name};
+use crate::cli::ChangeOptions;
+use crate::commands::api::{ApiClient, query_value};
+use crate::exit::{CommandError, Exit};
+use crate::render::{self, one_line, seconds};
+use anyhow::bail;
+use mesoform_cluster::RunError;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, sleep_until};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+const LOG_LINES: usize = 15;
+const LOG_TIMEOUT: Duration = Duration::from_secs(5);
+/// The number of instances whose addresses the summary has, for an app without a URL.
+const MAX_ADDRESSES: usize = 3;
+
+struct Wait<'a> {
+    session: &'a Session,
+    goals: &'a [Goal],
+    /// The last known state, by id.
+    apps: BTreeMap<String, AppStatus>,
+    /// Why the last poll has failed.
+    unreachable: Option<String>,
+}
+
+/// Waits until the apps have reached their `goals`. `deployment` is `None` if nothing was changed.
+pub async fn finish(
+    session: &Session,
+    deployment: Option<&str>,
+    goals: &[Goal],
+    options: ChangeOptions,
+) -> anyhow::Result<Exit> {
+    let started = Instant::now();
+    let show = match goals {
+        [Goal { app, version: Some(_), .. }] => session.command(&format!("show {app}")),
+        _ => session.command("list"),
+    };
+    if options.no_wait {
+        if session.is_json() {
+            print_event("summary", json!({ "deployment": deployment, "finished": false }));
+        } else if deployment.is_some() {
+            render::print_result(&format!("the deployment has begun; {show} shows its state\n"))?;
+        }
+        return Ok(Exit::Success);
+    }
+    let mut wait = Wait { session, goals, apps: BTreeMap::new(), unreachable: None };
+    let is_late = tokio::select! {
+        result = wait.poll_until_decided() => result.map(|()| false)?,
+        () = sleep_until(started + Duration::from_secs(options.timeout)) => true,
+        _ = tokio::signal::ctrl_c() => bail!(CommandError::Interrupted(format!(
+            "interrupted; the deployment continues in the cluster; {show} shows its state"
+        ))),
+    };
+    if is_late && let Some(cause) = &wait.unreachable {
+        bail!(RunError::Unreachable(format!("the result of the deployment is unknown: {cause}")));
+    }
+    if let Some((goal, cause)) = wait.failure(is_late.then_some(options.timeout)) {
+        bail!(RunError::Failed(wait.explain(goal, &cause).await));
+    }
+    wait.print_summary(deployment, started.elapsed()).await?;
+    Ok(Exit::Success)
+}
+
+impl Wait<'_> {
+    async fn poll_until_decided(&mut self) -> anyhow::Result<()> {
+        let (session, goals) = (self.session, self.goals);
+        let ids: Vec<&str> = goals.iter().map(|goal| goal.app.as_str()).collect();
+        let mut progress = Progress::start(session);
+        self.unreachable = Some("no scheduler has answered".to_owned());
+        let mut is_connected = true;
+        loop {
+            let asked = Instant::now();
+            match status::read(&session.client, &ids, Detail::Instances).await {
+                Ok(apps) => {
+                    self.apps = apps.into_iter().map(|app| (app.id.clone(), app)).collect();
+                    (self.unreachable, is_connected) = (None, true);
+                }
+                Err(error) if error.is::<RunError>() => {
+                    if std::mem::take(&mut is_connected) {
+                        progress.notice("no scheduler answers; trying again");
+                    }
+                    self.unreachable = Some(error.to_string());
+                    sleep(5 * POLL_INTERVAL).await;
+                    continue;
+                }
+                Err(error) => return Err(error),
+            }
+            let is_reached = goals.iter().all(|goal| self.verdict(goal) == Verdict::Reached);
+            if is_reached || self.failure(None).is_some() {
+                return Ok(());
+            }
+            ids.iter().for_each(|id| progress.update(id, self.apps.get(*id)));
+            // Large answers are requested less often.
+            sleep((2 * asked.elapsed()).clamp(POLL_INTERVAL, 10 * POLL_INTERVAL)).await;
+        }
+    }
+
+    fn verdict(&self, goal: &Goal) -> Verdict {
+        goal.verdict(self.apps.get(&goal.app))
+    }
+
+    /// The first app that has failed, and the cause. After a time `limit`, pending apps count, too.
+    fn failure(&self, limit: Option<u64>) -> Option<(&Goal, String)> {
+        self.goals.iter().find_map(|goal| {
+            let cause = match self.verdict(goal) {
+                Verdict::Reached => return None,
+                Verdict::Failed(cause) => cause,
+                Verdict::Replaced => "another change has replaced this one".to_owned(),
+                Verdict::Pending => {
+                    let (limit, app) = (limit?, self.apps.get(&goal.app)?);
+                    let trouble = app.trouble().map(|it| format!("; {it}")).unwrap_or_default();
+                    format!(
+                        "not finished after {limit} s (--timeout): {}{trouble}",
+                        app.readiness()
+                    )
+                }
+            };
+            Some((goal, cause))
+        })
+    }
+
+    /// The message for a failure: its cause, the last lines of a failed instance, and what to do.
+    async fn explain(&self, goal: &Goal, cause: &str) -> String {
+        let (session, id) = (self.session, &goal.app);
+        let mut text = format!("{id}: {}", one_line(cause));
+        let app =
+            self.apps.get(id).filter(|app| app.version.is_some() && app.version == goal.version);
+        let task = app.and_then(suspect);
+        let lines = match task {
+            Some(task) => last_lines(&session.client, task).await,
+            None => Vec::new(),
+        };
+        if session.is_json() {
+            print_event(
+                "failure",
+                json!({ "app": id, "cause": cause, "task": task, "log": lines }),
+            );
+        }
+        if let Some(task) = task.filter(|_| !lines.is_empty()) {
+            text += &format!("\nlast lines of the instance {}:", short_name(task));
+            text.extend(lines.iter().map(|line| format!("\n  | {}", one_line(line))));
+        }
+        let Some(app) = app else { return text };
+        let force = if app.deployment.is_some() { " with --force" } else { "" };
+        let rollback = session.command(&format!("rollback {id}"));
+        format!("{text}\nthe cluster keeps trying; deploy a correction{force}, or run {rollback}")
+    }
+
+    async fn print_summary(&self, deployment: Option<&str>, time: Duration) -> anyhow::Result<()> {
+        let session = self.session;
+        let mut addresses = status::addresses(&session.client).await.unwrap_or_default();
+        let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+        let (mut text, mut objects) = (String::new(), Vec::new());
+        for Goal { app: id, version, .. } in self.goals {
+            let (app, addresses) = (self.apps.get(id), addresses.remove(id).unwrap_or_default());
+            addresses.warnings.iter().for_each(|it| session.warn(&format!("{id}: {it}")));
+            text += &result_lines(session, id, app, &addresses);
+            objects.push(json!({
+                "id": id, "version": version, "ready": app.map_or(0, |app| app.ready),
+                "urls": addresses.urls, "names": addresses.names,
+            }));
+        }
+        if session.is_json() {
+            let fields = json!({ "deployment": deployment, "finished": true, "millis": millis, "apps": objects });
+            print_event("summary", fields);
+            return Ok(());
+        }
+        if deployment.is_some() {
+            text += &session.style.faint(&format!("finished in {}", seconds(millis)));
+            text += "\n";
+        }
+        Ok(render::print_result(&text)?)
+    }
+}
+
+fn result_lines(session: &Session, id: &str, app: Option<&AppStatus>, known: &Addresses) -> String {
+    let title = |state: &str| session.style.good(&one_line(&format!("{id} is {state}")));
+    let Some(app) = app else { return title("removed") + "\n" };
+    if app.wanted == 0 {
+        return title("suspended") + "\n";
+    }
+    let mut addresses: Vec<String> =
+        app.instances().iter().take(MAX_ADDRESSES).map(Instance::address).collect();
+    addresses.extend((app.instances().len() > MAX_ADDRESSES).then(|| "…".to_owned()));
+    let instances = field("instances", &addresses.join("  "));
+    format!("{}: {}\n{}{instances}", title(&app.state), app.readiness(), known.fields())
+}
+
+/// The task whose log most likely explains why the app is not ready.
+fn suspect(app: &AppStatus) -> Option<&str> {
+    let current = || app.instances().iter().filter(|instance| !instance.outdated);
+    let in_state = |state: &str| current().find(|it| it.state == state).map(|it| it.id.as_str());
+    let is_crashing = app.problem.as_ref().is_some_and(|problem| problem.kind == "crashing");
+    let failure = app.last_failure.as_ref();
+    let failure = failure.filter(|it| is_crashing || Some(&it.version) == app.version.as_ref());
+    let unchecked = || in_state("running").filter(|_| app.healthy.is_some());
+    in_state("unhealthy").or(failure.map(|it| it.task_id.as_str())).or_else(unchecked)
+}
+
+/// Empty if the log cannot be read.
+async fn last_lines(client: &ApiClient, task: &str) -> Vec<String> {
+    #[derive(serde::Deserialize)]
+    struct Lines {
+        lines: Vec<String>,
+    }
+    let mut lines = Vec::new();
+    let read = async {
+        let path = format!("/mesoform/logs?task={}&tail={LOG_LINES}", query_value(task));
+        let mut events = client.events(&path).await?;
+        while let Some(event) = events.next().await? {
+            lines.extend(
+                serde_json::from_str(&event.data).into_iter().flat_map(|it: Lines| it.lines),
+            );
+        }
+        anyhow::Ok(())
+    };
+    let _ = tokio::time::timeout(LOG_TIMEOUT, read).await;
+    lines
+}

@@ -1,0 +1,190 @@
+//! `POST /mesoform/deploy`: deploys complete definitions of apps and groups together. With `dryRun`,
+//! it only says what would change, and whether that fits on the agents.
+
+use super::apps::internal_error;
+use super::differences::{Difference, differences};
+use super::reply::{ErrorResponse, HandlerResult};
+use super::request::ApiRequest;
+use super::role::LeaderHandle;
+use crate::core::{
+    AppChange, Command, CommandResult, Definitions, DeployResult, Fit, FitEstimate, Offer, State,
+};
+use crate::model::{
+    Action, AppDefinition, AppId, AppUpdate, Extent, GroupChange, GroupId, GroupUpdate, Problems,
+    Timestamp,
+};
+use axum::Json;
+use axum::response::IntoResponse;
+use futures::future::BoxFuture;
+use http::Method;
+use serde::Serialize;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tokio::task::spawn_blocking;
+
+/// Asks the master at `host:port` for the unused resources of each agent; the error is the cause.
+pub type FreeResources =
+    Arc<dyn Fn(String) -> BoxFuture<'static, Result<Vec<Offer>, String>> + Send + Sync>;
+
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Answer {
+    deployment_id: Option<String>,
+    apps: Vec<AppAnswer>,
+    changed_groups: Vec<GroupId>,
+    locked_by: BTreeSet<String>,
+    warnings: Vec<String>,
+}
+
+#[derive(Serialize)]
+struct AppAnswer {
+    id: AppId,
+    action: &'static str,
+    instances: u32,
+    version: Option<Timestamp>,
+    differences: Vec<Difference>,
+    fit: Option<Fit>,
+}
+
+pub async fn serve(
+    handle: &LeaderHandle,
+    free_resources: &FreeResources,
+    request: ApiRequest,
+) -> HandlerResult {
+    if request.method != Method::POST {
+        return Err(ErrorResponse::method_not_allowed("POST"));
+    }
+    let (force, dry_run) = (request.flag_or("force", false), request.flag_or("dryRun", false));
+    let copy = request.clone();
+    // Thousands of apps take long: do not block a thread that serves connections.
+    let reading = spawn_blocking(move || Ok::<_, ErrorResponse>(read(&copy.json()?)?));
+    let (definitions, mut warnings) = reading.await.map_err(|_| internal_error())??;
+    let command = Command::Deploy { definitions, force, dry_run };
+    let CommandResult::Deployed(result) = handle.execute(&request, command).await? else {
+        return Err(internal_error());
+    };
+    let view = handle.view();
+    let unused = match view.master.clone() {
+        _ if !dry_run => Ok(None),
+        Some(master) => free_resources(master).await.map(Some),
+        None => Err("the scheduler is not connected to one".to_owned()),
+    };
+    let unused = unused.unwrap_or_else(|cause| {
+        warnings.push(format!("whether the apps fit is unknown, since no master answers: {cause}"));
+        None
+    });
+    let respond = move || Json(answer(&view.state, result, unused, warnings)).into_response();
+    spawn_blocking(respond).await.map_err(|_| internal_error())
+}
+
+fn answer(
+    state: &State,
+    result: DeployResult,
+    unused: Option<Vec<Offer>>,
+    warnings: Vec<String>,
+) -> Answer {
+    let fits = unused.map(|unused| FitEstimate::of(state, &result.apps, unused));
+    let mut fits = fits.unwrap_or_default();
+    let app = |AppChange { app, action, before, after }: AppChange| AppAnswer {
+        action: match action {
+            None => "none",
+            Some(Action::Start) => "create",
+            Some(Action::Restart) => "update",
+            Some(Action::Scale) => "scale",
+            Some(Action::Stop) => "remove",
+        },
+        instances: after.as_ref().map_or(0, |after| after.instances),
+        version: after.as_ref().map(|after| after.version),
+        differences: (after.filter(|_| action.is_some()))
+            .map(|after| differences(before.as_deref(), &after))
+            .unwrap_or_default(),
+        fit: fits.remove(&app),
+        id: app,
+    };
+    Answer {
+        deployment_id: result.deployment,
+        apps: result.apps.into_iter().map(app).collect(),
+        changed_groups: result.groups,
+        locked_by: result.locked_by,
+        warnings,
+    }
+}
+
+/// Reads an app, a group, or a list of them. Also returns the warnings.
+fn read(body: &Value) -> Result<(Definitions, Vec<String>), Problems> {
+    let mut reader = Reader::default();
+    let mut problems = Problems::default();
+    match body.as_array() {
+        None => problems = reader.add(body),
+        Some(items) => {
+            for (index, item) in items.iter().enumerate() {
+                problems.add_at(&format!("({index})"), reader.add(item));
+            }
+        }
+    }
+    let warnings = if problems.is_empty() { problems.take_warnings() } else { Vec::new() };
+    problems.ok_if_empty((reader.definitions, warnings))
+}
+
+#[derive(Default)]
+struct Reader {
+    definitions: Definitions,
+    /// Also the apps in groups.
+    app_ids: BTreeSet<AppId>,
+}
+
+impl Reader {
+    /// Returns the problems and warnings of the item.
+    fn add(&mut self, item: &Value) -> Problems {
+        let is_group = ["apps", "groups"].iter().any(|name| item.get(name).is_some());
+        let added = if is_group { self.add_group(item) } else { self.add_app(item) };
+        added.map_or_else(
+            |problems| problems,
+            |warnings| Problems::default().with_warnings(warnings),
+        )
+    }
+
+    fn add_app(&mut self, item: &Value) -> Result<Vec<String>, Problems> {
+        let (id, update) = AppUpdate::read_with_id(item, "/", Extent::Complete)?;
+        let warnings = update.warnings_for(None);
+        let app = update.apply_to(AppDefinition::with_defaults(id))?;
+        self.register(&app.id)?;
+        self.definitions.apps.push(app);
+        Ok(warnings)
+    }
+
+    fn add_group(&mut self, item: &Value) -> Result<Vec<String>, Problems> {
+        // Without an id, the group would replace the root group and remove all other apps.
+        if item.get("id").is_none_or(Value::is_null) {
+            return Err(Problems::single("/id", "is missing; a group needs an id"));
+        }
+        let GroupChange::Update(mut group) = GroupChange::read(item, &GroupId::root())? else {
+            return Err(Problems::single("/", "a group needs apps or groups"));
+        };
+        let mut others = self.definitions.groups.iter().map(|other| &other.id);
+        let overlaps = |id: &&GroupId| id.contains_group(&group.id) || group.id.contains_group(id);
+        if let Some(other) = others.find(overlaps) {
+            let message = format!("overlaps with the group {other}; define both in one place");
+            return Err(Problems::single("/id", message));
+        }
+        self.complete(&mut group)?;
+        let warnings = std::mem::take(&mut group.warnings);
+        self.definitions.groups.push(group);
+        Ok(warnings)
+    }
+
+    /// Registers the apps of the group. Omitted dependencies get their default, as in apps.
+    fn complete(&mut self, group: &mut GroupUpdate) -> Result<(), Problems> {
+        group.dependencies.get_or_insert_default();
+        group.apps.iter().flatten().try_for_each(|app| self.register(&app.id))?;
+        group.groups.iter_mut().flatten().try_for_each(|child| self.complete(child))
+    }
+
+    fn register(&mut self, app: &AppId) -> Result<(), Problems> {
+        match self.app_ids.insert(app.clone()) {
+            true => Ok(()),
+            false => Err(Problems::single("/id", format!("{app} is defined more than once"))),
+        }
+    }
+}

@@ -1,0 +1,75 @@
+//! The fields in which two definitions of an app differ.
+
+use crate::model::AppDefinition;
+use indexmap::IndexMap;
+use serde::Serialize;
+use serde_json::Value;
+
+const HIDDEN: &str = "(hidden)";
+
+#[derive(Debug, PartialEq, Serialize)]
+pub struct Difference {
+    /// For example `healthChecks[0].path`.
+    field: String,
+    before: Option<Value>,
+    after: Option<Value>,
+}
+
+/// Values that may be secrets are compared, but replaced by [`HIDDEN`]. A new app is compared with
+/// the defaults.
+pub fn differences(before: Option<&AppDefinition>, after: &AppDefinition) -> Vec<Difference> {
+    let mut old = fields(before.unwrap_or(&AppDefinition::with_defaults(after.id.clone())));
+    let mut pairs = Vec::new();
+    for (field, value) in fields(after) {
+        pairs.push((old.get_mut(&field).map(Value::take), Some(value), field));
+    }
+    let removed = old.into_iter().filter(|(_, value)| !value.is_null() && before.is_some());
+    pairs.extend(removed.map(|(field, value)| (Some(value), None, field)));
+    let changed = pairs.into_iter().filter(|(old, new, _)| old != new);
+    let difference = |(old, new, field): (Option<Value>, Option<Value>, String)| {
+        let shown =
+            |value: Value| if may_be_secret(&field, &value) { HIDDEN.into() } else { value };
+        Difference {
+            before: old.filter(|_| before.is_some()).map(shown),
+            after: new.map(shown),
+            field,
+        }
+    };
+    changed.map(difference).collect()
+}
+
+fn may_be_secret(field: &str, value: &Value) -> bool {
+    let has_credentials = || value.as_str().is_some_and(|uri| uri.contains(['@', '?']));
+    field.starts_with("env.")
+        || field.starts_with("container.docker.parameters") && field.ends_with(".value")
+        || field.starts_with("fetch") && has_credentials()
+}
+
+/// All values that are set, by their paths.
+fn fields(app: &AppDefinition) -> IndexMap<String, Value> {
+    let mut fields = IndexMap::new();
+    if let Value::Object(top) = app.to_json() {
+        let is_configuration = |name: &str| !["id", "version", "versionInfo"].contains(&name);
+        for (name, value) in top.into_iter().filter(|(name, _)| is_configuration(name)) {
+            flatten(name, value, &mut fields);
+        }
+    }
+    fields
+}
+
+/// A list of plain values, such as `args`, is one field.
+fn flatten(path: String, value: Value, fields: &mut IndexMap<String, Value>) {
+    match value {
+        Value::Null => {}
+        Value::Object(members) => {
+            members
+                .into_iter()
+                .for_each(|(name, it)| flatten(format!("{path}.{name}"), it, fields));
+        }
+        Value::Array(items) if items.iter().all(Value::is_object) => {
+            let items = items.into_iter().enumerate();
+            items.for_each(|(index, item)| flatten(format!("{path}[{index}]"), item, fields));
+        }
+        value => drop(fields.insert(path, value)),
+    }
+}

@@ -1,0 +1,93 @@
+//! Makes several apps and groups match their complete definitions, in one deployment.
+
+use super::groups::Edits;
+use super::{CommandResult, Core, Event, Now, Output, Refusal};
+use crate::model::{Action, AppDefinition, AppId, GroupId, GroupUpdate};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// No app is defined twice, and no group contains another one.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Definitions {
+    pub apps: Vec<AppDefinition>,
+    pub groups: Vec<GroupUpdate>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct DeployResult {
+    /// `None` for a dry run, and if nothing changes.
+    pub deployment: Option<String>,
+    /// The apps that are defined or removed, by id.
+    pub apps: Vec<AppChange>,
+    /// The groups that are created or removed, or whose dependencies change.
+    pub groups: Vec<GroupId>,
+    /// The running deployments that change some of the same apps.
+    pub locked_by: BTreeSet<String>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub struct AppChange {
+    pub app: AppId,
+    /// `None`: the app stays as it is.
+    pub action: Option<Action>,
+    pub before: Option<Arc<AppDefinition>>,
+    pub after: Option<Arc<AppDefinition>>,
+}
+
+impl Core {
+    pub(super) fn deploy_definitions(
+        &mut self,
+        definitions: Definitions,
+        force: bool,
+        dry_run: bool,
+        now: Now,
+        output: &mut Output,
+    ) -> Result<CommandResult, Refusal> {
+        let version = self.next_version(now);
+        let named_groups: Vec<GroupId> = definitions.groups.iter().map(|g| g.id.clone()).collect();
+        let mut edits = Edits::default();
+        for group in definitions.groups {
+            let id = group.id.clone();
+            self.update_group(group, version, &mut edits);
+            self.bump_version(&id, version, &mut edits);
+        }
+        // After the groups, which remove the apps that they do not list.
+        edits.apps.extend(definitions.apps.into_iter().map(|app| (app.id.clone(), Some(app))));
+        let unchanged = |app: &AppId| {
+            let before = self.state.apps.get(app).cloned();
+            (
+                app.clone(),
+                AppChange { app: app.clone(), action: None, after: before.clone(), before },
+            )
+        };
+        let mut apps: BTreeMap<AppId, AppChange> = edits.apps.keys().map(unchanged).collect();
+        let mut draft = self.group_draft(edits, now)?;
+        draft.changes_groups = !named_groups.is_empty();
+        for planned in &draft.apps {
+            if let Some(change) = apps.get_mut(&planned.app) {
+                (change.action, change.after) = (Some(planned.action), planned.definition.clone());
+            }
+        }
+        let groups = draft.groups.iter().filter(|(id, group)| {
+            let before = self.state.groups.get(*id).map(|group| &group.dependencies);
+            before != group.as_ref().map(|group| &group.dependencies)
+        });
+        let mut result = DeployResult {
+            deployment: None,
+            apps: apps.into_values().collect(),
+            groups: groups.map(|(id, _)| id.clone()).collect(),
+            locked_by: self.conflicting_deployments(&draft.apps),
+        };
+        if dry_run {
+            // Finds cycles of dependencies.
+            self.deployment(&draft, now)?;
+        } else if !draft.apps.is_empty() || !draft.groups.is_empty() {
+            let (deployment, version) = self.deploy(draft, force, now, output)?;
+            for group in named_groups {
+                self.events.add(now, Event::Group { group, version });
+            }
+            result.deployment = Some(deployment);
+        }
+        Ok(CommandResult::Deployed(result))
+    }
+}

@@ -1,0 +1,151 @@
+//! Estimates whether changed apps fit on the agents, with the rules that place instances on offers.
+
+use super::constraints::PlacementRules;
+use super::offer_plan::OfferPlan;
+use super::placing::new_instance;
+use super::random::Random;
+use super::rejections::Rejections;
+use super::{AppChange, Offer, State, milli};
+use crate::model::{AppDefinition, AppId, Instance, InstanceId};
+use serde::Serialize;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Maximum number of instances that one estimate places. With constraints, the time is quadratic.
+const MAX_PLACEMENTS: usize = 5000;
+
+/// Whether the instances that an app lacks can be launched.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Fit {
+    pub fits: bool,
+    pub needed: usize,
+    pub placed: usize,
+    /// Why the others cannot be placed.
+    pub reason: Option<String>,
+}
+
+pub struct FitEstimate<'a> {
+    state: &'a State,
+    /// What is left on each agent, by its id.
+    agents: BTreeMap<String, OfferPlan>,
+    random: Random,
+    placements_left: usize,
+}
+
+impl<'a> FitEstimate<'a> {
+    /// The fit of each app that launches instances, unless the change is too large. `unused` has the
+    /// resources that no task uses. The apps share them, and get those of the instances that end.
+    pub fn of(state: &'a State, changes: &[AppChange], unused: Vec<Offer>) -> BTreeMap<AppId, Fit> {
+        let usable = unused.into_iter().filter(|it| !state.drained.contains_key(it.host.as_str()));
+        let agents = usable.map(|offer| (offer.agent_id.clone(), OfferPlan::new(offer))).collect();
+        let mut estimate =
+            Self { state, agents, random: Random::new(0), placements_left: MAX_PLACEMENTS };
+        let instances: Vec<_> = changes.iter().map(|change| estimate.shrink(change)).collect();
+        let fits = changes.iter().zip(instances).filter_map(|(change, (kept, outdated))| {
+            Some((change.app.clone(), estimate.grow(change.after.as_deref()?, kept, &outdated)?))
+        });
+        fits.collect()
+    }
+
+    /// Releases the instances that end without a replacement. Returns the instances that stay, and
+    /// those that are replaced.
+    fn shrink(&mut self, change: &AppChange) -> (Vec<Arc<Instance>>, Vec<Arc<Instance>>) {
+        let state = self.state;
+        let wanted = change.after.as_ref().map_or(0, |app| app.instances as usize);
+        let config = change.after.as_ref().map(|app| app.config_version());
+        let (mut kept, mut outdated) = (Vec::new(), Vec::new());
+        for instance in state.instances_of(&change.app) {
+            let is_current = Some(instance.config_version) == config;
+            if instance.is_active() && is_current && kept.len() < wanted {
+                kept.push(instance.clone());
+            } else if instance.is_running() && !is_current && outdated.len() < wanted {
+                outdated.push(instance.clone());
+            } else {
+                self.release(instance);
+            }
+        }
+        (kept, outdated)
+    }
+
+    fn grow(
+        &mut self,
+        app: &AppDefinition,
+        mut placed: Vec<Arc<Instance>>,
+        outdated: &[Arc<Instance>],
+    ) -> Option<Fit> {
+        let (kept, wanted) = (placed.len(), app.instances as usize);
+        let needed = wanted.checked_sub(kept).filter(|needed| *needed > 0)?;
+        // An update stops an old instance only while enough others are running.
+        let min_healthy = app.upgrade_strategy.min_healthy(wanted);
+        let mut outdated = outdated.iter();
+        loop {
+            while placed.len() + outdated.len() > min_healthy
+                && let Some(instance) = outdated.next()
+            {
+                self.release(instance);
+            }
+            let before = placed.len();
+            self.place_round(app, &mut placed);
+            if placed.len() == wanted {
+                outdated.for_each(|instance| self.release(instance));
+                return Some(Fit { fits: true, needed, placed: needed, reason: None });
+            }
+            if self.placements_left == 0 {
+                return None;
+            }
+            if placed.len() == before {
+                let mut reason = self.explain(app, &placed);
+                if outdated.len() > 0 {
+                    reason += "; the old instances keep their resources, unless \
+                               upgradeStrategy.minimumHealthCapacity is lower";
+                }
+                let placed = placed.len() - kept;
+                return Some(Fit { fits: false, needed, placed, reason: Some(reason) });
+            }
+        }
+    }
+
+    /// Places at most one instance on each agent, beginning with the most free resources.
+    fn place_round(&mut self, app: &AppDefinition, placed: &mut Vec<Arc<Instance>>) {
+        let rules = PlacementRules::of(app);
+        let mut agents: Vec<_> = self.agents.values_mut().filter(|agent| agent.fits(app)).collect();
+        agents.sort_by_key(|agent| Reverse((agent.offer.cpus, agent.offer.mem)));
+        for agent in agents {
+            if placed.len() == app.instances as usize || self.placements_left == 0 {
+                return;
+            }
+            if agent.mismatch(app, &rules, placed).is_none()
+                && let Some(ports) = agent.reserve(app, &mut self.random)
+            {
+                let id = InstanceId::new(&app.id, self.random.uuid());
+                placed.push(Arc::new(new_instance(id, app, &agent.offer, ports, app.version)));
+                self.placements_left -= 1;
+            }
+        }
+    }
+
+    fn explain(&self, app: &AppDefinition, placed: &[Arc<Instance>]) -> String {
+        let (rules, mut rejections) = (PlacementRules::of(app), Rejections::default());
+        for agent in self.agents.values() {
+            if let Some(mismatch) = agent.mismatch(app, &rules, placed) {
+                rejections.add(app, &agent.offer, mismatch);
+            }
+        }
+        match (self.agents.len(), self.state.drained.len()) {
+            (0, 0) => "no agent is connected".to_owned(),
+            (_, drained) => rejections.explain(app, drained),
+        }
+    }
+
+    fn release(&mut self, instance: &Instance) {
+        let versions = self.state.versions.get(&instance.app);
+        let launched = versions.and_then(|all| all.get(&instance.version));
+        let Some(app) = launched.or_else(|| self.state.apps.get(&instance.app)) else { return };
+        let Some(OfferPlan { offer, .. }) = self.agents.get_mut(&instance.agent_id) else { return };
+        offer.cpus = offer.cpus.saturating_add(milli(app.cpus));
+        offer.mem = offer.mem.saturating_add(milli(app.mem));
+        offer.disk = offer.disk.saturating_add(milli(app.disk));
+        offer.ports.extend(instance.ports.iter().map(|port| (*port, *port)));
+    }
+}
