@@ -36,6 +36,11 @@ fn external_etcd() {
         .iter()
         .for_each(|host| drop(status.clone().expect_output(&host.address().to_string())));
     check_only_etcd_is_used(&etcd, &hosts);
+    eventually("the web UI shows the three members of etcd", TIMEOUT, || {
+        let request = cluster.request("GET", &hosts[0], SCHEDULER_PORT, "/mesoform/health");
+        let health = cluster.send(&request).json();
+        health["healthy"] == true && health["quorum"][2]["version"].is_string()
+    });
     rig.log("an app answers");
 
     let killed = leading_host(&cluster, &hosts, "leading_master");

@@ -25,6 +25,7 @@ fn local_cluster() {
     eventually("the app of the example runs", TIMEOUT, || is_running(&rig, "hello"));
     expect_output_of_example(&user);
     web_pages_are_refused(&rig);
+    both_ports_serve_the_cluster(&rig);
     rig.log("the example runs");
     many_readers(&rig);
     an_image_waits_for_an_engine(&rig);
@@ -65,6 +66,25 @@ fn local_cluster() {
     rig.log("the second cluster has ended");
 
     a_port_in_use_is_reported(&rig, &user);
+}
+
+/// Each service relays to the other one and to the agent, although all of them use plain HTTP.
+fn both_ports_serve_the_cluster(rig: &Rig) {
+    for port in [5050, 8080] {
+        let get = |path: &str| {
+            rig.http(&Request::get(&format!("http://127.0.0.1:{port}{path}")))
+                .expect_status(200)
+                .json()
+        };
+        assert_eq!(get("/v2/apps/hello")["app"]["id"], "/hello");
+        let task = get("/mesoform/tasks?app=/hello")["items"][0].take();
+        let [agent, sandbox] = ["agent_id", "sandbox"].map(|name| task[name].as_str().unwrap());
+        let files = get(&format!("/mesoform/agents/{agent}/files/browse?path={sandbox}"));
+        assert!(files.to_string().contains("stdout"), "{files}");
+        eventually("the cluster is healthy", TIMEOUT, || {
+            get("/mesoform/health")["healthy"] == true
+        });
+    }
 }
 
 /// Runs the example with the release for aarch64, which runs by emulation.

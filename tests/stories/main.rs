@@ -49,6 +49,7 @@ mod mesos_playbook;
 mod mixed_architectures;
 mod new_quorum;
 mod old_clients;
+mod one_port_serves_the_cluster;
 mod packages_as_cloud_init_does;
 mod plays_run;
 mod podman_runs;

@@ -211,3 +211,12 @@ async fn a_server_that_cannot_start_reports_the_cause() {
     let without_identity = HttpServer::bind(&settings(Scheme::Https, None), None).await;
     assert!(matches!(without_identity, Err(HttpError::NoIdentity { .. })));
 }
+
+#[tokio::test]
+async fn plain_http_on_a_tls_port_gets_an_explanation() {
+    let cluster = Cluster::new();
+    let api = api(&cluster).await;
+    let reply = plain().post(api.http("/size")).body("text").send().await.unwrap();
+    assert_eq!(reply.status(), StatusCode::BAD_REQUEST);
+    assert!(reply.text().await.unwrap().starts_with("This port requires HTTPS"));
+}

@@ -4,6 +4,7 @@ mod agents;
 mod allocation;
 mod frameworks;
 mod invariants;
+mod lists;
 mod random_faults;
 mod reconciling;
 mod simulation;

@@ -6,6 +6,7 @@ mod endpoints;
 mod events;
 mod forwarded_changes;
 mod groups;
+mod instances;
 mod leading;
 mod marathon_clients;
 mod mistakes;
