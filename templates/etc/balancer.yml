@@ -14,3 +14,7 @@ bind: {{ settings.bind | tojson }}
 routes: {{ settings.routes | tojson }}
 api: {{ settings.api | tojson }}
 peers: {{ settings.peers | tojson }}
+reserved_ports: {{ settings.reserved_ports | tojson }}
+{% for key in ["trusted_proxies", "certificates", "acme"] if settings[key] %}
+{{ key }}: {{ settings[key] | tojson }}
+{% endfor %}

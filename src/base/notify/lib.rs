@@ -1,6 +1,10 @@
 //! Reports a service's state to its service manager: systemd, or mesoform's supervisor. Does nothing without the
 //! variable `NOTIFY_SOCKET`.
 
+mod sockets;
+
+pub use sockets::{forget_socket, keep_socket, take_kept_sockets};
+
 use sd_notify::NotifyState;
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -1,6 +1,8 @@
 use crate::{FeedSettings, HttpSettings, Settings};
+use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
+use std::path::PathBuf;
 
 /// The settings that decide at which URLs an app answers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +30,28 @@ pub struct BalancerSettings {
     pub api: HttpSettings,
     /// `host:port` of each balancer's API, including this one.
     pub peers: Vec<String>,
+    /// The ports of the cluster's other services on this host, which no app can get.
+    #[serde(default)]
+    pub reserved_ports: Vec<u16>,
+    /// The clients whose headers `X-Forwarded-*` are believed.
+    #[serde(default)]
+    pub trusted_proxies: Vec<IpNet>,
+    /// The file with the operator's certificates and their keys.
+    #[serde(default)]
+    pub certificates: Option<PathBuf>,
+    #[serde(default)]
+    pub acme: Option<AcmeSettings>,
+}
+
+/// The server from which a balancer orders certificates.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AcmeSettings {
+    /// The URL of the server's directory.
+    pub directory: String,
+    pub email: Option<String>,
+    /// The CA of the server's own certificate. `None`: the host's CAs.
+    pub ca: Option<PathBuf>,
 }
 
 impl Settings for BalancerSettings {}

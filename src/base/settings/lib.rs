@@ -20,7 +20,7 @@ pub use accepted_quorum::AcceptedQuorum;
 pub use agent::{
     AgentSettings, Attribute, ContainerPermission, ContainerSettings, Launcher, ResourceSettings,
 };
-pub use balancer::{BalancerSettings, RouteSettings};
+pub use balancer::{AcmeSettings, BalancerSettings, RouteSettings};
 pub use certificates::{CertificatesSettings, RenewalSettings};
 pub use common::{
     EtcdClient, EtcdSettings, EtcdTls, FORMAT, HttpSettings, PkiPaths, QuorumClientSettings, Scheme,

@@ -17,6 +17,7 @@ const NAME: &str = "local";
 /// Browsers and curl resolve all names below this domain to the loopback address.
 const DOMAIN: &str = "localhost";
 const BALANCER_PORT: u16 = 8088;
+const BALANCER_HTTPS_PORT: u16 = 8443;
 
 /// The local cluster cannot be created.
 #[derive(Debug, Error)]
@@ -83,6 +84,10 @@ impl LocalCluster {
         balancer.domain.get_or_insert_with(|| DOMAIN.to_owned());
         if !is_set("mesoform_balancer_http_port") {
             balancer.http_port = BALANCER_PORT;
+        }
+        if let Some(tls) = balancer.tls.as_mut().filter(|_| !is_set("mesoform_balancer_https_port"))
+        {
+            tls.port = BALANCER_HTTPS_PORT;
         }
         if !is_set("mesoform_balancer_api_port") {
             // Any free port, since no other balancer needs it.

@@ -29,6 +29,10 @@ impl Secrets {
         for (name, secret) in spec.secrets.iter().flat_map(|folder| &folder.files) {
             all.insert(format!("{APP_SECRET}{name}"), secret.clone());
         }
+        if let Some(bundle) = spec.options.balancer.tls.as_ref().and_then(|tls| tls.bundle.clone())
+        {
+            all.insert(crate::hostplan::balancer::certificates_secret(), bundle);
+        }
         Self(all)
     }
 
@@ -39,7 +43,10 @@ impl Secrets {
     }
 
     /// The secrets that `steps` refer to.
-    pub(crate) fn of_steps(&self, steps: &[Step]) -> Result<BTreeMap<String, Secret>, RunError> {
+    ///
+    /// # Errors
+    /// One of them is missing.
+    pub fn of_steps(&self, steps: &[Step]) -> Result<BTreeMap<String, Secret>, RunError> {
         let named = steps.iter().filter_map(|step| match step {
             Step::Credential { name, .. } => Some(name),
             _ => None,

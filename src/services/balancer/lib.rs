@@ -1,22 +1,31 @@
-//! The load balancer.
+//! The load balancer: forwards HTTP, WebSocket, gRPC and TCP to the instances in the table of
+//! endpoints. `mesoform_endpoints::routes` decides which routes an app has.
+//!
+//! Modules, from top to bottom: `run` is the service, and `launcher` lets two of its processes
+//! overlap during a restart. [`Balancer`] follows the table: it updates `routing`, opens `ports`,
+//! and reports which draining instances still have requests. `proxy` serves the connections on the
+//! threads of `workers`. `certificates` and `acme` provide TLS; `api` serves the `metrics`.
 
-use mesoform_endpoints::{Feed, FeedError, Role};
-use mesoform_settings::BalancerSettings;
-use tokio_util::sync::CancellationToken;
+mod acme;
+mod api;
+mod balancer;
+mod certificates;
+mod error;
+mod launcher;
+mod limits;
+mod metrics;
+mod ports;
+mod proxy;
+mod routing;
+mod run;
+mod slots;
+mod state;
+mod workers;
 
-/// Runs the service until `shutdown`.
-///
-/// # Errors
-/// The certificate is unusable.
-pub async fn run(settings: BalancerSettings, shutdown: CancellationToken) -> Result<(), FeedError> {
-    let mut feed = Feed::start(&settings.feed, Role::Balancer, &shutdown).await?;
-    mesoform_notify::Notifier::default().ready();
-    feed.tables.mark_changed();
-    while feed.tables.changed().await.is_ok() {
-        let position = feed.tables.borrow().as_ref().map(|table| table.position);
-        let acknowledge =
-            |position| mesoform_endpoints::Acknowledgement { position, ..Default::default() };
-        feed.acknowledgement.send_replace(position.map(acknowledge));
-    }
-    Ok(())
-}
+pub use balancer::Balancer;
+pub use error::BalancerError;
+pub use limits::Limits;
+pub use run::run;
+
+#[cfg(test)]
+mod tests;

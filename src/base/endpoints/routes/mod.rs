@@ -1,23 +1,141 @@
-//! The URLs of an app.
+//! Decides at which host names, paths and ports the load balancer exposes an app. No IO: the
+//! balancer, the scheduler and `up` apply the same rules.
+//!
+//! To add a label, read it in `app` with `Labels::get`. Each label that nothing reads is
+//! reported as having no effect.
+
+mod app;
+mod conflicts;
+mod labels;
 
 use crate::App;
-use crate::names::app_label;
+use ipnet::IpNet;
 use mesoform_settings::RouteSettings;
+use std::time::Duration;
 
-/// Where users reach an app, and what is wrong with its labels.
+pub use labels::{is_host_name, parse_network};
+
+/// What users see of an app's routes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Exposure {
+    /// Empty if the app is not exposed.
     pub urls: Vec<String>,
     pub warnings: Vec<String>,
 }
 
-/// `settings` is `None` if the cluster has no balancer.
-pub fn describe(app: &App, settings: Option<&RouteSettings>) -> Exposure {
-    let domain = settings.and_then(|settings| settings.domain.as_ref());
-    let url = domain.map(|domain| format!("http://{}.{domain}", app_label(&app.id)));
-    Exposure { urls: url.into_iter().collect(), warnings: Vec::new() }
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AppRoutes {
+    /// Only the exposed ports.
+    pub ports: Vec<PortRoutes>,
+    /// Labels without effect, and the reasons why a route is missing.
+    pub warnings: Vec<String>,
 }
 
-pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Exposure> {
-    apps.iter().map(|app| describe(app, settings)).collect()
+/// The routes to one port of an app.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PortRoutes {
+    /// The port's position in the app's definition.
+    pub index: usize,
+    pub http: Vec<HttpRoute>,
+    pub service_port: Option<ServicePort>,
+    pub options: RouteOptions,
 }
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HttpRoute {
+    /// In lower case. `*.example.com` matches one more label.
+    pub host: String,
+    /// A prefix of the request's path.
+    pub path: String,
+    pub ignore_case: bool,
+    /// The host is `APP.DOMAIN`, and not from a label.
+    pub is_default: bool,
+}
+
+/// A port of the balancers that leads to one app.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ServicePort {
+    pub number: u16,
+    /// The balancer forwards requests, and not connections.
+    pub is_http: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RouteOptions {
+    pub balance: Balance,
+    pub sticky: bool,
+    pub redirect_to_https: bool,
+    pub hsts: bool,
+    /// If set, only clients in these networks are served.
+    pub allowed_networks: Option<Vec<IpNet>>,
+    /// Of two apps that claim the same route, the one with the larger weight gets it.
+    pub weight: i64,
+    /// In bytes. Replaces the balancer's limit for request bodies.
+    pub max_body: Option<u64>,
+    /// Replaces the balancer's time limit for an instance that sends nothing.
+    pub timeout: Option<Duration>,
+}
+
+/// How the balancer selects an instance.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Balance {
+    #[default]
+    RoundRobin,
+    LeastConnections,
+    /// By a hash of the client's address.
+    Source,
+}
+
+/// The routes of each app, in the same order. No two apps have the same route.
+pub fn assign(apps: &[&App], settings: &RouteSettings) -> Vec<AppRoutes> {
+    let mut routes: Vec<_> = apps.iter().map(|app| app::routes(settings, app)).collect();
+    conflicts::resolve(apps, &mut routes);
+    routes
+}
+
+/// Describes each app, in the same order. Without `settings`, the cluster has no balancer.
+pub fn describe_all(apps: &[&App], settings: Option<&RouteSettings>) -> Vec<Exposure> {
+    let Some(settings) = settings else { return apps.iter().map(|app| unexposed(app)).collect() };
+    let describe =
+        |routes: AppRoutes| Exposure { urls: urls(&routes, settings), warnings: routes.warnings };
+    assign(apps, settings).into_iter().map(describe).collect()
+}
+
+/// Describes an app as if no other app claimed its routes.
+pub fn describe(app: &App, settings: Option<&RouteSettings>) -> Exposure {
+    describe_all(&[app], settings).pop().unwrap_or_default()
+}
+
+fn unexposed(app: &App) -> Exposure {
+    let has_labels = app.labels.keys().any(|name| name.starts_with("HAPROXY_"));
+    let warning = "the labels HAPROXY_* have no effect in mesoform: the cluster has no load \
+        balancer; set mesoform_domain, or add hosts to the group balancers";
+    Exposure {
+        urls: Vec::new(),
+        warnings: has_labels.then(|| warning.into()).into_iter().collect(),
+    }
+}
+
+fn urls(routes: &AppRoutes, settings: &RouteSettings) -> Vec<String> {
+    let mut urls = Vec::new();
+    for port in &routes.ports {
+        let (scheme, number, usual) = match settings.https_port {
+            Some(number) if port.options.redirect_to_https => ("https", number, 443),
+            _ => ("http", settings.http_port, 80),
+        };
+        let suffix = if number == usual { String::new() } else { format!(":{number}") };
+        for HttpRoute { host, path, .. } in &port.http {
+            let path = if path == "/" { "" } else { path };
+            urls.push(format!("{scheme}://{host}{suffix}{path}"));
+        }
+        if let Some(ServicePort { number, is_http }) = port.service_port {
+            let named = port.http.iter().map(|route| &route.host).find(|h| !h.starts_with('*'));
+            let host = named.or(settings.domain.as_ref()).map_or("BALANCER", String::as_str);
+            urls.push(format!("{}://{host}:{number}", if is_http { "http" } else { "tcp" }));
+        }
+    }
+    urls
+}
+
+#[cfg(test)]
+mod tests;

@@ -16,10 +16,11 @@ use crate::formats;
 use crate::render::{self, Style};
 use anyhow::{Context as _, anyhow, bail};
 use mesoform_apply::apply_local;
-use mesoform_cluster::{Health, LocalCluster, LocalService, OperatorDir, Reports, sign_request};
+use mesoform_cluster::{
+    Health, LocalCluster, LocalService, OperatorDir, Reports, Secrets, sign_request,
+};
 use mesoform_inventory::ExtraVars;
 use mesoform_supervise::{Handle, SuperviseError, Supervisor, SupervisorLock, Unit};
-use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -88,10 +89,8 @@ fn apply_plan(cluster: &LocalCluster) -> anyhow::Result<()> {
     let operator_dir = OperatorDir::open_or_create(&cluster.spec.state_dir, &cluster.spec.name)?;
     let plan = cluster.plan(&operator_dir)?;
     let steps = plan.steps.clone();
-    let no_secrets = BTreeMap::new();
-    apply_local(&plan, &no_secrets, |request| {
-        sign_request(&operator_dir.authority, &steps, request)
-    })?;
+    let secrets = Secrets::of_cluster(&cluster.spec, &operator_dir, None).of_steps(&steps)?;
+    apply_local(&plan, &secrets, |request| sign_request(&operator_dir.authority, &steps, request))?;
     Ok(())
 }
 

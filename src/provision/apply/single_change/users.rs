@@ -2,8 +2,14 @@ use crate::accounts::Accounts;
 use crate::commands::{CommandLine, run_checked};
 use crate::{ApplyError, Host, Result};
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 const SHELL: &str = "/usr/sbin/nologin";
+/// The exit code of `userdel` for a user that has processes.
+const USER_IN_USE: i32 = 8;
+/// A load balancer finishes its requests for up to 15 seconds after its unit has stopped.
+const PROCESS_END_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Creates a system user and a group of the same name, with `useradd` or with the `adduser` of
 /// busybox.
@@ -30,13 +36,26 @@ fn add_on_busybox(host: &Host, name: &str, home: &str, has_group: bool) -> Resul
     run_checked(host.commands.as_ref(), &call).map(drop)
 }
 
+fn remove_when_unused(host: &Host, name: &str) -> Result<()> {
+    let (call, began) = (CommandLine::new("userdel", &["--", name]), Instant::now());
+    loop {
+        match host.commands.run(&call)?.code {
+            Some(0) => return Ok(()),
+            Some(USER_IN_USE) if began.elapsed() < PROCESS_END_TIMEOUT => {
+                std::thread::sleep(POLL_INTERVAL)
+            }
+            _ => return run_checked(host.commands.as_ref(), &call).map(drop),
+        }
+    }
+}
+
 /// Removes a user and the group of the same name.
 pub fn remove(host: &mut Host, name: &str) -> Result<()> {
-    match run_checked(host.commands.as_ref(), &CommandLine::new("userdel", &["--", name])) {
+    match remove_when_unused(host, name) {
         Err(ApplyError::NoCommand { .. }) => {
             run_checked(host.commands.as_ref(), &CommandLine::new("deluser", &[name])).map(drop)?;
         }
-        other => drop(other?),
+        other => other?,
     }
     if !Accounts::read(&host.tree)?.has_group(name) {
         return Ok(());

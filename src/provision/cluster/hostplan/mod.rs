@@ -3,7 +3,7 @@
 
 mod acceptance;
 mod accounts;
-mod balancer;
+pub(crate) mod balancer;
 mod dns;
 mod engine;
 pub(crate) mod etcd;
@@ -129,6 +129,7 @@ impl PlanBuilder<'_> {
         for service in &host.services {
             steps.extend(services::settings(self, &host_context, *service, accounts)?);
         }
+        steps.extend(balancer::steps(self, &host_context, accounts)?);
         // The settings files tell `status` which services the cluster has.
         let switched_off = Service::ALL.into_iter().filter(|service| !host.runs(*service));
         steps.extend(switched_off.map(|service| Step::Absent {

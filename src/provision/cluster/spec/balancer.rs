@@ -1,6 +1,9 @@
 //! The variables of the load balancer.
 
+use super::balancer_tls::BalancerTls;
 use super::reader::Reader;
+use ipnet::IpNet;
+use mesoform_endpoints::routes::parse_network;
 use mesoform_settings::RouteSettings;
 use serde::Serialize;
 
@@ -11,11 +14,24 @@ pub struct BalancerOptions {
     pub http_port: u16,
     /// For metrics, and for the other balancers.
     pub api_port: u16,
+    /// The values of the label `HAPROXY_GROUP` that the balancers serve.
+    pub groups: Vec<String>,
+    pub trusted_proxies: Vec<IpNet>,
+    /// `None`: no HTTPS.
+    #[serde(skip)]
+    pub tls: Option<BalancerTls>,
 }
 
 impl Default for BalancerOptions {
     fn default() -> Self {
-        Self { domain: None, http_port: 80, api_port: 5057 }
+        Self {
+            domain: None,
+            http_port: 80,
+            api_port: 5057,
+            groups: vec!["external".to_owned()],
+            trusted_proxies: Vec::new(),
+            tls: None,
+        }
     }
 }
 
@@ -23,15 +39,19 @@ impl BalancerOptions {
     pub fn routes(&self) -> RouteSettings {
         RouteSettings {
             domain: self.domain.clone(),
-            groups: vec!["external".to_owned()],
+            groups: self.groups.clone(),
             http_port: self.http_port,
-            https_port: None,
+            https_port: self.tls.as_ref().map(|tls| tls.port),
         }
     }
 
     /// The ports that must be free on a balancer's host, each with its variable without `mesoform_`.
     pub fn ports(&self) -> Vec<(u16, &'static str)> {
-        vec![(self.http_port, "balancer_http_port"), (self.api_port, "balancer_api_port")]
+        let always = [(self.http_port, "balancer_http_port"), (self.api_port, "balancer_api_port")];
+        always
+            .into_iter()
+            .chain(self.tls.as_ref().map(|tls| (tls.port, "balancer_https_port")))
+            .collect()
     }
 }
 
@@ -40,5 +60,37 @@ pub(super) fn read(reader: &mut Reader) -> BalancerOptions {
     let mut options = BalancerOptions { domain, ..BalancerOptions::default() };
     reader.port("mesoform_balancer_http_port", &mut options.http_port);
     reader.port("mesoform_balancer_api_port", &mut options.api_port);
+    let group = |text: &str| Some(text.to_owned());
+    if let Some(groups) = list(reader, "mesoform_balancer_groups", "external,internal", group) {
+        options.groups = groups;
+    }
+    let proxies =
+        list(reader, "mesoform_balancer_trusted_proxies", "10.0.0.0/24,10.1.0.7", parse_network);
+    options.trusted_proxies = proxies.unwrap_or_default();
     options
+}
+
+/// Reads a list, or a text with commas or blanks between its items.
+fn list<T>(
+    reader: &mut Reader,
+    name: &str,
+    example: &str,
+    parse: fn(&str) -> Option<T>,
+) -> Option<Vec<T>> {
+    let var = reader.get(name)?;
+    let text = match var.value.as_array() {
+        Some(items) => items
+            .iter()
+            .map(|item| item.as_str())
+            .collect::<Option<Vec<_>>>()
+            .map(|items| items.join(",")),
+        None => var.as_text(),
+    };
+    let parse_all =
+        |text: String| text.split([',', ' ']).filter(|item| !item.is_empty()).map(parse).collect();
+    let items = text.and_then(parse_all).filter(|items: &Vec<T>| !items.is_empty());
+    if items.is_none() {
+        reader.report_invalid(name, var, &format!("a list, such as {example}"));
+    }
+    items
 }

@@ -2,6 +2,7 @@
 
 mod artifact_url;
 mod balancer;
+mod balancer_tls;
 mod connection;
 mod containers;
 mod discovery;

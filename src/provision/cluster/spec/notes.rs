@@ -63,6 +63,21 @@ pub(super) fn find_ignored_settings(
     for (name, var, remedy) in unknown_variables(others) {
         add(&var.origin, name, format!("the variable {name} does not exist; {remedy}"));
     }
+    if spec.hosts_with(Service::Balancer).next().is_none() {
+        let is_of_balancer = |name: &str| {
+            name.starts_with("mesoform_balancer_") || name.starts_with("mesoform_acme")
+        };
+        for (name, var) in
+            inventory.hosts().flat_map(Host::vars).filter(|(name, _)| is_of_balancer(name))
+        {
+            let remedy = "set mesoform_domain, or add hosts to the group [balancers]";
+            add(
+                &var.origin,
+                name,
+                format!("{name} is ignored, since no host runs a load balancer; {remedy}"),
+            );
+        }
+    }
     notes.sort();
     notes.into_iter().map(|(origin, text)| format!("{origin}: {text}")).collect()
 }

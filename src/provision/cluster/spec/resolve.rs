@@ -5,8 +5,8 @@ use super::paths::{inventory_folder, resolve_path};
 use super::reader::Reader;
 use super::roles::{FormerRoles, Roles};
 use super::{
-    ClusterSpec, EtcdSpec, HostSpec, Options, Ports, SpecErrors, containers, discovery, etcd,
-    host_variables, secrets, variables, voters,
+    ClusterSpec, EtcdSpec, HostSpec, Options, Ports, SpecErrors, balancer_tls, containers,
+    discovery, etcd, host_variables, secrets, variables, voters,
 };
 use crate::Service;
 use mesoform_inventory::{Host, Inventory};
@@ -31,10 +31,11 @@ pub fn resolve(inventory: &Inventory) -> Result<ClusterSpec, SpecErrors> {
     let cluster_hosts: Vec<&Host> = members.iter().map(|(host, _)| *host).collect();
     variables::report_unknown(&cluster_hosts, &mut spec_errors);
     spec_errors.extend(cluster_hosts.iter().flat_map(|host| host.template_errors()));
-    let options = variables::options(&cluster_hosts, &mut spec_errors);
+    let mut options = variables::options(&cluster_hosts, &mut spec_errors);
     check_privileged_ports(&cluster_hosts, &options.ports, &mut spec_errors);
     discovery::add_services(&mut members, &options);
     let mut reader = Reader { hosts: &cluster_hosts, spec_errors: &mut spec_errors };
+    options.balancer.tls = balancer_tls::read(&mut reader, &inventory_folder(inventory));
     discovery::check_balancer_ports(&members, &options, &mut reader);
     let name = name(inventory, &cluster_hosts, &mut spec_errors);
     let etcd = etcd(inventory, &cluster_hosts, &name, &mut spec_errors);

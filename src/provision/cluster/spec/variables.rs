@@ -13,6 +13,9 @@ const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
 
 /// All variables without the prefix, to detect misspelt ones.
 const KNOWN_VARIABLES: &[&str] = &[
+    "acme",
+    "acme_ca_file",
+    "acme_email",
     "address",
     "agent_ping_misses",
     "agent_ping_ms",
@@ -24,7 +27,11 @@ const KNOWN_VARIABLES: &[&str] = &[
     "auth",
     "authorized_keys",
     "balancer_api_port",
+    "balancer_certificates",
+    "balancer_groups",
     "balancer_http_port",
+    "balancer_https_port",
+    "balancer_trusted_proxies",
     "bootstrap",
     "cluster_name",
     "container_allow",

@@ -17,13 +17,13 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-fn load(vars: &str) -> Result<ClusterSpec, SpecErrors> {
+pub fn load(vars: &str) -> Result<ClusterSpec, SpecErrors> {
     let text = format!("[masters]\nm\n[agents]\na\n[all:vars]\n{vars}");
     let inventory = Inventory::parse(&text, Path::new("demo.ini"), &ExtraVars::default()).unwrap();
     resolve(&inventory)
 }
 
-fn plan(spec: &ClusterSpec, host: &str) -> Plan {
+pub fn plan(spec: &ClusterSpec, host: &str) -> Plan {
     let builder = PlanBuilder {
         spec,
         templates: &Templates::embedded().unwrap(),

@@ -1,5 +1,6 @@
 //! Tests of plans for inventories, in one binary to save link time.
 
+mod balancer_tls;
 mod engine;
 mod etcd;
 mod extras;

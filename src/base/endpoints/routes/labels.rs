@@ -1,0 +1,137 @@
+//! Reads an app's labels, and finds those that nothing has read.
+
+use ipnet::IpNet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+/// Words in the name of a label of marathon-lb that restricts access.
+const RESTRICTING_NAMES: [&str; 4] = ["AUTH", "ACL", "BIND_", "USERLIST"];
+/// Keywords of HAProxy that restrict access, in labels with raw configuration.
+const RESTRICTING_KEYWORDS: [&str; 9] =
+    ["acl", "allow", "auth", "bind", "deny", "reject", "silent-drop", "tarpit", "verify"];
+
+pub(super) struct Labels<'a> {
+    all: &'a BTreeMap<String, String>,
+    read: BTreeSet<&'a str>,
+    pub warnings: Vec<String>,
+    /// A label restricts access, and the balancer cannot enforce it.
+    pub must_hide_app: bool,
+}
+
+impl<'a> Labels<'a> {
+    pub fn new(all: &'a BTreeMap<String, String>) -> Self {
+        Self { all, read: BTreeSet::new(), warnings: Vec::new(), must_hide_app: false }
+    }
+
+    /// The value of a label. An empty value counts as none, as in packages that fill in templates.
+    pub fn get(&mut self, name: &str) -> Option<&'a str> {
+        let (name, value) = self.all.get_key_value(name)?;
+        self.read.insert(name);
+        Some(value.trim()).filter(|value| !value.is_empty())
+    }
+
+    /// Parses a label, and reports an invalid value.
+    pub fn parse<T>(
+        &mut self,
+        name: &str,
+        expected: &str,
+        parse: fn(&str) -> Option<T>,
+    ) -> Option<T> {
+        let value = self.get(name)?;
+        let parsed = parse(value);
+        if parsed.is_none() {
+            self.warnings.push(format!("label {name} has no effect: {value:?} is not {expected}"));
+        }
+        parsed
+    }
+
+    /// Like [`Self::parse`] for a label that restricts access: an invalid value hides the app.
+    pub fn parse_restriction<T>(
+        &mut self,
+        name: &str,
+        expected: &str,
+        parse: fn(&str) -> Option<T>,
+    ) -> Option<T> {
+        let value = self.get(name)?;
+        let parsed = parse(value);
+        if parsed.is_none() {
+            self.hide_app(&format!("label {name} is {value:?}, which is not {expected}"));
+        }
+        parsed
+    }
+
+    fn hide_app(&mut self, reason: &str) {
+        self.must_hide_app = true;
+        self.warnings.push(format!("the app is not exposed: {reason}"));
+    }
+
+    /// Marks the labels of a port as read, if the port is not meant for these balancers.
+    pub fn skip_port(&mut self, index: usize) {
+        let prefix = format!("HAPROXY_{index}_");
+        self.read.extend(self.all.keys().map(String::as_str).filter(|n| n.starts_with(&prefix)));
+    }
+
+    /// Reports the labels for a balancer that nothing has read. Their values may be secret.
+    pub fn report_unread(&mut self, port_count: usize) {
+        for (name, value) in self.all {
+            let upper = name.to_ascii_uppercase();
+            let is_for_balancer = upper.starts_with("HAPROXY_") || is_misspelt_expose(&upper);
+            if !is_for_balancer || self.read.contains(name.as_str()) || value.trim().is_empty() {
+                continue;
+            }
+            let index = upper.split('_').nth(1).and_then(|index| index.parse::<usize>().ok());
+            let cause = match index {
+                Some(index) if index >= port_count => {
+                    format!("the app has no port with index {index}")
+                }
+                _ => "the load balancer does not support it".to_owned(),
+            };
+            let name = name.escape_debug();
+            if restricts_access(&upper, value) {
+                self.hide_app(&format!(
+                    "label {name} may restrict access, but {cause}; remove the label to expose the app"
+                ));
+            } else {
+                self.warnings.push(format!("label {name} has no effect: {cause}"));
+            }
+        }
+    }
+}
+
+fn is_misspelt_expose(upper_name: &str) -> bool {
+    upper_name.replace(['.', '-'], "_").starts_with("MESOFORM_EXPOSE")
+}
+
+fn restricts_access(upper_name: &str, value: &str) -> bool {
+    let is_keyword = |word: &str| RESTRICTING_KEYWORDS.contains(&word);
+    is_misspelt_expose(upper_name)
+        || upper_name == "HAPROXY_GROUP"
+        || (upper_name.ends_with("_ENABLED") && parse_flag(value.trim()) != Some(true))
+        || RESTRICTING_NAMES.iter().any(|word| upper_name.contains(word))
+        || value.split_whitespace().any(is_keyword)
+}
+
+pub(super) fn parse_flag(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "t" | "yes" | "y" | "on" | "1" => Some(true),
+        "false" | "f" | "no" | "n" | "off" | "0" => Some(false),
+        _ => None,
+    }
+}
+
+/// The items of a list with commas or blanks between them.
+pub(super) fn items(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| c == ',' || c.is_whitespace()).filter(|item| !item.is_empty())
+}
+
+/// Parses `10.0.0.0/8`, or a single address.
+pub fn parse_network(text: &str) -> Option<IpNet> {
+    text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from))
+}
+
+/// Whether `name` is a DNS name or an IPv4 address, without a trailing dot.
+pub fn is_host_name(name: &str) -> bool {
+    let is_valid = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+    let is_label = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(is_valid);
+    name.len() <= 253 && name.split('.').all(is_label)
+}

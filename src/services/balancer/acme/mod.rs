@@ -1,0 +1,14 @@
+//! Gets and renews a certificate for each host name, with ACME's HTTP challenge (RFC 8555).
+//!
+//! The ACME server may send its challenge to any balancer, and limits the certificates per name. So
+//! only the first balancer that is up orders; it gives the others the answer to the challenge, and
+//! they fetch the certificate from it (`peers`). None of this needs the masters.
+
+mod issuer;
+mod order;
+mod peers;
+mod store;
+
+pub(crate) use issuer::Issuer;
+pub(crate) use peers::peer_routes;
+pub(crate) use store::Store;

@@ -1,0 +1,152 @@
+use crate::certificates::OperatorFile;
+use crate::ports::{Acceptor, Ports, WantedPort};
+use crate::proxy::{HttpProtocols, PortKind, close_idle_connections};
+use crate::routing::Routing;
+use crate::state::{State, lock};
+use crate::workers::Workers;
+use crate::{BalancerError, Limits, acme};
+use mesoform_endpoints::{Acknowledgement, Feed, Position};
+use mesoform_settings::BalancerSettings;
+use std::collections::BTreeMap;
+use std::net::TcpListener;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+use tokio::time::{MissedTickBehavior, interval, sleep};
+use tokio_util::sync::CancellationToken;
+
+/// How often the balancer checks whether draining instances, or its own connections, are done.
+const DRAIN_INTERVAL: Duration = Duration::from_millis(20);
+
+/// A balancer that follows a feed. Dropping it aborts all its connections.
+#[derive(Debug)]
+pub struct Balancer {
+    pub(crate) state: Arc<State>,
+    settings: BalancerSettings,
+    feed: Feed,
+    routing: Routing,
+    position: Option<Position>,
+    ports: Ports,
+    certificates: Option<OperatorFile>,
+}
+
+impl Balancer {
+    /// Starts to serve the feed's current table. `inherited` are the previous process's sockets.
+    ///
+    /// # Errors
+    /// The threads cannot be started.
+    pub fn start(
+        settings: BalancerSettings,
+        limits: Limits,
+        feed: Feed,
+        inherited: Vec<TcpListener>,
+    ) -> Result<Self, BalancerError> {
+        let workers = Workers::start(limits.threads, close_idle_connections);
+        let workers = workers.map_err(BalancerError::Threads)?;
+        let state = Arc::new(State {
+            limits,
+            https_port: settings.routes.https_port,
+            trusted_proxies: settings.trusted_proxies.clone(),
+            ..State::default()
+        });
+        if let Some(store) = acme::Store::of(&settings) {
+            state.certificates.add_issued(store.load());
+        }
+        let acceptor = Acceptor::new(state.clone(), HttpProtocols::new(&state)?, workers);
+        let mut balancer = Self {
+            state,
+            feed,
+            routing: Routing::new(settings.routes.clone()),
+            position: None,
+            ports: Ports::new(settings.bind, settings.reserved_ports.clone(), acceptor, inherited),
+            certificates: settings.certificates.clone().map(OperatorFile::new),
+            settings,
+        };
+        balancer.apply_table();
+        balancer.maintain();
+        balancer.acknowledge();
+        Ok(balancer)
+    }
+
+    /// Follows the feed until `stop`. Then it accepts no more connections, and returns when the
+    /// open ones have ended.
+    pub async fn serve(mut self, stop: CancellationToken) {
+        let mut ticks = interval(self.state.limits.tick);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut is_stopping = false;
+        while !is_stopping || self.state.totals.open_connections.get() > 0 {
+            tokio::select! {
+                Ok(()) = self.feed.tables.changed() => {
+                    if self.apply_table() && !is_stopping {
+                        self.maintain();
+                    }
+                }
+                () = sleep(DRAIN_INTERVAL), if is_stopping || self.routing.is_draining() => {}
+                _ = ticks.tick(), if !is_stopping => self.maintain(),
+                () = stop.cancelled(), if !is_stopping => {
+                    self.ports.leave().await;
+                    self.state.stopping.store(true, Ordering::Relaxed);
+                    is_stopping = true;
+                }
+            }
+            self.acknowledge();
+        }
+    }
+
+    /// Returns whether the routes may have changed.
+    fn apply_table(&mut self) -> bool {
+        let Some(table) = self.feed.tables.borrow_and_update().clone() else { return false };
+        self.position = Some(table.position);
+        let Some(router) = self.routing.apply(&table) else { return false };
+        self.state.router.store(Some(Arc::new(router)));
+        true
+    }
+
+    /// Tells the scheduler which of the instances that get no new requests still have some.
+    fn acknowledge(&mut self) {
+        let Some(position) = self.position else { return };
+        let new = Some(Acknowledgement { position, busy: self.routing.busy_tasks() });
+        self.feed.acknowledgement.send_if_modified(|sent| std::mem::replace(sent, new) != *sent);
+    }
+
+    /// Reloads the certificates, opens and closes ports, and publishes the warnings.
+    fn maintain(&mut self) {
+        let file = self.certificates.as_mut();
+        let mut warnings =
+            file.map(|file| file.refresh(&self.state.certificates)).unwrap_or_default();
+        warnings.extend(self.ports.update(&self.wanted_ports()));
+        warnings.extend(lock(&self.state.warnings).values().cloned());
+        self.feed.warnings.send_if_modified(|known| {
+            warnings
+                .iter()
+                .filter(|new| !known.contains(new))
+                .for_each(|new| tracing::warn!("{new}"));
+            std::mem::replace(known, warnings) != *known
+        });
+    }
+
+    fn wanted_ports(&self) -> BTreeMap<u16, WantedPort> {
+        let port = |kind, purpose, setting| WantedPort { kind, purpose, setting };
+        let mut ports = BTreeMap::new();
+        for (number, app) in
+            self.state.router.load().iter().flat_map(|router| router.service_ports())
+        {
+            ports.insert(
+                number,
+                port(PortKind::Service, format!("the app {app}"), "its servicePort"),
+            );
+        }
+        let routes = &self.settings.routes;
+        ports.insert(
+            routes.http_port,
+            port(PortKind::Http, "HTTP".into(), "mesoform_balancer_http_port"),
+        );
+        if let Some(number) = routes.https_port {
+            ports.insert(
+                number,
+                port(PortKind::Https, "HTTPS".into(), "mesoform_balancer_https_port"),
+            );
+        }
+        ports
+    }
+}

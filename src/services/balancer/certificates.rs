@@ -1,0 +1,129 @@
+//! Selects the certificate for a TLS handshake. A change applies to the next handshake, and leaves
+//! open connections alone.
+
+use arc_swap::ArcSwap;
+use jiff::{SignedDuration, Timestamp};
+use mesoform_tlscert::{ServerCertificate, parse_bundle};
+use rustls::server::{ClientHello, ResolvesServerCert};
+use rustls::sign::CertifiedKey;
+use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::SystemTime;
+
+const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(14 * 24);
+
+type ByName = BTreeMap<String, Arc<ServerCertificate>>;
+
+#[derive(Debug, Default)]
+pub(crate) struct Certificates {
+    of_operator: ArcSwap<ByName>,
+    /// Those from the ACME server.
+    issued: ArcSwap<ByName>,
+}
+
+impl Certificates {
+    /// The operator's certificate for `host`, if it has not expired.
+    pub fn of_operator(&self, host: &str) -> Option<Arc<ServerCertificate>> {
+        let now = Timestamp::now();
+        self.candidates(host).find(|certificate| certificate.not_after > now)
+    }
+
+    fn candidates(&self, host: &str) -> impl Iterator<Item = Arc<ServerCertificate>> + use<> {
+        let by_name = self.of_operator.load();
+        let wildcard =
+            host.split_once('.').and_then(|(_, parent)| by_name.get(&format!("*.{parent}")));
+        [by_name.get(host).cloned(), wildcard.cloned()].into_iter().flatten()
+    }
+
+    pub fn issued(&self, host: &str) -> Option<Arc<ServerCertificate>> {
+        self.issued.load().get(host).cloned()
+    }
+
+    /// Only one task may call this.
+    pub fn add_issued(&self, certificates: impl IntoIterator<Item = ServerCertificate>) {
+        let mut by_name = ByName::clone(&self.issued.load());
+        certificates.into_iter().for_each(|certificate| add(&mut by_name, certificate));
+        self.issued.store(Arc::new(by_name));
+    }
+
+    pub fn expiries(&self) -> BTreeMap<String, Timestamp> {
+        let mut expiries = BTreeMap::new();
+        for (name, certificate) in self.of_operator.load().iter().chain(self.issued.load().iter()) {
+            let expiry = expiries.entry(name.clone()).or_insert(certificate.not_after);
+            *expiry = certificate.not_after.max(*expiry);
+        }
+        expiries
+    }
+}
+
+impl ResolvesServerCert for Certificates {
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let host =
+            hello.server_name().unwrap_or_default().trim_end_matches('.').to_ascii_lowercase();
+        // With a certificate that does not fit, the client can tell its user what is wrong.
+        let certificate = self
+            .of_operator(&host)
+            .or_else(|| self.issued(&host))
+            .or_else(|| self.candidates(&host).next())
+            .or_else(|| self.of_operator.load().values().next().cloned())?;
+        Some(certificate.key.clone())
+    }
+}
+
+/// Of two certificates for a name, the one that expires later stays.
+fn add(by_name: &mut ByName, certificate: ServerCertificate) {
+    let certificate = Arc::new(certificate);
+    for name in &certificate.names {
+        if by_name.get(name).is_none_or(|other| other.not_after <= certificate.not_after) {
+            by_name.insert(name.clone(), certificate.clone());
+        }
+    }
+}
+
+/// The file with the operator's certificates.
+#[derive(Debug)]
+pub(crate) struct OperatorFile {
+    path: PathBuf,
+    /// Inode and time of the version that is in use.
+    loaded: Option<(u64, SystemTime)>,
+}
+
+impl OperatorFile {
+    pub fn new(path: PathBuf) -> Self {
+        Self { path, loaded: None }
+    }
+
+    /// Loads the file if it has changed, and returns warnings. A bad file changes nothing.
+    pub fn refresh(&mut self, certificates: &Certificates) -> Vec<String> {
+        let remedy = "in mesoform_balancer_certificates, and run `mesoform up`";
+        let failure = self.load(certificates).err().map(|cause| {
+            format!("{} cannot be used: {cause}; check the files {remedy}", self.path.display())
+        });
+        let soon = Timestamp::now() + EXPIRY_WARNING;
+        let in_use = certificates.of_operator.load();
+        let expiring = in_use.iter().filter(|(_, certificate)| certificate.not_after < soon);
+        let expiring = expiring.map(|(name, certificate)| {
+            format!(
+                "the certificate for {name} is valid only until {}; replace it {remedy}",
+                certificate.not_after
+            )
+        });
+        failure.into_iter().chain(expiring).collect()
+    }
+
+    fn load(&mut self, certificates: &Certificates) -> Result<(), Box<dyn std::error::Error>> {
+        let metadata = self.path.metadata()?;
+        let version = Some((metadata.ino(), metadata.modified()?));
+        if self.loaded != version {
+            let mut by_name = ByName::new();
+            for certificate in parse_bundle(&std::fs::read_to_string(&self.path)?)? {
+                add(&mut by_name, certificate);
+            }
+            certificates.of_operator.store(Arc::new(by_name));
+            self.loaded = version;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,13 @@
+//! Finds the instance for a request: a [`Router`] maps host and path to a [`Backend`], whose
+//! [`Pool`] selects a [`Member`]. [`Routing`] keeps them equal to the table of endpoints.
+
+mod member;
+mod path;
+mod pool;
+mod router;
+mod updates;
+
+pub(crate) use member::{Lease, Member};
+pub(crate) use pool::{Pool, Preference};
+pub(crate) use router::{Backend, Lookup, Router};
+pub(crate) use updates::Routing;

@@ -1,0 +1,98 @@
+use super::{Backend, Member, Pool, Router};
+use crate::metrics::AppMetrics;
+use mesoform_endpoints::{App, AppEntry, Table, routes};
+use mesoform_settings::RouteSettings;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Applies the tables of endpoints. A change of instances touches only the pools of their app.
+#[derive(Debug)]
+pub(crate) struct Routing {
+    settings: RouteSettings,
+    apps: BTreeMap<Arc<str>, AppState>,
+    /// Members that have left their pools, and may have requests in flight.
+    retired: Vec<Arc<Member>>,
+}
+
+#[derive(Debug, Default)]
+struct AppState {
+    entry: Arc<AppEntry>,
+    /// By the index of each exposed port.
+    pools: BTreeMap<usize, Arc<Pool>>,
+    metrics: Arc<AppMetrics>,
+    warnings: Vec<String>,
+}
+
+impl Routing {
+    pub fn new(settings: RouteSettings) -> Self {
+        Self { settings, apps: BTreeMap::new(), retired: Vec::new() }
+    }
+
+    /// Updates the pools. Returns a new router if the routes may have changed.
+    pub fn apply(&mut self, table: &Table) -> Option<Router> {
+        let mut definitions_changed = self.apps.is_empty();
+        let mut left = Vec::new();
+        self.apps.retain(|id, app| {
+            let exists = table.apps.contains_key(id);
+            if !exists {
+                definitions_changed = true;
+                left.extend(app.pools.values().flat_map(|pool| empty(pool)));
+            }
+            exists
+        });
+        for (id, entry) in &table.apps {
+            let app = self.apps.entry(id.clone()).or_default();
+            if !Arc::ptr_eq(&app.entry, entry) {
+                definitions_changed |= app.entry.app != entry.app;
+                app.entry = entry.clone();
+                left.extend(app.pools.iter().flat_map(|(index, pool)| pool.update(entry, *index)));
+            }
+        }
+        let router = definitions_changed.then(|| self.build_router(table, &mut left));
+        left.iter().for_each(|member| member.retire());
+        self.retired.append(&mut left);
+        router
+    }
+
+    /// Adds the members of ports that have lost their routes to `left`.
+    fn build_router(&mut self, table: &Table, left: &mut Vec<Arc<Member>>) -> Router {
+        let definitions: Vec<&App> = table.apps.values().map(|entry| &*entry.app).collect();
+        let assigned = routes::assign(&definitions, &self.settings);
+        let mut router = Router::default();
+        for ((id, app), routes) in self.apps.iter_mut().zip(assigned) {
+            for warning in routes.warnings.iter().filter(|new| !app.warnings.contains(new)) {
+                tracing::warn!("app {id}: {warning}");
+            }
+            app.warnings = routes.warnings;
+            let mut old_pools = std::mem::take(&mut app.pools);
+            for port in routes.ports {
+                let pool = old_pools.remove(&port.index).unwrap_or_else(|| {
+                    let pool = Pool::default();
+                    pool.update(&app.entry, port.index);
+                    Arc::new(pool)
+                });
+                app.pools.insert(port.index, pool.clone());
+                let (options, metrics) = (port.options, app.metrics.clone());
+                let backend = Backend { app: id.clone(), options, pool, metrics };
+                router.add(port.http, port.service_port, backend);
+            }
+            left.extend(old_pools.values().flat_map(|pool| empty(pool)));
+        }
+        router
+    }
+
+    /// The tasks that get no new requests, but still have some in flight.
+    pub fn busy_tasks(&mut self) -> BTreeSet<Arc<str>> {
+        self.retired.retain(|member| member.leases() > 0);
+        self.retired.iter().map(|member| member.task_id.clone()).collect()
+    }
+
+    pub fn is_draining(&self) -> bool {
+        !self.retired.is_empty()
+    }
+}
+
+/// Removes all members, and returns them.
+fn empty(pool: &Pool) -> Vec<Arc<Member>> {
+    pool.update(&AppEntry::default(), 0)
+}

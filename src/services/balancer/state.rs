@@ -1,0 +1,67 @@
+use crate::Limits;
+use crate::certificates::Certificates;
+use crate::metrics::Totals;
+use crate::routing::Router;
+use arc_swap::ArcSwapOption;
+use ipnet::IpNet;
+use std::collections::{BTreeMap, HashMap};
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long an ACME challenge is answered.
+const CHALLENGE_LIFETIME: Duration = Duration::from_secs(600);
+
+/// What all threads of a balancer share.
+#[derive(Debug, Default)]
+pub(crate) struct State {
+    pub limits: Limits,
+    pub https_port: Option<u16>,
+    pub trusted_proxies: Vec<IpNet>,
+    /// `None` until the first table arrives.
+    pub router: ArcSwapOption<Router>,
+    pub certificates: Arc<Certificates>,
+    pub challenges: Challenges,
+    pub totals: Totals,
+    /// The warnings of tasks that run beside the proxy, by their subject.
+    pub warnings: Mutex<BTreeMap<String, String>>,
+    pub stopping: AtomicBool,
+}
+
+impl State {
+    pub fn is_stopping(&self) -> bool {
+        self.stopping.load(Ordering::Relaxed)
+    }
+
+    pub fn set_warning(&self, subject: &str, warning: Option<String>) {
+        match warning {
+            Some(warning) => lock(&self.warnings).insert(subject.into(), warning),
+            None => lock(&self.warnings).remove(subject),
+        };
+    }
+
+    pub fn trusts(&self, address: IpAddr) -> bool {
+        self.trusted_proxies.iter().any(|network| network.contains(&address))
+    }
+}
+
+/// The answers to the open HTTP challenges of the ACME server, by token.
+#[derive(Debug, Default)]
+pub(crate) struct Challenges(Mutex<HashMap<String, (String, Instant)>>);
+
+impl Challenges {
+    pub fn insert(&self, token: String, answer: String) {
+        let mut challenges = lock(&self.0);
+        challenges.retain(|_, (_, added)| added.elapsed() < CHALLENGE_LIFETIME);
+        challenges.insert(token, (answer, Instant::now()));
+    }
+
+    pub fn answer(&self, token: &str) -> Option<String> {
+        lock(&self.0).get(token).map(|(answer, _)| answer.clone())
+    }
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
